@@ -50,7 +50,7 @@ def give(db, name, members):
 
 
 def selects(flows, packet):
-    """Whether a switch with these flows would match the packet, directly or through a complete conjunction."""
+    """Whether a bridge with these OpenFlow flows would match the packet, directly or through a complete conjunction."""
     slots = {at: value for at, value, _ in Match.of(packet).terms}
     met = {action for terms, actions in flows if all(slots.get(at, 0) & mask == value for at, value, mask in terms) for action in actions}
     parts = [action for action in met if isinstance(action, Conjunction)]
@@ -60,7 +60,7 @@ def selects(flows, packet):
 
 @pytest.mark.parametrize("grouped", [False, True])
 @pytest.mark.parametrize("match", MATCHES)
-def test_flows_follow_their_sets(match, grouped):
+def test_flows_match_the_right_packets_as_their_address_sets_change(match, grouped):
     db, desired, draw = network(match, grouped), Desired(), random.Random(f"{match}{grouped}")
     for _ in range(6):
         sets = []
@@ -76,7 +76,7 @@ def test_flows_follow_their_sets(match, grouped):
             assert selects(flows, packet) == MATCHES[match](*sets, src, dst), (sets, src, dst)
 
 
-def test_a_set_that_changes_its_family_leaves_no_flow_behind():
+def test_flows_are_removed_when_their_address_set_changes_from_ipv4_to_ipv6():
     db = network("ip4.src == $a")
     give(db, "a", ADDRESSES)
     flows = {rule for rule in take_rules(db).gained if rule.priority == PRIORITY}
@@ -86,7 +86,7 @@ def test_a_set_that_changes_its_family_leaves_no_flow_behind():
 
 
 @pytest.mark.parametrize(("field", "form"), [("ip4.src", "10.0.0.{}"), ("ip6.dst", "fd00::{}/128"), ("eth.src", "02:00:00:00:00:{:02x}")])
-def test_new_member_compiles_no_flow(field, form):
+def test_new_address_set_member_adds_one_flow_without_recompiling_the_set(field, form):
     db = network(f"{field} == $a && reg0 == {{80, 443}}")
     give(db, "a", map(form.format, range(200)))
     take_rules(db)

@@ -46,7 +46,7 @@ def port(db: Engine, **columns: object) -> None:
     ],
     ids=str,
 )
-def test_port_is_local_if_an_interface_names_it(columns: dict[str, object], here: bool) -> None:
+def test_whether_a_port_is_local_depends_on_its_type_and_requested_chassis(columns: dict[str, object], here: bool) -> None:
     db = host()
     plugged(db, "p")
     feed(db, sb.HAChassis, uuid(7), chassis=OURS, priority=1)
@@ -73,7 +73,7 @@ def test_localport_does_not_make_its_switch_local() -> None:
 
 
 @pytest.mark.parametrize(("version", "here"), [({}, False), ({"iface-id-ver": "1"}, False), ({"iface-id-ver": "2"}, True)])
-def test_right_interface_is_chosen_among_duplicates(version: dict[str, str], here: bool) -> None:
+def test_interface_must_have_the_iface_id_ver_of_the_port(version: dict[str, str], here: bool) -> None:
     db = host()
     plugged(db, "p")
     feed(db, vswitch.Interface, TAP, name="tap", ofport=4, external_ids={"iface-id": "p", **version})
@@ -81,7 +81,7 @@ def test_right_interface_is_chosen_among_duplicates(version: dict[str, str], her
     assert is_here(db, PORT) is here
 
 
-def test_port_on_a_foreign_tunnel_interface_is_local() -> None:
+def test_port_can_be_bound_to_a_tunnel_interface_that_ovn_did_not_create() -> None:
     db = host()
     plugged(db, "p")
     feed(db, vswitch.Interface, TAP, name="tap", type="vxlan", ofport=4, external_ids={"iface-id": "p"})
@@ -89,7 +89,7 @@ def test_port_on_a_foreign_tunnel_interface_is_local() -> None:
     assert is_here(db, PORT)
 
 
-def test_a_port_is_claimed_then_set_up_then_left_alone() -> None:
+def test_port_is_claimed_then_set_up_once_its_flows_are_installed() -> None:
     db = host()
     plugged(db, "p")
     port(db)
@@ -176,7 +176,7 @@ def test_additional_chassis_is_recorded(asked: str, said: dict[str, object], uns
     assert [(wanted.joins, wanted.encap) for wanted in db.items(WRONG_ADDITIONAL)] == unsaid
 
 
-def test_migrating_port_is_released_for_its_next_host() -> None:
+def test_migrating_port_is_kept_while_its_new_host_is_an_additional_chassis() -> None:
     db = host()
     plugged(db, "p")
     moving = {"options": {"requested-chassis": "hv2"}, "requested_chassis": OTHER, "chassis": OURS, "up": True}
@@ -187,7 +187,7 @@ def test_migrating_port_is_released_for_its_next_host() -> None:
 
 
 @pytest.mark.parametrize("kind", ["patch", "localnet", "localport"])
-def test_a_port_whose_new_type_has_no_chassis_is_released(kind: str) -> None:
+def test_port_is_released_when_its_type_changes_to_one_without_a_chassis(kind: str) -> None:
     db = host()
     port(db, type=kind, chassis=OURS, up=True)
     assert [binding.chassis for binding in db.items(UNBOUND)] == [None]

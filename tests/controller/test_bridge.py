@@ -19,7 +19,7 @@ def bridge_of(host):
 
 
 def take_note(host):
-    """Set `cur_cfg` to `next_cfg`, as the switch does when it has applied its configuration."""
+    """Set `cur_cfg` to `next_cfg`, as ovs-vswitchd does when it has applied its configuration."""
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     host.configure(Update(vswitch.OpenvSwitch, by_uuid(row.uuid), {"cur_cfg": row.next_cfg}))
 
@@ -35,7 +35,7 @@ def test_standalone_bridge_is_made_secure_and_gets_all_flows_again(mode):
     assert bridge_of(host).fail_mode == "secure"
     message_count = len(host.switch.heard)
     host.run(1.0)
-    assert len(host.switch.heard) == message_count, "the switch may still be about to add a flow of its own"
+    assert len(host.switch.heard) == message_count, "ovs-vswitchd may still be about to add a flow of its own"
     take_note(host)
     host.run()
     assert len(host.switch.heard) > message_count + len(host.switch.rules)

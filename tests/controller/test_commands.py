@@ -116,7 +116,7 @@ def test_nb_cfg_report_can_be_delayed() -> None:
         commands.call("debug/delay-nb-cfg-report", ["soon"])
 
 
-def test_exit_can_keep_the_chassis(caplog: pytest.LogCaptureFixture) -> None:
+def test_exit_keeps_the_chassis_if_ovn_cleanup_on_exit_is_false(caplog: pytest.LogCaptureFixture) -> None:
     host, stopped = running(), []
     switch = next(iter(host.ovs.rows(vswitch.OpenvSwitch)))
     setting = {"ovn-cleanup-on-exit": "false"}

@@ -1,4 +1,4 @@
-"""Tests ovn-controller as a state machine: the rows that it writes, their timing, and the messages that it sends to the switch."""
+"""Tests ovn-controller as a state machine: the rows that it writes, their timing, and the OpenFlow messages that it sends."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def test_host_creates_its_bridge_and_its_chassis() -> None:
     assert private(host).chassis == chassis.uuid
 
 
-def test_a_host_without_a_name_waits(caplog: pytest.LogCaptureFixture) -> None:
+def test_host_without_a_system_id_creates_no_chassis_and_warns_once(caplog: pytest.LogCaptureFixture) -> None:
     host = Host()
     switch = next(iter(host.ovs.rows(vswitch.OpenvSwitch).values()))
     host.configure(Mutate(vswitch.OpenvSwitch, by_uuid(switch.uuid), [Mutation("external_ids", "delete", {"system-id": "hv1"})]))
@@ -91,7 +91,7 @@ def test_a_port_plugged_in_is_claimed_installed_and_up() -> None:
     assert host.agent.ovs.count == before + 1, "ovn-installed is written in the same transaction as the conntrack zone"
 
 
-def test_port_is_up_only_when_the_switch_has_its_flows() -> None:
+def test_port_is_up_only_when_vswitchd_has_confirmed_its_flows() -> None:
     host = Host()
     host.run()
     host.switch.answers = False
@@ -175,7 +175,7 @@ def test_two_hosts_reclaim_a_port_at_most_every_two_seconds() -> None:
     assert not any(row.external_ids for row in first.sb.rows(sb.ChassisPrivate).values())
 
 
-def test_a_configuration_is_acknowledged_when_the_switch_has_it() -> None:
+def test_nb_cfg_is_acknowledged_only_when_vswitchd_has_confirmed_the_flows() -> None:
     host = Host()
     host.run()
     host.network(Insert(sb.SBGlobal, {"nb_cfg": 3}))
@@ -223,7 +223,7 @@ def test_nb_cfg_acknowledgements_can_be_disabled() -> None:
     assert held["ovn-nb-cfg"] == "3"
 
 
-def test_both_databases_get_the_same_timestamp() -> None:
+def test_nb_cfg_timestamp_is_the_same_in_the_bridge_and_in_chassis_private() -> None:
     host = Host()
     host.network(Insert(sb.SBGlobal, {"nb_cfg": 3}))
     later = count()
@@ -289,7 +289,7 @@ def test_zones_survive_a_restart() -> None:
 
 
 def emptied(host):
-    """The conntrack zones for which the switch has received a flush."""
+    """The conntrack zones for which the fake ovs-vswitchd has received a flush."""
     return sorted(message.zone for message in host.switch.heard if isinstance(message, CtFlushZone))
 
 
@@ -315,7 +315,7 @@ def test_zone_is_flushed_before_it_is_recorded():
     assert host.agent.zones.of["p2"] == zones["p1"]
     assert emptied(host) == [zones["p1"]]
     assert "p2" not in remembered(host)
-    # The switch restarts before it has confirmed the flush, so the flush is sent again.
+    # ovs-vswitchd restarts before it has confirmed the flush, so the flush is sent again.
     host.switch.answers = True
     host.channel.epoch += 1
     host.run()
@@ -334,7 +334,7 @@ def test_zone_is_flushed_after_the_flows_of_its_old_owner_are_gone():
     assert last < kinds.index(CtFlushZone) < len(kinds) - 1 - kinds[::-1].index(BarrierRequest)
 
 
-def test_connections_are_flushed_with_their_acl_or_backend():
+def test_connections_are_flushed_when_their_acl_id_or_backend_is_removed():
     host = Host()
     host.run()
     network(host)
@@ -379,7 +379,7 @@ def test_meter_changes_are_sent_to_the_switch():
     host.network(Update(sb.MeterBand, by_uuid(done.results[0].uuid), {"rate": 200}))
     host.run()
     assert [(message.command, message.bands[0].rate) for message in host.switch.heard] == [(MeterCommand.MODIFY, 200)]
-    # The switch does not keep a meter whose row is gone, although flows still name it.
+    # The meter is deleted from the bridge when its row is gone, although flows still name it.
     host.switch.heard.clear()
     host.network(Delete(sb.Meter, by_uuid(done.results[1].uuid)))
     host.run()
@@ -458,7 +458,7 @@ def test_cleanup_removes_the_chassis() -> None:
     assert port(host).chassis is None
 
 
-def test_reply_to_a_packet_in_is_flushed_to_the_switch() -> None:
+def test_reply_to_a_packet_in_is_sent_at_once() -> None:
     host = Host()
     host.run()
     before = host.agent.activity_count
@@ -489,7 +489,7 @@ def test_learned_binding_is_written_again_after_a_reconnect(monkeypatch: pytest.
 
 
 def bfd(host: Host, state: str) -> None:
-    """Set the BFD state that the switch reports for the tunnel to hv2."""
+    """Set the BFD state that ovs-vswitchd reports for the tunnel to hv2."""
     port = next(iter(host.ovs.find(vswitch.Port, "name", "ovn-hv2-0")))
     columns = {"ofport": 9, "bfd_status": {"state": state}}
     host.configure(Update(vswitch.Interface, by_uuid(port.interfaces[0]), columns))
@@ -536,8 +536,7 @@ def test_backup_gateway_fails_over_and_back() -> None:
     bfd(host, "up")
     host.run(3)
     assert gateway(host).chassis is None
-    # A gateway whose own switch has died releases its port, although the last BFD states that the switch reported would let it stay
-    # active.
+    # A gateway whose ovs-vswitchd has died releases its port, although the last reported BFD states would let it stay active.
     bfd(host, "down")
     host.run(3)
     assert gateway(host).chassis == ours
@@ -551,7 +550,7 @@ def test_backup_gateway_fails_over_and_back() -> None:
     assert gateway(host).chassis == ours
 
 
-def test_of_several_interfaces_of_a_port_the_newest_is_used() -> None:
+def test_newest_of_several_interfaces_with_the_same_iface_id_is_used() -> None:
     host = Host()
     network(host)
     host.run()
@@ -565,7 +564,7 @@ def test_of_several_interfaces_of_a_port_the_newest_is_used() -> None:
     assert "ovn-installed" in interface(host, taps[1]).external_ids
 
 
-def test_limits_with_the_same_rate_do_not_share_their_bandwidth():
+def test_set_meter_actions_with_the_same_rate_get_separate_meters():
     host = Host()
     host.run()
     network(host, 2)

@@ -22,7 +22,9 @@ def running(limit_of_switch):
 
 
 def limits(host):
-    """The limits in the integration bridge's Datapath row, keyed by the zone's user, or by its number if it has none."""
+    """The connection limits in the integration bridge's Datapath row, keyed by the zone's port or datapath, or by the zone number if it
+    has none.
+    """
     (switch,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     datapath = host.ovs.rows(vswitch.Datapath)[switch.datapaths["system"]]
     zones = {number: name for name, number in host.agent.zones.of.items()}
@@ -43,7 +45,7 @@ def test_a_port_has_its_own_limit_or_that_of_its_switch():
     assert limits(host) == {}
 
 
-def test_foreign_zone_limits_are_kept():
+def test_ct_zone_rows_of_an_administrator_are_kept():
     host, _ = running({})
     (switch,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     ours = host.agent.zones.of["p1"]

@@ -17,13 +17,13 @@ from tests.controller.rows import BRIDGE, OURS, feed, host, uuid
         ({"a": 2}, {"a": None, "b": None}, (1, 9), {"a": 2, "b": 1}),
         ({"a": 1, "c": 3}, {"a": None, "b": None, "c": None, "d": None}, (1, 9), {"a": 1, "b": 2, "c": 3, "d": 4}),
         ({"a": 1, "gone": 2}, {"a": None, "b": None}, (1, 9), {"a": 1, "b": 2}),
-        # A requested zone is taken from its current user. Several users may request the same zone.
+        # A requested zone is taken from the port or datapath that has it now. Several routers may request the same zone.
         ({"a": 1}, {"a": None, "r": 1}, (1, 9), {"a": 2, "r": 1}),
         ({}, {"a": None, "r": 0, "s": 0}, (1, 9), {"a": 1, "r": 0, "s": 0}),
-        # A user that no longer requests its zone keeps it, unless the zone is outside the range.
+        # A router that no longer requests its zone keeps it, unless the zone is outside the range.
         ({"r": 7}, {"r": None}, (1, 9), {"r": 7}),
         ({"r": 0}, {"r": None}, (1, 9), {"r": 1}),
-        # Two stored users with the same zone, a stored zone outside the range, and more users than zones.
+        # Two ports stored with the same zone, a stored zone outside the range, and more ports than zones.
         ({"a": 4, "b": 4}, {"a": None}, (1, 9), {"a": 4}),
         ({"a": 1, "b": 12}, {"a": None, "b": None}, (10, 30), {"a": 10, "b": 12}),
         ({}, {"a": None, "b": None, "c": None}, (5, 6), {"a": 5, "b": 6}),
@@ -82,7 +82,7 @@ def test_zones_are_shared_only_on_request(steps):
         assert not set(unasked) & {number for number in asked.values() if number is not None}
 
 
-def test_gateway_router_gets_its_requested_zone_and_old_keys_are_read():
+def test_gateway_router_gets_its_requested_zone_and_uuid_based_zone_keys_are_restored():
     db = host()
     router = uuid(0x20)
     feed(db, sb.DatapathBinding, router, tunnel_key=1, external_ids={"name": "lr", "snat-ct-zone": "0"})
@@ -100,7 +100,7 @@ def test_gateway_router_gets_its_requested_zone_and_old_keys_are_read():
 
 
 @pytest.mark.parametrize(("version", "zone", "warnings"), [("<built-in>", "0", 1), ("<unknown>", "0", 0), ("<built-in>", "9", 0)])
-def test_the_hosts_zone_without_the_kernel_module_gets_one_warning(caplog, version, zone, warnings):
+def test_snat_ct_zone_0_without_the_kernel_module_logs_one_warning(caplog, version, zone, warnings):
     db = host()
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_version=version)
     feed(db, sb.DatapathBinding, uuid(0x20), tunnel_key=1, external_ids={"name": "lr", "snat-ct-zone": zone})

@@ -14,7 +14,7 @@ from tests.controller.rows import BRIDGE, chassis, feed, host, tunnel, uuid
 
 def names(db: Engine) -> list[str]:
     """The names of the tunnel ports that would be created."""
-    return [str(each.row["name"]) for each in tunnel_operations(db) if isinstance(each, Insert) and each.table is vswitch.Port]
+    return [str(op.row["name"]) for op in tunnel_operations(db) if isinstance(op, Insert) and op.table is vswitch.Port]
 
 
 def test_tunnels_go_to_every_other_host() -> None:

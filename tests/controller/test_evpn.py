@@ -93,7 +93,7 @@ def test_port_keys_are_stable_and_reused() -> None:
 
 
 def test_local_ports_get_one_copy_of_a_broadcast_to_vteps_of_both_ip_versions() -> None:
-    """Upstream sends them two copies."""
+    """Upstream sends two copies to each local port in this case."""
     db = fabric(ovn_evpn_local_ip="192.0.2.1,fd00::1")
     receive(db, "192.0.2.10", "192.0.2.11", "fd00::10")
     PortKeys(db).follow()

@@ -1,4 +1,4 @@
-"""Settings of the integration bridge's flow tables."""
+"""Tests the prefix settings of the integration bridge's flow tables."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def tables(host):
     return host.ovs.rows(vswitch.FlowTable)[ref]
 
 
-def test_both_families_are_looked_up_by_prefix():
+def test_ipv4_and_ipv6_prefixes_are_set_and_restored_in_the_flow_tables():
     host = Host()
     host.run()
     settings = tables(host)

@@ -15,7 +15,7 @@ from pyovn.schemas import sb
 from tests.controller.rows import feed, host, uuid
 
 
-def test_equal_meters_share_an_id() -> None:
+def test_same_meter_name_gets_the_same_id() -> None:
     allocators = Allocators()
     assert [number_of(allocators.meters, name) for name in ("a", "b", "a")] == [1, 2, 1]
     assert allocators.meters.things == {1: "a", 2: "b"}
@@ -30,7 +30,7 @@ def test_select_group_has_the_expected_buckets(hash_fields: str, method: str, te
     assert [(bucket.actions, bucket.weight, bucket.bucket_id) for bucket in made.buckets] == [((resubmit(9),), 50, 3)]
 
 
-def test_meter_follows_its_row() -> None:
+def test_meter_gets_the_unit_and_bands_of_its_southbound_row() -> None:
     db, allocators = host(), Allocators()
     feed(db, sb.MeterBand, uuid(0x31), rate=100, burst_size=20, action="drop")
     feed(db, sb.Meter, uuid(0x30), name="acl", unit="pktps", bands=(uuid(0x31),))
@@ -39,7 +39,7 @@ def test_meter_follows_its_row() -> None:
     assert [(band.rate, band.burst) for band in made.bands] == [(100, 20)]
 
 
-def test_meter_follows_the_action_of_a_flow() -> None:
+def test_meter_gets_the_rate_and_burst_of_a_set_meter_action() -> None:
     db, allocators = host(), Allocators()
     made = meter_mod(db, allocators, number_of(allocators.meters, "__string: kbps burst stats bands=type=drop rate=7 burst_size=3"))
     assert made.flags == MeterFlag.KBPS | MeterFlag.BURST | MeterFlag.STATS

@@ -81,7 +81,7 @@ def test_a_new_backup_starts_its_session_with_the_active_gateway_at_once() -> No
     assert len(bfd_operations(db)) == 1
 
 
-def test_sessions_with_compute_hosts_outlast_the_chassis_row_of_the_backup() -> None:
+def test_bfd_to_compute_hosts_continues_while_the_backup_has_no_chassis_row() -> None:
     db = peers("down", "up")
     feed_member(db, 0xF1, OURS, 20)
     feed(db, sb.HAChassis, uuid(0xF2), chassis=None, priority=10)

@@ -1,4 +1,6 @@
-"""Tests that each local datapath always has a recent state that the database once had, while the network changes in every round trip."""
+"""Tests that the rows of each local datapath always equal a recent state of the southbound database, while that changes in every round
+trip.
+"""
 
 import os
 from itertools import count

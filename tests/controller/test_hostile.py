@@ -58,11 +58,11 @@ def southbound():
 
 def renamed(row, uuids):
     """The columns of a row, with its references translated through `uuids`."""
-    for name, column in table_schema(type(row)).columns.items():
-        value = getattr(row, name)
+    for column_name, column in table_schema(type(row)).columns.items():
+        value = getattr(row, column_name)
         if column.type.key.kind == "uuid" and value is not None:
             value = uuids.get(value, NOBODY) if isinstance(value, str) else tuple(sorted(uuids[ref] for ref in value))
-        yield name, value
+        yield column_name, value
 
 
 def network():

@@ -62,7 +62,7 @@ def test_activation_strategy_selects_the_activating_packets(said: dict[str, str]
     assert signs(moving(options=said)) == expected
 
 
-def test_any_neighbor_advertisement_activates_the_port() -> None:
+def test_na_strategy_matches_advertisements_for_the_link_local_and_the_configured_address() -> None:
     found = signs(moving(options=options("na")))
     assert [sign.partition("nd_target=")[2].partition(",")[0] for sign in found] == ["fe80::ff:fe00:1", "fd00::1"]
 

@@ -38,7 +38,7 @@ def restored(net, packet, source=CHASSIS_MAC):
 
 
 @pytest.mark.parametrize("order", [(1, 2), (2, 1)])
-def test_the_order_of_creation_does_not_choose_the_router(order):
+def test_restored_router_mac_does_not_depend_on_the_order_of_router_creation(order):
     net = provider_network((number, f"10.0.1.{number}/24") for number in order)
     assert restored(net, "ip,nw_dst=10.0.1.9") == router_mac(1)
     net.must("node1", "ovn-nbctl --wait=hv lr-del r1")
@@ -46,13 +46,13 @@ def test_the_order_of_creation_does_not_choose_the_router(order):
 
 
 @pytest.mark.parametrize("command", ["lrp-set-gateway-chassis rp1 node1", "set Logical_Router r1 options:chassis=node1"])
-def test_a_distributed_port_is_preferred_to_a_gateway(command):
+def test_mac_of_a_distributed_router_port_is_restored_in_preference_to_a_gateway_port(command):
     net = provider_network([(1, "10.0.1.1/24"), (2, "10.0.1.2/24")])
     net.must("node1", f"ovn-nbctl --wait=hv {command}")
     assert restored(net, "ip,nw_dst=10.0.1.9") == router_mac(2)
 
 
-def test_the_subnet_of_the_destination_chooses_the_router():
+def test_restored_mac_is_that_of_the_router_on_the_destination_subnet():
     net = provider_network([(1, "10.0.1.1/24 fd00:1::1/64"), (2, "10.0.2.1/16 fd00:2::1/64")])
     for number in (1, 2):
         assert restored(net, f"ip,nw_dst=10.0.{number}.9") == router_mac(number)

@@ -1,4 +1,4 @@
-"""Tests the hairpin flows of load balancers. The comparison with upstream's flows is in the agreement test."""
+"""Tests the hairpin flows of load balancers. `tests/controller/test_agreement.py` compares them with upstream's flows."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Builds frames for the tests of the packet-in services."""
+"""Builds frames for the tests of ovn-controller's packet-in handlers, such as DHCP, ARP and ICMP."""
 
 from __future__ import annotations
 

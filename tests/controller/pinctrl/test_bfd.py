@@ -108,7 +108,7 @@ FOREIGN = [
 
 
 @pytest.mark.parametrize("request_", FOREIGN)
-def test_packet_without_a_session_is_ignored(request_: Request) -> None:
+def test_bfd_packet_that_matches_no_session_is_ignored(request_: Request) -> None:
     sessions = Sessions(gateway())
     list(sessions.tick(0.0))
     assert not sessions.receive(request_, 0.1)
@@ -128,7 +128,7 @@ def written(sessions: Sessions, now: float) -> list[str]:
     return [operation.row["status"] for operation in sessions.operations()]
 
 
-def test_status_from_before_a_restart_ends_after_one_detection_time() -> None:
+def test_stale_up_status_after_a_restart_becomes_down_after_one_detection_time() -> None:
     sessions = Sessions(gateway(status="up"))
     assert written(sessions, 0.0) == written(sessions, 2.9) == []
     assert sessions.due() == 3.0

@@ -62,7 +62,7 @@ def test_firmware_and_ipxe_boot_different_files(offered: str, is_ipxe: bool, fil
     assert made[285:] == b"\x43\2" + file + TAIL
 
 
-def test_a_long_option_is_sent_in_parts() -> None:
+def test_option_longer_than_255_bytes_is_split_into_several_options() -> None:
     routes = b"".join(bytes((24, 10, 1, number, 10, 0, 0, 1)) for number in range(40))
     names = ", ".join(f"10.1.{number}.0/24, 10.0.0.1" for number in range(40))
     actions = parse_actions(f"reg0[0] = put_dhcp_opts(offerip = 10.0.0.11, classless_static_route = {{{names}}});", ActionContext()).actions

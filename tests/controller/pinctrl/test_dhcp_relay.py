@@ -59,7 +59,7 @@ def test_invalid_requests_are_not_relayed(frame):
     ],
     ids=["offer", "broadcast flag", "nak", "client with an address", "a wide network"],
 )
-def test_a_reply_goes_to_its_client(frame, to):
+def test_relayed_reply_is_addressed_to_its_client(frame, to):
     made = to_client(frame, PLACES)
     assert made[:6] == CLIENT and made[30:34] == to and checksum(made[14:34]) == 0
     assert made[6:24] + made[34:] == frame[6:24] + frame[34:]

@@ -95,7 +95,7 @@ def test_dhcp_resumes_the_packet_with_the_result_bit() -> None:
         assert (resumed.packet.data == frame) is not bit
 
 
-def test_an_unknown_service_is_counted_and_dropped() -> None:
+def test_packet_in_with_an_unknown_opcode_is_counted_and_dropped() -> None:
     dispatcher = Dispatcher(network())
     dispatcher.take(packet(99, udp4()), 0.0)
     dispatcher.take(PacketIn(udp4()), 0.0)
@@ -134,7 +134,7 @@ def test_dhcp_is_served_and_other_packets_are_queued_until_rows_are_loaded() -> 
 
 
 @pytest.mark.parametrize(("old", "new", "moves"), [("", "localnet", False), ("localnet", "", True), ("", "", True)])
-def test_the_physical_network_does_not_take_a_mac_address_from_a_vm(old: str, new: str, moves: bool) -> None:
+def test_fdb_entry_does_not_move_from_a_vm_port_to_a_localnet_port(old: str, new: str, moves: bool) -> None:
     db = network()
     for key, kind in ((5, old), (6, new)):
         feed(db, sb.PortBinding, uuid(0x50 + key), logical_port=f"p{key}", type=kind, datapath=DATAPATH, tunnel_key=key)

@@ -47,7 +47,7 @@ def machine(db: Engine, *mac: str, **options: str) -> None:
 
 
 def check(db: Engine, expected: set[tuple[int, int, int | None]]) -> None:
-    """Assert that exactly these (port key, MAC, IP) tuples are announced."""
+    """Assert that GARPs or RARPs are sent for exactly these (port key, MAC, IP) tuples."""
     assert {tuple(of[1:4]) for of in db.items(ANNOUNCED)} == expected
 
 
@@ -56,7 +56,7 @@ def test_gateway_announces_the_router_addresses() -> None:
 
 
 @pytest.mark.parametrize(("disabled", "announced"), [("true", set()), ("false", {(2, MAC, IP)})])
-def test_a_router_can_disable_its_announcements(disabled: str, announced: set[tuple[int, int, int | None]]) -> None:
+def test_disable_garp_rarp_on_a_router_suppresses_its_garps(disabled: str, announced: set[tuple[int, int, int | None]]) -> None:
     db = physical()
     patch = {"type": "patch", "tunnel_key": 2, "nat_addresses": db.get(sb.PortBinding, PATCH).nat_addresses}
     feed(db, sb.PortBinding, PATCH, logical_port="sw-r", datapath=SWITCH, options={"peer": "r-sw"}, **patch)
@@ -101,7 +101,7 @@ def test_vm_addresses_are_announced(mac: tuple[str, ...], options: dict[str, str
 
 
 def moments(db: Engine, until: float) -> list[float]:
-    """The times of all announcements up to `until`."""
+    """The times at which GARPs are sent, up to `until`."""
     announcer, now, found = GarpSender(db), 0.0, []
     while now <= until:
         found += [now for _ in announcer.tick(now)]
@@ -113,12 +113,12 @@ def test_address_is_announced_five_times_with_backoff() -> None:
     assert moments(physical(), 1000) == [0, 1, 3, 7, 15]
 
 
-def test_max_timeout_setting_repeats_announcements() -> None:
+def test_garp_max_timeout_sec_repeats_garps_at_that_interval() -> None:
     assert moments(physical(garp_max_timeout_sec="2"), 8) == [0, 1, 3, 5, 7]
     assert longest_wait(physical(garp_max_timeout_sec="soon")) == (16.0, False)
 
 
-def test_returning_address_is_announced_again() -> None:
+def test_garp_is_sent_again_when_the_gateway_port_returns_to_this_host() -> None:
     db = physical()
     announcer = GarpSender(db)
     assert len(list(announcer.tick(0))) == 1
@@ -130,7 +130,7 @@ def test_returning_address_is_announced_again() -> None:
 
 
 def finished(db: Engine) -> GarpSender:
-    """A sender that has sent all its announcements."""
+    """A `GarpSender` that has sent all five GARPs for the router's address."""
     announcer = GarpSender(db)
     assert sum(len(list(announcer.tick(now))) for now in range(20)) == 5
     return announcer
@@ -175,7 +175,7 @@ def test_addresses_are_parsed(text: str, parsed: tuple[int, tuple[int, ...]] | N
 
 
 def test_routers_on_the_same_host_learn_announced_addresses() -> None:
-    """The routers do not receive the announcement itself, so their MAC bindings are written directly."""
+    """The routers do not receive the GARP itself, so their MAC bindings are written directly."""
     db = physical()
     for number, name, options in ((0x91, "r2", {}), (0x94, "r3", {"always_learn_from_arp_request": "false"})):
         feed(db, sb.DatapathBinding, uuid(number), tunnel_key=number, external_ids={"logical-router": uuid(1), **options})

@@ -24,7 +24,7 @@ def test_an_error_quotes_the_packet(port: bool, code: int) -> None:
     assert made[20:22] == b"\x40\0"
 
 
-def test_an_error_back_to_the_sender_exchanges_addresses() -> None:
+def test_icmp_error_with_loopback_has_source_and_destination_exchanged() -> None:
     frame = udp4()
     made = icmp_error(frame, loopback=True)
     assert made is not None
@@ -67,7 +67,7 @@ def test_mtu_is_written_into_the_error() -> None:
     assert checksum((with_mtu(icmp_error(udp4()), 1400) or b"")[34:]) == 0
 
 
-def test_the_quoted_packet_of_an_error_gets_another_source() -> None:
+def test_with_inner_source_replaces_the_source_of_the_quoted_packet() -> None:
     error, address = icmp_error(udp4()), bytes((10, 9, 8, 7))
     assert error is not None
     made = with_inner_source(error, address)

@@ -33,7 +33,7 @@ def network(**ids):
 
 
 def seen(table, row, idle_s=1, packets=5):
-    """The switch's statistics for the flow of `row` in `table`."""
+    """The OpenFlow statistics for the flow of `row` in `table`."""
     return FlowStats(ANY, (), table, cookie=cookie_of(row), idle_s=idle_s, packets=packets)
 
 

@@ -17,7 +17,7 @@ def test_arp_request_replaces_the_packet() -> None:
     assert made[14:].hex() == "0001080006040001" + CLIENT.hex() + "0a00000b" + "00" * 6 + "0a000001"
 
 
-def test_an_ipv6_packet_may_have_an_ipv4_next_hop_and_the_reverse() -> None:
+def test_arp_request_is_built_for_an_ipv6_packet_and_a_solicitation_for_an_ipv4_packet() -> None:
     request, question = arp_request(solicit6()), solicitation(udp4(), B6)
     assert request is not None and question is not None
     assert request[12:].hex() == "08060001080006040001" + CLIENT.hex() + "00" * 4 + "00" * 6 + "00" * 4

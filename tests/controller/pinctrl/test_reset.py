@@ -81,7 +81,7 @@ def test_unusual_packets_are_rejected_like_upstream() -> None:
     )
 
 
-def test_reject_packet_matches_the_protocol() -> None:
+def test_reject_sends_a_reset_for_tcp_and_an_icmp_error_otherwise() -> None:
     for frame, protocol, kind in ((tcp4(SYN), 6, None), (udp4(), 1, 3), (icmp4(), 1, 1)):
         made = refusal(frame)
         assert made is not None
@@ -101,7 +101,7 @@ def changed(frame: bytes, at: int, text: str) -> bytes:
     [(0, "ffffffffffff"), (30, "e00000fb"), (30, "ffffffff"), (26, "00000000"), (26, "e0000001"), (20, "0010")],
     ids=["broadcast frame", "to multicast", "to broadcast", "from 0.0.0.0", "from multicast", "a later fragment"],
 )
-def test_forbidden_ipv4_packets_get_no_reject(frame: bytes, at: int, text: str) -> None:
+def test_multicast_broadcast_and_later_ipv4_fragments_get_no_reject_reply(frame: bytes, at: int, text: str) -> None:
     assert refusal(frame) is not None
     assert refusal(changed(frame, at, text)) is None
 
@@ -110,7 +110,7 @@ def test_first_fragment_gets_a_reject_reply() -> None:
     assert refusal(changed(udp4(), 20, "2000")) is not None
 
 
-def test_forbidden_ipv6_packets_get_no_reject() -> None:
+def test_ipv6_packet_to_multicast_or_from_the_unspecified_address_gets_no_reject_reply() -> None:
     frame = solicit6()
     assert refusal(frame) is not None
     assert refusal(changed(frame, 38, "ff02" + "00" * 13 + "01")) is None

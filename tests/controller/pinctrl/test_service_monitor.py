@@ -159,14 +159,14 @@ def test_timeout_sets_the_status(protocol: str, told: str) -> None:
     assert (statuses(prober), prober.due()) == ([told], 8.0)
 
 
-def test_network_function_is_probed_through_its_other_port() -> None:
+def test_probe_of_a_network_function_is_sent_to_its_input_port() -> None:
     (message,) = Prober(function()).tick(0.0)
     assert isinstance(message, PacketOut)
     assert put("reg15", 4) in message.actions
     assert (message.data[:6].hex(":"), parse_ip(message.data)) == ("02:00:00:00:00:ee", Ip(4, 14, 34, 42, ICMP, 0xA9FE0001, 0xA9FE0002))
 
 
-def test_an_open_connection_is_reset() -> None:
+def test_tcp_check_resets_the_connection_that_the_backend_accepted() -> None:
     prober = Prober(network())
     prober.receive(segment(question(prober, 0.0), tcp.SYN | tcp.ACK), 0.1)
     reset = question(prober, 0.1)
