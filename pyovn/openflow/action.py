@@ -1,5 +1,6 @@
-"""Actions and instructions, one class of values each. An action list is a tuple of these in the order of execution; the empty tuple means
-`drop`. `actions/codec.py` encodes them, `text/action_text.py` prints them."""
+"""OpenFlow actions and instructions, each as an immutable class. An action list is a tuple of these in the order of execution; the
+empty tuple means `drop`. `actions/codec.py` encodes them, `text/action_text.py` prints them.
+"""
 
 from __future__ import annotations
 
@@ -65,7 +66,7 @@ class Resubmit(Value, frozen=True):
 
 
 class Bundle(Value, frozen=True):
-    """Output to a live member chosen by a hash of the packet, or write its port number to `target`."""
+    """Choose one of the live ports in `members` by a hash of the packet. Output to that port, or write its number to `target` if given."""
 
     fields: str
     basis: int
@@ -214,7 +215,9 @@ class PopMpls(Value, frozen=True):
 
 
 ETHERNET, BY_ETH_TYPE, NEXT_PROTOCOL = 0, 1 << 16, 0xFFFE
-"""Packet types: an Ethernet frame, the namespace of Ethernet types, and the next protocol given by the removed header."""
+"""Packet types for `Encap` and `Decap`. `BY_ETH_TYPE` is combined with an Ethernet type in the low 16 bits. `NEXT_PROTOCOL` means the
+payload type that the removed header names.
+"""
 
 ENCAPSULATIONS = {"ethernet": ETHERNET, "mpls": BY_ETH_TYPE | 0x8847, "mpls_mc": BY_ETH_TYPE | 0x8848}
 
@@ -226,7 +229,7 @@ class Encap(Value, frozen=True):
 
 
 class Decap(Value, frozen=True):
-    """Remove the outermost header; a packet of this type remains."""
+    """Remove the outermost header. `packet_type` is the type of the remaining packet."""
 
     packet_type: int = NEXT_PROTOCOL
 
@@ -326,7 +329,7 @@ class Learn(Value, frozen=True):
 
 
 class Conjunction(Value, frozen=True):
-    """The flow is part `clause` (from 1) of `clauses` of the conjunctive match `conj_id`."""
+    """Marks the flow as clause number `clause` (counted from 1) of the conjunctive match `conj_id`, which has `clauses` clauses."""
 
     conj_id: int
     clause: int
@@ -352,7 +355,7 @@ class CheckPktLarger(Value, frozen=True):
 
 
 class Multipath(Value, frozen=True):
-    """Write the number of a link chosen by a hash of the packet."""
+    """Choose one of `links` links by a hash of the packet, and write the link's number to `target`."""
 
     fields: str
     basis: int

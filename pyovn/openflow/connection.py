@@ -43,7 +43,9 @@ HEADER_SIZE = 8
 QUOTED = 1024
 """The number of bytes of a request that an error quotes."""
 _REMEMBERED = 256
-"""The minimum number of recent requests that are kept for quoting in errors. Requests still in the inbox are always kept."""
+"""The minimum number of recent requests that are kept for quoting in error replies. Requests that `channel.take` has not yet returned
+are always kept.
+"""
 
 _MANY = 1024
 """The number of outgoing messages that are concatenated into one buffer."""
@@ -52,8 +54,9 @@ _PLAIN_FLOWS = "OFPT_FLOW_REMOVED"
 
 
 class Connection:
-    """The state machine for one byte stream. Its user exchanges messages through `channel`. `receive` takes bytes, `Opened` and `Closed`;
-    the effects are bytes, `Open` and `Close`.
+    """The state machine of the OpenFlow session on one byte stream. The application sends and receives messages through `channel`. The
+    event loop passes bytes, `Opened` and `Closed` to `receive`, and carries out the results of `take`: bytes to write, `Open` and
+    `Close`.
     """
 
     def __init__(self, life: Reconnect, versions: Sequence[int] = VERSIONS) -> None:
@@ -76,9 +79,9 @@ class Connection:
         self.tap: Callable[[bytes], object] | None = None
         """A callback that is passed every message sent or received after the handshake."""
         self._forms = {PACKET_IN_FORMS[0], _PLAIN_FLOWS}
-        """The wire formats that the peer has requested."""
+        """The names of the `WireForm`s that the peer has requested for packet-in and flow-removed messages."""
         self._names_tables = False
-        """Whether flow commands of OpenFlow 1.0 name a table, an extension that the peer must request."""
+        """Whether the peer has enabled Nicira's extension that adds a table id to OpenFlow 1.0 flow_mods."""
         self._recent: dict[int, bytes] = {}
         self._earlier: dict[int, bytes] = {}
 
@@ -89,7 +92,7 @@ class Connection:
 
     @staticmethod
     def dialling(target: str, probe_interval_s: float = 5.0, versions: Sequence[int] = VERSIONS) -> Connection:
-        """A session that this end opens, and reopens whenever it ends. A probe interval of 0 s disables probes."""
+        """Create a connection that this end opens, and reopens whenever it ends. A probe interval of 0 s disables inactivity probes."""
         return Connection(Reconnect((target,), probe_interval_s), versions)
 
     def set_remotes(self, remotes: Sequence[str]) -> None:
@@ -144,7 +147,9 @@ class Connection:
         return effects
 
     def _join(self) -> None:
-        """Concatenate the latest queued messages, because a switch may get hundreds of thousands of flows at once."""
+        """Concatenate the latest queued messages into one buffer. This keeps the queue short when hundreds of thousands of flows are
+        sent at once.
+        """
         messages = [effect for effect in self._effects[-self._loose :] if isinstance(effect, bytes)]
         if len(messages) == self._loose:
             self._effects[-self._loose :] = [b"".join(messages)]
@@ -166,7 +171,7 @@ class Connection:
         if self._loose >= _MANY:
             self._join()
 
-    say = send_message  # The name in earlier releases.
+    say = send_message  # The name of `send_message` in earlier releases.
 
     def _open(self, now: float) -> None:
         self._reconnect.opened(now)
@@ -184,7 +189,7 @@ class Connection:
         self._show("sent (Success)", hello)
 
     def _show(self, what: str, data: bytes) -> None:
-        """Pass a message to the tap and the log."""
+        """Pass a message to the `tap` callback and to the debug log."""
         if self.tap and self.version:
             self.tap(data)
         if self._is_logged:
@@ -210,7 +215,7 @@ class Connection:
         while len(buffer) - at >= HEADER_SIZE:
             size = buffer[at + 2] << 8 | buffer[at + 3]
             if size < HEADER_SIZE:
-                self._disconnect(f"message of {size} bytes")
+                self._disconnect(f"message length {size} is shorter than the OpenFlow header")
                 return
             if len(buffer) - at < size:
                 break
@@ -227,7 +232,7 @@ class Connection:
         self._show("received", data)
         try:
             if self.version and data[0] != self.version and data[1] > _LAST_OF_ANY_VERSION:
-                raise OpenFlowError(Fault.OFPBRC_BAD_VERSION, f"version {data[0]}")
+                raise OpenFlowError(Fault.OFPBRC_BAD_VERSION, f"message has version {data[0]}, but the session uses version {self.version}")
             message = decode(data)[2]
         except OpenFlowError as problem:
             if not self.version:

@@ -59,7 +59,9 @@ _CLASSES = {
     "NXM_OF": (0x0000, 0), "NXM_NX": (0x0001, 0), "OXM_OF": (0x8000, 0), "ERICOX": (0x1000, 0), "ONFOXM": (0xFFFF, 0x4F4E4600),
     "NXOXM_": (0xFFFF, 0x00002320),
 }  # fmt: skip
-"""The OXM class and experimenter id for the first six letters of a header's name. `OXM_OF_PKT_REG*` is the exception, with class 0x8001."""
+"""The OXM class and experimenter id, keyed by the first six letters of an NXM or OXM header's name. `OXM_OF_PKT_REG*` is the exception,
+with class 0x8001.
+"""
 
 _STANDARD_SINCE = {"tun_id": OF13, "tcp_flags": OF15, "actset_output": OF15}
 """The version in which a field was standardized, for fields added after OpenFlow 1.2."""
@@ -74,7 +76,7 @@ class Header(Value, frozen=True):
     experimenter: int
     size: int
     value: int
-    """The header without a mask as a number of 32 bits, or 64 with an experimenter."""
+    """The header of an entry without a mask, as an integer: 32 bits, or 64 bits if it includes an experimenter id."""
 
     @property
     def exact(self) -> bytes:
@@ -83,7 +85,7 @@ class Header(Value, frozen=True):
 
     @property
     def masked(self) -> bytes:
-        """The header of an entry with a mask, which doubles its length."""
+        """The header of an entry with a mask. The mask doubles the length of the payload."""
         at = 32 if self.experimenter else 0
         return (self.value + (0x100 + self.size << at)).to_bytes(8 if self.experimenter else 4, "big")
 
@@ -101,7 +103,9 @@ class Field(Value, frozen=True, eq=False):
     name: str
     bits: int
     slot: int
-    """The `PacketFields` slot; for a wide register, that of its most significant part."""
+    """The index of the field's integer in a `PacketFields` list. For a register wider than 32 bits, the index of its most significant
+    part.
+    """
     format: Format = Format.HEX
     need: Need = Need.NONE
     shift: int = 0
@@ -124,7 +128,9 @@ class Field(Value, frozen=True, eq=False):
         return f"<{self.name}>"
 
     def header_in(self, version: int) -> Header | None:
-        """The header to send in a version: the standard OXM header if that version has one, or else an extension's header."""
+        """The header to send in an OpenFlow version: the standard OXM header if that version defines the field, or else an extension's
+        header.
+        """
         if version == OF15 or (version >= OF12 and self.name not in _STANDARD_SINCE) or version >= _STANDARD_SINCE.get(self.name, OF15):
             return self.oxm or self.nxm
         onf = next((header for header in self.headers if header.name.startswith("ONF")), None)
@@ -163,7 +169,7 @@ class Subfield(Value, frozen=True):
 
 
 Selection = tuple[tuple[Field, int], ...]
-"""The fields, with masks, by which a group selects a bucket. Unlike a match, it can name both TCP and UDP ports."""
+"""The fields, with masks, that a select group hashes to choose a bucket. Unlike a match, a selection can name both TCP and UDP ports."""
 
 
 def whole(name: str) -> Subfield:
@@ -235,7 +241,7 @@ def _field(
         if header.oxm_class < 2:
             nxm = nxm or header
         elif oxm is None or oxm.experimenter:
-            # Standard classes come first: an experimenter's header for the same field is accepted but never sent.
+            # Prefer a standard OXM header or an NXM header for sending. An experimenter's header for the same field is still accepted.
             oxm = None if nxm and header.experimenter else header
     return Field(
         name, bits, at, form, need, shift, parts, not exact, not fixed, alias, nxm, oxm, tuple(known),
@@ -378,7 +384,9 @@ def parse_subfield(text: str) -> Subfield:
 
 
 def parse_short_subfield(text: str, context: str) -> Subfield:
-    """Like `parse_subfield`, for actions that have room for a header of 32 bits only."""
+    """Like `parse_subfield`, for actions that have room only for a 32-bit field header. Raises `ValueError` for a field that needs an
+    experimenter header.
+    """
     found = parse_subfield(text)
     header = found.field.header_in(OF10)
     if header is None or header.experimenter:

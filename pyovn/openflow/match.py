@@ -1,4 +1,6 @@
-"""Matches: immutable sets of (slot, value, mask), independent of how the fields were spelled."""
+"""Matches: immutable sets of (slot, value, mask), independent of how the fields were spelled. A slot is an index into a `PacketFields`
+list.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,7 @@ class Match(Value, frozen=True, gc=False):
     """A match; equal matches compare and hash equal, however they were written."""
 
     terms: tuple[tuple[int, int, int], ...] = ()
-    """(slot, value, mask) by ascending slot, at most one per slot, `value & ~mask == 0`, no mask is zero."""
+    """The (slot, value, mask) terms, sorted by slot. Each slot occurs at most once, no mask is zero, and `value & ~mask == 0`."""
 
     @staticmethod
     def of(asked: Mapping[Field, Asked] | Mapping[str, Asked]) -> Match:
@@ -35,7 +37,7 @@ class Match(Value, frozen=True, gc=False):
         return from_slots(slots)
 
     def with_fields(self, asked: Mapping[Field, Asked] | Mapping[str, Asked]) -> Match:
-        """This match with further fields, which replace conditions on the same bits."""
+        """Return this match with more fields. The new fields replace existing conditions on the same bits."""
         slots = {at: (value, mask) for at, value, mask in self.terms}
         for at, value, mask in Match.of(asked).terms:
             old_value, old_mask = slots.get(at, (0, 0))
@@ -43,7 +45,9 @@ class Match(Value, frozen=True, gc=False):
         return from_slots(slots)
 
     def items(self) -> Iterator[tuple[Field, tuple[int, int]]]:
-        """The fields with value and mask, named according to the packet's type."""
+        """Yield each matched field with its value and mask. Where protocols share a slot, the matched protocol decides the field, such
+        as `udp_src` or `tcp_src`.
+        """
         names = _names(self)
         for at, value, mask in self.terms:
             for field in names.get(at) or _SPLIT.get(at, ()):
@@ -72,7 +76,7 @@ class Match(Value, frozen=True, gc=False):
         return 0
 
     def matches(self, flow: PacketFields) -> bool:
-        """Whether a packet with this flow matches."""
+        """Whether the packet whose fields are `flow` matches."""
         return all(flow[at] & mask == value for at, value, mask in self.terms)
 
     def __len__(self) -> int:
@@ -102,7 +106,7 @@ def ask_field(slots: dict[int, tuple[int, int]], field: Field, value: int, mask:
 
 
 def from_slots(slots: Mapping[int, tuple[int, int]]) -> Match:
-    """The match for values and masks by slot; values have no bits outside their masks."""
+    """Build a match from a mapping of slots to (value, mask). The values must have no bits outside their masks."""
     return Match(tuple([(at, value, mask) for at, (value, mask) in sorted(slots.items()) if mask]))
 
 
@@ -111,7 +115,7 @@ def _fields(*names: str) -> tuple[Field, ...]:
 
 
 def _split() -> dict[int, tuple[Field, ...]]:
-    """For each slot, the fields that together cover it if the packet's type is unknown."""
+    """For each slot, the fields that together cover its bits. They are the default when the match does not determine the protocol."""
     first: dict[int, tuple[Field, ...]] = {}
     for field in ALL_FIELDS:
         if field.parts == 1:
@@ -152,7 +156,7 @@ _PACKET_TYPES: dict[Need, tuple[tuple[int, ...], int | None]] = {
     Need.IPV6: ((ETH_IPV6,), None), Need.ICMPV4: ((ETH_IPV4,), 1), Need.ICMPV6: ((ETH_IPV6,), 58), Need.TCP: (_IP, 6), Need.UDP: (_IP, 17),
     Need.SCTP: (_IP, 132),
 }  # fmt: skip
-"""The Ethernet types and the IP protocol that a prerequisite asks for."""
+"""For each prerequisite, the Ethernet types and the IP protocol that satisfy it."""
 _ND_TYPES = {Need.ND: (135, 136), Need.ND_SOLICIT: (135,), Need.ND_ADVERT: (136,)}
 
 PREREQUISITE_SLOTS = frozenset((slot.CT_STATE, slot.VLAN_TCI, slot.ETH_TYPE, slot.NW_PROTO, slot.TP_SRC, slot.TP_DST))
@@ -186,7 +190,7 @@ _NEEDS = {
     **dict.fromkeys((slot.ND_TARGET, slot.ND_RESERVED, slot.ND_OPTIONS_TYPE), (Need.ND,)), slot.MPLS_LSE: (Need.MPLS,),
     slot.ARP_SHA: (Need.ARP, Need.ND_SOLICIT), slot.ARP_THA: (Need.ARP, Need.ND_ADVERT),
 }  # fmt: skip
-"""For each header slot, the prerequisites of which a match must meet one in order to use the slot."""
+"""The prerequisites of each slot that holds a protocol header field. A match may use the slot if it meets at least one of them."""
 
 
 def normalized(match: Match) -> Match:

@@ -1,4 +1,4 @@
-"""All messages between controller and switch, collected from `messages`. A command line imports only the families that it needs."""
+"""Re-exports all OpenFlow message classes from `messages`. Command-line tools import only the modules of `messages` that they need."""
 
 from __future__ import annotations
 

@@ -56,9 +56,10 @@ class Printing(Value, frozen=True):
 
 
 class WireForm:
-    """The encoding of a message in some versions; see `WireLayout` for parts and conversions.
+    """The encoding of a message in a range of OpenFlow versions. `WireLayout` explains the arguments `parts` and `conversions`.
 
-    `when` selects the messages that use this form. `quick` is a faster encoder for high-volume messages, which writes the same bytes.
+    `when` selects the messages that use this form. `quick` is a faster encoder for high-volume messages; it must write the same
+    bytes.
     """
 
     layout: WireLayout
@@ -91,7 +92,7 @@ class WireForm:
         except (error, IndexError):
             end = -1
         except RecursionError:
-            raise OpenFlowError(Fault.OFPBAC_TOO_MANY, "nested too deeply") from None
+            raise OpenFlowError(Fault.OFPBAC_TOO_MANY, "message is nested too deeply") from None
         if end != len(data):
             raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"received {self.name} with incorrect length {len(data)}", "ofp_msgs")
         return message
@@ -135,7 +136,9 @@ def _choose(message: Message, version: int, prefer: Collection[str]) -> WireForm
 
 
 def encode_parts(message: Message, version: int, xid: int, prefer: Collection[str] = ()) -> list[bytes]:
-    """Encode a message. An oversized multipart message is split into several; its entries must be its first attribute."""
+    """Encode a message as one or more buffers. A multipart message that exceeds the size limit is split; for that, its entries must be
+    the first attribute of its class.
+    """
     try:
         return [encode(message, version, xid, prefer)]
     except OpenFlowError as problem:
@@ -146,7 +149,8 @@ def encode_parts(message: Message, version: int, xid: int, prefer: Collection[st
     if len(entries) <= 1:
         import logging
 
-        # Only a flow can exceed the limit, when it is dumped in a version with longer actions. Skip it, and send the other flows.
+        # A single entry is too large. That happens only to a flow that is dumped in a version with longer actions. Skip it, so that
+        # the other flows are still sent.
         logging.getLogger("ofp_flow").warning("Flow exceeded the maximum flow statistics reply size and was excluded from the response set")
         return [encode(replace(message, **{name: ()}), version, xid, prefer)]
     first = replace(message, **{name: entries[: len(entries) // 2], "more": True})
@@ -179,8 +183,8 @@ def find_form(data: bytes) -> tuple[WireForm, int]:
     try:
         key, size = _header(data)
     except error:
-        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"headers in {len(data)} bytes") from None
-    # Hello, error and echo are the same in all versions, also in future ones.
+        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"message of {len(data)} bytes is too short for its headers") from None
+    # Hello, error and echo are the same in all versions, so decode those of a future version as OpenFlow 1.5.
     version = min(data[0], OF15) if data[1] < _VENDOR_MESSAGE else data[0]
     while True:
         for form in _by_header.get(key, ()):
@@ -202,10 +206,10 @@ def _unknown(data: bytes, direction: str, vendor: int, number: int) -> OpenFlowE
 def decode(data: bytes) -> tuple[int, int, Message]:
     """Decode a whole message: version, transaction id, message. Raises nothing but OpenFlowError, whatever the bytes."""
     if len(data) < HEAD.size:
-        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"{len(data)} bytes where a message has 8")
+        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"message of {len(data)} bytes is shorter than the 8-byte header")
     version, _, size, xid = HEAD.unpack_from(data)
     if size != len(data):
-        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"a message of {size} bytes in {len(data)}")
+        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"bad length: the header says {size} bytes, but the message has {len(data)}")
     form, start = find_form(data)
     return version, xid, form.read(data, start)
 

@@ -8,7 +8,9 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     Names = Mapping[int, str] | None
-    """Names for printing and parsing. A port's key is its number; a table's key is its number plus `TABLE_NAMES`."""
+    """The names of ports and tables, for printing and parsing. A port's key is its number; a table's key is its number plus
+    `TABLE_NAMES`.
+    """
 
 TABLE_NAMES = 1 << 16
 
@@ -24,7 +26,7 @@ ALL = 0xFFFC
 CONTROLLER = 0xFFFD
 LOCAL = 0xFFFE
 NONE = 0xFFFF
-"""No port; in requests this is called ANY."""
+"""No port. In the filter of a request, this number is called ANY and selects all ports."""
 
 RESERVED: dict[str, int] = {
     "UNSET": UNSET, "IN_PORT": IN_PORT, "TABLE": TABLE, "NORMAL": NORMAL, "FLOOD": FLOOD, "ALL": ALL,
@@ -76,7 +78,7 @@ def _named(text: str, names: Names, first: int) -> int | None:
 
 
 def parse_port(text: str, names: Names = None, error: str = "{}: unknown or out of range port") -> int:
-    """The port with this name or number; ValueError with the text `error` if there is none."""
+    """Parse a port name or number. Raises ValueError with the text `error` if it is unknown or out of range."""
     try:
         number = int(text, 10 if text.isdecimal() else 0)
         port: int | None = number if number <= NONE else from_wide(number)
@@ -88,7 +90,7 @@ def parse_port(text: str, names: Names = None, error: str = "{}: unknown or out 
 
 
 def parse_table(text: str, names: Names = None, error: str = 'unknown table "{}"') -> int:
-    """The table with this name or number; ValueError with the text `error` if there is none."""
+    """Parse a table name or number. Raises ValueError with the text `error` if it is unknown or out of range."""
     table = int(text) if text.isdecimal() and len(text) < 10 else _named(text, names, TABLE_NAMES)
     if table is None or table > 0xFF:
         raise ValueError(error.format(text))

@@ -1,4 +1,4 @@
-"""The groups, meters and tunnel options that a flow refers to, which a switch must have before it accepts the flow."""
+"""Finds the groups, meters and tunnel options that a flow refers to. They must exist before the switch accepts the flow."""
 
 from __future__ import annotations
 
@@ -57,6 +57,8 @@ def _operands(kind: type[Value]) -> tuple[str, ...]:
 def check_option(mappings: Mapping[int, TlvMapping], index: int, bits: int) -> None:
     """Raise `OpenFlowError` if `tun_metadata<index>` is not mapped to an option, or the option is shorter than `bits`."""
     if index not in mappings:
-        raise OpenFlowError(Fault.NXFMFC_INVALID_TLV_FIELD, f"tun_metadata{index} has no option")
+        raise OpenFlowError(Fault.NXFMFC_INVALID_TLV_FIELD, f"tun_metadata{index} is not mapped to a Geneve option")
     if bits > 8 * mappings[index].length:
-        raise OpenFlowError(Fault.OFPBAC_BAD_SET_LEN, f"tun_metadata{index} has {mappings[index].length} bytes")
+        raise OpenFlowError(
+            Fault.OFPBAC_BAD_SET_LEN, f"tun_metadata{index} has only {mappings[index].length} bytes, but {bits} bits are used"
+        )

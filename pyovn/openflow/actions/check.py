@@ -81,13 +81,15 @@ class Consistency:
 
     def __init__(self, match: Match, table: int = act.THIS_TABLE) -> None:
         self.is_strict = True
-        """Whether the match guarantees the header of every action. Only OpenFlow 1.0 allows actions whose header may be missing."""
+        """Whether the match guarantees every header that the actions use. Only OpenFlow 1.0 allows an action on a header that may be
+        missing.
+        """
         self._match, self._table = match, table
         self._tags = 1 if match.at(slot.VLAN_TCI) & slot.VLAN_PRESENT else 0
 
     def checked(self, actions: Actions) -> Actions:
-        """Check the actions, and raise `OpenFlowError` for one that cannot work. Returns the actions with `is_tagged` and `knows_protocol`
-        filled in, which are needed to encode OpenFlow 1.0 actions in later versions.
+        """Check the actions, and raise `OpenFlowError` for an action that cannot work with the match. Returns the actions with
+        `is_tagged` and `knows_protocol` filled in; both are needed to encode OpenFlow 1.0 actions in later versions.
         """
         found = tuple([self._step(action) for action in actions])
         return actions if found == actions else found
@@ -174,7 +176,7 @@ class Consistency:
             if not self._has(_ALG_NEEDS.get(action.alg, Need.IP)) or (action.commit and self._match.at(slot.CT_STATE) & CT_INVALID):
                 raise OpenFlowError(Fault.OFPBAC_MATCH_INCONSISTENT, format_action(action))
             if isinstance(action.zone, Subfield):
-                # If the zone comes from a field, Open vSwitch does not check the nested actions. OVN relies on that.
+                # If the zone comes from a field, skip checking the nested actions, as Open vSwitch does. OVN's flows rely on that.
                 self._use(action.zone, "source")
                 return action
         before = self._match, self._tags, self.is_strict

@@ -31,12 +31,14 @@ _NICIRA10 = {"set_mpls_label": 30, "set_mpls_tc": 31, "set_mpls_ttl": 25}
 _TYPES = {version: action_types(version) for version in (OF10, OF11, OF12)}
 _WORDS = {name: word for word, name in MODIFIERS.items() if name != "nw_ttl" and "mpls" not in name}
 _WORDS |= {"udp_src": "mod_tp_src", "udp_dst": "mod_tp_dst"}
-"""The actions that replace Set-Field before OpenFlow 1.2."""
+"""For each field, the name of the action that sets it before OpenFlow 1.2, where Set-Field does not exist."""
 
 MAX_REMEMBERED = 4096
 _encoded: dict[tuple[Field, int, int, int], bytes] = {}
 _decoded: dict[bytes, SetField] = {}
-"""Caches of recent Set-Field actions. A flooding flow has two such actions per port, and is sent again whenever a port is added."""
+"""Caches of recently encoded and decoded Set-Field actions. A flow that floods to a logical switch's ports has two such actions per
+port, and is sent again whenever a port is added.
+"""
 
 
 @encodes(SetField)
@@ -78,7 +80,7 @@ def _decode_set_field(data: bytes, version: int) -> Action:
             _decoded.clear()
         action = _decoded[data] = decode_written_entry(data, 4)
     if action.mask != action.field.full and version < OF15:
-        raise OpenFlowError(Fault.OFPBAC_BAD_SET_MASK, "Set-Field has a mask from OpenFlow 1.5 on")
+        raise OpenFlowError(Fault.OFPBAC_BAD_SET_MASK, "Set-Field with a mask requires OpenFlow 1.5")
     return action
 
 
@@ -102,9 +104,9 @@ def _value(data: bytes, field: Field) -> int:
     at = 10 + -10 % field.size if data[0] == 0xFF else 4
     value = int.from_bytes(data[at : at + field.size])
     if not 0 <= len(data) - at - field.size < 8:
-        raise OpenFlowError(Fault.OFPBAC_BAD_LEN, f"action for {field.name} of {len(data)} bytes")
+        raise OpenFlowError(Fault.OFPBAC_BAD_LEN, f"bad length {len(data)} for an action that sets {field.name}")
     if value & ~field.full:
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"{field.name}={value}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"value {value} is out of range for {field.name}")
     return value
 
 
@@ -128,7 +130,9 @@ _register("set_vlan_pcp", lambda data, version: SetVlanPcp(_value(data, FIELDS["
 
 @encodes(SetVlanVid, SetVlanPcp)
 def _encode_vlan(action: SetVlanVid | SetVlanPcp, version: int) -> bytes:
-    """From OpenFlow 1.1 on, only an existing tag can be set, so one is pushed first if there may be none."""
+    """From OpenFlow 1.1 on, the VLAN id and priority can be set only in an existing tag, so push a tag first if the packet may be
+    untagged.
+    """
     field, value = (FIELDS["vlan_vid"], action.vid) if isinstance(action, SetVlanVid) else (FIELDS["vlan_pcp"], action.pcp)
     push = encode_actions((PushVlan(),), version) if action.pushes and not action.is_tagged else b""
     if version >= OF12:

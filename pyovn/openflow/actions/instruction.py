@@ -1,7 +1,7 @@
 """Encodes and decodes instructions (OpenFlow 1.5.1, 7.2.5).
 
-A flow's instructions are one tuple here: the actions to apply immediately, and instruction objects. In OpenFlow 1.5 the meter is an
-action.
+In memory, a flow's instructions are one flat tuple: the actions of Apply-Actions, and one object for each other instruction. In
+OpenFlow 1.5 the meter is an action, not an instruction.
 """
 
 from __future__ import annotations
@@ -27,13 +27,15 @@ INSTRUCTION_ORDER: dict[type, int] = {Meter: 0, ClearActions: 2, WriteActions: 3
 
 _MAX_KEPT, _MAX_KEPT_BYTES = 1 << 14, 512
 _decoded: dict[tuple[bytes, int], Actions | None] = {}
-"""A cache of instructions that were decoded twice. The entry is None after the first time, because most never recur."""
+"""A cache of decoded instructions, keyed by bytes and version. Most never recur, so the first occurrence stores only None and the
+second stores the result.
+"""
 _kept: dict[tuple[int, int], tuple[Actions, bytes]] = {}
 """A cache of encoded instructions, keyed by the `id` of their actions. It keeps the actions alive, so that the `id` is not reused."""
 
 
 def encode_instructions(actions: Actions, version: int) -> bytes:
-    """The instructions for `actions`, in the order in which they run. The result is cached: many flows share their actions."""
+    """Encode `actions` as instructions, in their order of execution. The result is cached, because many flows share their actions."""
     key = id(actions), version
     known = _kept.get(key)
     if known is None:
@@ -48,19 +50,19 @@ def _encode(actions: Actions, version: int) -> bytes:
         return encode_actions(actions, version)
     if version < OF13:
         actions = tuple(action for action in actions if type(action) is not Meter)
-    around: list[Action] | None = None
+    instructions: list[Action] | None = None
     for action in actions:
         if type(action) in INSTRUCTION_ORDER and not (type(action) is Meter and version >= OF15):
-            around = around or []
-            around.append(action)
-    if around is None:
+            instructions = instructions or []
+            instructions.append(action)
+    if instructions is None:
         return _apply(actions, version) if actions else b""
-    plain = tuple(action for action in actions if action not in around)
-    parts = {INSTRUCTION_ORDER[type(action)]: _encode_one(action, version) for action in around}
-    if len(parts) < len(around):
+    applied = tuple(action for action in actions if action not in instructions)
+    parts = {INSTRUCTION_ORDER[type(action)]: _encode_one(action, version) for action in instructions}
+    if len(parts) < len(instructions):
         raise OpenFlowError(Fault.OFPBIC_DUP_INST, "the same instruction twice")
-    if plain:
-        parts[1] = _apply(plain, version)
+    if applied:
+        parts[1] = _apply(applied, version)
     return b"".join(parts[place] for place in sorted(parts))
 
 
@@ -87,7 +89,7 @@ def _encode_one(action: Action, version: int) -> bytes:
 
 
 def decode_instructions(data: bytes, version: int) -> Actions:
-    """Decode instructions into one tuple in order of execution. Flows with the same instructions share it."""
+    """Decode instructions into one tuple in order of execution. Flows with the same instructions share the tuple, to save memory."""
     actions = _decoded.get((data, version))
     if actions is None:
         if len(_decoded) >= _MAX_KEPT:
@@ -108,7 +110,7 @@ def _decode(data: bytes, version: int) -> Actions:
     while at < len(data):
         kind, size = _HEAD.unpack_from(data, at)
         if size < 8 or size % 8 or at + size > len(data):
-            raise OpenFlowError(Fault.OFPBIC_BAD_LEN, f"instruction of {size} bytes in {len(data) - at}")
+            raise OpenFlowError(Fault.OFPBIC_BAD_LEN, f"bad instruction length {size}, with {len(data) - at} bytes left")
         position, actions = _decode_one(data[at : at + size], kind, version)
         if position in parts:
             raise OpenFlowError(Fault.OFPBIC_DUP_INST, "the same instruction twice")
@@ -123,7 +125,7 @@ _SIZES = {_GOTO_TABLE: 8, _WRITE_METADATA: 24, _CLEAR: 8, _METER_KIND: 8}
 def _decode_one(data: bytes, kind: int, version: int) -> tuple[int, Actions]:
     """Decode one instruction. Returns its position in the order of execution, and its actions."""
     if kind in _SIZES and len(data) != _SIZES[kind]:
-        raise OpenFlowError(Fault.OFPBIC_BAD_LEN, f"instruction {kind} of {len(data)} bytes")
+        raise OpenFlowError(Fault.OFPBIC_BAD_LEN, f"bad length {len(data)} for an instruction of type {kind}")
     if kind == _APPLY:
         return 1, decode_actions(data[8:], version)
     if kind == _WRITE:
@@ -137,4 +139,4 @@ def _decode_one(data: bytes, kind: int, version: int) -> tuple[int, Actions]:
         return 4, (WriteMetadata(value, mask),)
     if kind == _METER_KIND and version < OF15:
         return 0, (Meter(_METER.unpack(data)[2]),)
-    raise OpenFlowError(Fault.OFPBIC_BAD_EXPERIMENTER if kind == 0xFFFF else Fault.OFPBIC_UNKNOWN_INST, f"instruction of type {kind}")
+    raise OpenFlowError(Fault.OFPBIC_BAD_EXPERIMENTER if kind == 0xFFFF else Fault.OFPBIC_UNKNOWN_INST, f"unknown instruction type {kind}")

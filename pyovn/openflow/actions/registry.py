@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from pyovn.openflow.action import Action, Actions
 
     Encoder = Callable[[Any, int], bytes]
-    """Encodes an action for a version, with header and padding."""
+    """A function that encodes an action for an OpenFlow version, with header and padding."""
     Decoder = Callable[[bytes, int], Action]
-    """Decodes a whole action of a version."""
+    """A function that decodes one action, including its header, for an OpenFlow version."""
     D = TypeVar("D", bound=Decoder)
     E = TypeVar("E", bound=Encoder)
     Key = TypeVar("Key")
@@ -28,7 +28,7 @@ ENCODERS: dict[type, Encoder] = {}
 STANDARD: dict[tuple[int, bool], Decoder] = {}
 """The decoders of standard actions, keyed by type and by whether the version is 1.0."""
 VENDOR: dict[int, Decoder] = {}
-"""Nicira's actions by subtype."""
+"""The decoders of Nicira's actions, keyed by subtype."""
 
 EXPERIMENTER = 0xFFFF
 ONF_COPY_FIELD = 3200
@@ -98,7 +98,7 @@ def standard(number: int, body: bytes) -> bytes:
 
 
 def encode_actions(actions: Actions, version: int) -> bytes:
-    """The bytes of an action list; OpenFlowError for an action that the version does not have."""
+    """Encode an action list. Raises `OpenFlowError` for an action that the version does not have."""
     try:
         return b"".join([ENCODERS[type(action)](action, version) for action in actions])
     except KeyError as missing:
@@ -114,7 +114,7 @@ _nesting = ContextVar("nesting", default=0)
 
 
 def decode_actions(data: bytes, version: int) -> Actions:
-    """Decode an action list; OpenFlowError names an invalid action."""
+    """Decode an action list. Raises `OpenFlowError` for an invalid action."""
     depth = _nesting.get()
     if depth > MAX_NESTING:
         raise OpenFlowError(Fault.OFPBAC_TOO_MANY, f"actions are nested more than {MAX_NESTING} deep")
@@ -136,19 +136,19 @@ def decode_action(data: bytes, version: int) -> Action:
             raise error
         return (STANDARD.get((kind, version == 1)) or _decoder(data, kind, version))(data, version)
     except error:
-        raise OpenFlowError(Fault.OFPBAC_BAD_LEN, f"action of {len(data)} bytes that begins with {data[:4].hex()}") from None
+        raise OpenFlowError(Fault.OFPBAC_BAD_LEN, f"bad length {len(data)} for an action with header {data[:4].hex()}") from None
 
 
 def _decoder(data: bytes, kind: int, version: int) -> Decoder:
     if kind != EXPERIMENTER:
         decoder = registered(STANDARD, (kind, version == 1))
         if decoder is None:
-            raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, f"action of type {kind}")
+            raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, f"unknown action type {kind}")
         return decoder
     experimenter, subtype = _NICIRA_BODY.unpack_from(data, 4)
     if experimenter != NICIRA and (experimenter, subtype) != (ONF, ONF_COPY_FIELD):
-        raise OpenFlowError(Fault.OFPBAC_BAD_VENDOR, f"action of experimenter {experimenter:#x}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_VENDOR, f"action has unknown experimenter id {experimenter:#x}")
     decoder = registered(VENDOR, subtype)
     if decoder is None:
-        raise OpenFlowError(Fault.OFPBAC_BAD_VENDOR_TYPE, f"Nicira action of type {subtype}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_VENDOR_TYPE, f"unknown Nicira action subtype {subtype}")
     return decoder

@@ -53,7 +53,7 @@ def _decode_output10(data: bytes, version: int) -> Action:
 
 def _output(port: int, max_len: int) -> Output:
     if ports.MAX <= port < ports.IN_PORT or port == ports.NONE:
-        raise OpenFlowError(Fault.OFPBAC_BAD_OUT_PORT, f"output to port {format_port(port)}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_OUT_PORT, f"invalid output port {format_port(port)}")
     return Output(port, max_len)
 
 
@@ -89,7 +89,7 @@ def _encode_meter(action: Meter, version: int) -> bytes:
 def _encode_instruction(action: WriteActions | ClearActions, version: int) -> bytes:
     """OpenFlow 1.0 cannot express Write-Actions or Clear-Actions, so they are encoded as nothing."""
     if version != OF10:
-        raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, f"{type(action).__name__} is an instruction")
+        raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, f"{type(action).__name__} is an instruction, not an action")
     return b""
 
 
@@ -97,7 +97,7 @@ def _encode_instruction(action: WriteActions | ClearActions, version: int) -> by
 def _encode_goto_table(action: GotoTable, version: int) -> bytes:
     """OpenFlow 1.0 has no Goto-Table, so encode it as a resubmit."""
     if version != OF10:
-        raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, "GotoTable is an instruction")
+        raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, "GotoTable is an instruction, not an action")
     return encode_actions((Resubmit(ports.IN_PORT, action.table),), version)
 
 
@@ -174,7 +174,7 @@ def _encode_dec_mpls_ttl(action: DecMplsTtl, version: int) -> bytes:
 def _decode_push_vlan(data: bytes, version: int) -> Action:
     eth_type = _SHORT.unpack(data)[2]
     if eth_type not in (0x8100, 0x88A8):
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"push_vlan with Ethernet type {eth_type:#06x}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"push_vlan needs Ethernet type 0x8100 or 0x88a8, not {eth_type:#06x}")
     return PushVlan(eth_type)
 
 
@@ -196,7 +196,7 @@ def _decode_nicira_push_mpls(data: bytes, version: int) -> Action:
 
 def _mpls_type(eth_type: int) -> int:
     if eth_type not in (0x8847, 0x8848):
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"push_mpls with Ethernet type {eth_type:#06x}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"push_mpls needs Ethernet type 0x8847 or 0x8848, not {eth_type:#06x}")
     return eth_type
 
 
@@ -237,5 +237,5 @@ def _decode_dec_ttl_controllers(data: bytes, version: int) -> Action:
     count = int.from_bytes(data[10:12], "big")
     ids = data[16 : 16 + 2 * count]
     if len(ids) < 2 * count:
-        raise OpenFlowError(Fault.OFPBAC_BAD_LEN, f"{count} controllers in {len(data)} bytes")
+        raise OpenFlowError(Fault.OFPBAC_BAD_LEN, f"dec_ttl of {len(data)} bytes is too short for {count} controller ids")
     return DecTtl(tuple(int.from_bytes(ids[n : n + 2], "big") for n in range(0, len(ids), 2)))

@@ -1,4 +1,4 @@
-"""Messages that delete tracked connections."""
+"""Nicira's messages that flush connection tracking entries."""
 
 from __future__ import annotations
 
@@ -53,6 +53,7 @@ class CtFlush(Message, frozen=True):
 
 
 def _toggle_prefix(members: Members) -> None:
+    """Add the IPv4-mapped prefix to IPv4 addresses, or remove it. On the wire, all addresses have 128 bits."""
     for name in _SIDES if members["family"] == 4 else ():
         ends = {end: getattr(members[name], end) for end in ("src", "dst")}
         members[name] = replace(members[name], **{end: address ^ _MAPPED for end, address in ends.items() if address is not None})
@@ -62,7 +63,7 @@ def _read(members: Members, version: int) -> None:
     addresses = (address for name in _SIDES for address in (members[name].src, members[name].dst) if address is not None)
     families = {4 if address & ~ONES32 == _MAPPED else 6 for address in addresses}
     if len(families) > 1:
-        raise OpenFlowError(Fault.OFPBPC_BAD_VALUE, "a connection of two address families")
+        raise OpenFlowError(Fault.OFPBPC_BAD_VALUE, "the filter mixes IPv4 and IPv6 addresses")
     members["family"] = max(families, default=0)
     _toggle_prefix(members)
     for name, full in _MASKED.items():

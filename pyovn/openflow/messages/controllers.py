@@ -31,7 +31,7 @@ _KINDS: dict[str, tuple[str, ...]] = {
     "ROLE_STATUS": _ROLE_REASONS, "TABLE_STATUS": ("", "", "", "vacancy_down", "vacancy_up"),
     "REQUESTFORWARD": ("group_mod_request", "meter_mod_request"),
 }  # fmt: skip
-"""The names of each asynchronous message's reasons, in the order of the attributes of `AsyncConfig`."""
+"""For each type of asynchronous message, the names of its reason codes. The types are in the order of the attributes of `AsyncConfig`."""
 
 
 class Role(IntEnum):
@@ -56,7 +56,7 @@ class RoleReply(Message, frozen=True):
 
 
 class RoleStatus(Message, frozen=True):
-    """The controller's role was changed, for example by another controller (OpenFlow 1.4)."""
+    """Notifies a controller that its role was changed, for example by another controller (OpenFlow 1.4)."""
 
     role: Role
     reason: int
@@ -113,7 +113,7 @@ class GetAsyncReply(Message, frozen=True):
 
 
 class RequestForward(Message, frozen=True):
-    """Another controller has changed a group or a meter."""
+    """Notifies a controller that another controller has changed a group or a meter."""
 
     message: GroupMod | MeterMod
 
@@ -139,14 +139,14 @@ class _AsyncProperties(WirePart):
             if kind >= 2 * len(_KINDS):
                 raise OpenFlowError(Fault.OFPACFC_UNSUPPORTED, f"unknown async config property type {kind}", "ofp_connection")
             if len(payload) != 4:
-                raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"property {kind} of {len(payload)} bytes")
+                raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"async config property {kind} has {len(payload)} bytes instead of 4")
             mask, allowed = int.from_bytes(payload), _allowed(kind, version)
             if mask & ~allowed and self._strict:
                 fact = f"bad value {mask:#x} for {list(_KINDS)[kind // 2]} (allowed mask {allowed:#x})"
                 raise OpenFlowError(Fault.OFPACFC_INVALID, fact, "ofp_connection")
             masks[kind ^ 1] = mask & allowed
-        places = range(2 * len(_KINDS))
-        members.update(config=_config([masks.get(at, 0) for at in places]), kept=tuple(at for at in places if at not in masks))
+        indexes = range(2 * len(_KINDS))
+        members.update(config=_config([masks.get(at, 0) for at in indexes]), kept=tuple(at for at in indexes if at not in masks))
         return len(data)
 
     def write(self, members: Members, version: int) -> bytes:

@@ -69,7 +69,8 @@ def _write(members: Members, version: int) -> None:
 def _text(m: Error, how: Printing) -> str:
     if m.name.startswith("OFPHFC"):
         return f" {m.name}\n" + "".join(chr(byte) if 32 <= byte < 127 and byte not in b'\\"' else f"\\{byte:03o}" for byte in m.data)
-    # An error is never sent in reply to an error, so print a quoted request of that type in hexadecimal instead of decoding it.
+    # If the quoted request is itself an error message, print it in hexadecimal instead of decoding it: errors are never sent in reply
+    # to errors.
     return f" {m.name}\n{hex_dump(m.data) if m.data[1:2] == how.data[1:2] else format_bytes(m.data, replace(how, verbosity=1))}"
 
 

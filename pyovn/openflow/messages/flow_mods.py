@@ -82,9 +82,11 @@ def _read(members: Members, version: int) -> None:
     flags = members["flags"]
     if version == OF10 and flags & _EMERGENCY:
         expires = members["idle_timeout"] or members["hard_timeout"]
-        raise OpenFlowError(Fault.OFPFMFC_BAD_EMERG_TIMEOUT if expires else Fault.OFPFMFC_TABLE_FULL, "there is no emergency table")
+        raise OpenFlowError(
+            Fault.OFPFMFC_BAD_EMERG_TIMEOUT if expires else Fault.OFPFMFC_TABLE_FULL, "the emergency flow table is not supported"
+        )
     if flags & ~_FLAGS[version]:
-        raise OpenFlowError(Fault.OFPFMFC_BAD_FLAGS, f"flags {flags:#x}")
+        raise OpenFlowError(Fault.OFPFMFC_BAD_FLAGS, f"unknown bits in flow_mod flags {flags:#x}")
     members["may_add"] = version < OF12 and members["command"] in MODIFIES and not members.get("cookie_mask")
 
 
@@ -96,7 +98,7 @@ def _read_cookie10(members: Members, version: int) -> None:
     """Interpret OpenFlow 1.0's cookie field as the cookie to set. All ones means that modified flows keep their cookies."""
     cookie, is_addition = members["own_cookie"], members["command"] is FlowCommand.ADD
     if is_addition and members.get("cookie_mask"):
-        raise OpenFlowError(Fault.NXBRC_NXM_INVALID, "a new flow cannot match a cookie")
+        raise OpenFlowError(Fault.NXBRC_NXM_INVALID, "a flow_mod that adds a flow cannot have a cookie mask")
     if members["command"] in MODIFIES and cookie != ONES64:
         members["new_cookie"] = cookie
     if is_addition or (cookie != ONES64 and not members.get("cookie_mask")):
@@ -120,7 +122,7 @@ def _encode(m: FlowMod, version: int, xid: int) -> bytes:
 
 
 def normalized_with_log(match: Match, log: Callable[[str, str, str], object] | None) -> Match:
-    """Remove the match fields whose prerequisites are missing, and log if there were any."""
+    """Remove the match fields whose prerequisites are missing. If any are removed, log the match before and after."""
     normal = normalized(match)
     if log and normal is not match:
         for line in ("normalization changed ofp_match, details:", f" pre: {format_match(match)}", f"post: {format_match(normal)}"):
@@ -128,7 +130,7 @@ def normalized_with_log(match: Match, log: Callable[[str, str, str], object] | N
     return normal
 
 
-normalized_aloud = normalized_with_log  # The name in earlier releases.
+normalized_aloud = normalized_with_log  # The name of `normalized_with_log` in earlier releases.
 
 
 def _words(m: FlowMod, how: Printing) -> Iterator[str]:
@@ -164,7 +166,7 @@ def _literal_match(how: Printing) -> str:
 
 
 def _exact_first(members: Members, version: int) -> None:
-    """In OpenFlow 1.0, a match without wildcards has the highest priority."""
+    """Give an exact match the highest priority, as OpenFlow 1.0 requires."""
     from pyovn.openflow.wire import fixed_match
 
     if not any(fixed_match.encode_fixed(members["match"], OF10)[:4]):

@@ -1,4 +1,4 @@
-"""The parts that messages about flows share: matches in their four encodings, instructions, and OpenFlow 1.5's counters."""
+"""Wire encodings that the messages about flows share: matches in their four formats, instructions, and OpenFlow 1.5's counters."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 NO_BUFFER = 0xFFFFFFFF
 ALL_TABLES = 0xFF
 ANY_GROUP = 0xFFFFFFFF
-"""In a request: any group. `ALL_GROUPS` in a command means every group."""
+"""In a filter, this group id means "do not filter by group". In contrast, `ALL_GROUPS` in a command means every group."""
 ALL_GROUPS = 0xFFFFFFFC
 FLOW_FLAGS = ("send_flow_rem", "check_overlap", "reset_counts", "no_packet_counts", "no_byte_counts")
 """The names of a flow's flags, lowest bit first."""
@@ -50,7 +50,7 @@ class MatchPart(WirePart):
 
 
 def nxm(name: str = "match", *, loose: bool = False) -> CodedPart:
-    """The wire part for an NXM match, whose size in bytes is in the member `match_len`."""
+    """The `WirePart` for an NXM match. The message's `match_len` field holds the size of the match in bytes."""
     return CodedPart(
         name, lambda data, _: decode_fields(data, loose=loose), lambda match, _: encode_fields(match, oxm=False), "match_len", padded=True
     )
@@ -89,7 +89,7 @@ def _write_selection(members: Members, version: int) -> None:
 
 
 class OxsCounters(WirePart):
-    """Statistics as OXS entries (OpenFlow 1.5.1, 7.2.4.2), limited to the counters that the class has."""
+    """Encodes statistics as OXS entries (OpenFlow 1.5.1, 7.2.4.2). Only the counters that the message class has are written."""
 
     _ENTRIES = ((0, "duration_s:I duration_ns:I"), (1, "idle_s:I 4x"), (3, "flows:I"), (4, "packets:Q"), (5, "bytes:Q"))
 
@@ -100,7 +100,7 @@ class OxsCounters(WirePart):
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         size = int.from_bytes(data[at + 2 : at + 4])
         if size < 4 or at + size + -size % 8 > len(data):
-            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"counters of {size} bytes in {len(data) - at}")
+            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"bad OXS statistics length {size}, with {len(data) - at} bytes left")
         members.update(packets=ONES64, bytes=ONES64, flows=ONES32)
         counters, offset = data[at : at + size], 4
         while offset < size:

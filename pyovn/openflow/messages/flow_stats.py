@@ -136,7 +136,7 @@ def _plain(name: str, number: int, *parts: str | WirePart) -> WireForm:
 
 
 _IGNORED = CodedPart("is_plain", lambda data, version: False, lambda is_plain, version: b"")
-"""Skips the rest of a request, because some controllers append an empty list of counters."""
+"""Skips the bytes after the match in a flow statistics request, because some controllers append an empty list of counters."""
 for _kind, _name, _number in ((FlowStatsRequest, "FLOW request", 1), (AggregateRequest, "AGGREGATE request", 2)):
     declare(
         _kind,
@@ -148,7 +148,7 @@ for _kind, _name, _number in ((FlowStatsRequest, "FLOW request", 1), (AggregateR
 
 
 def _flows(*parts: str | WirePart, quick: Callable[[FlowStats, int], bytes] | None = None, **conversions: Conversion) -> CodedPart:
-    """The list of flows in a reply. `quick` is a faster encoder for one flow, which writes the same bytes as the parts."""
+    """Encode the list of flows in a reply. `quick` is a faster encoder for one flow; it must write the same bytes as `parts`."""
     layout = WireLayout(FlowStats, *parts, INSTRUCTIONS, **conversions)
     write = quick or layout.write
     return CodedPart("flows", layout.read_all, lambda flows, version: b"".join([write(flow, version) for flow in flows]))

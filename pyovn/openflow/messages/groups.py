@@ -1,4 +1,6 @@
-"""Groups. OpenFlow 1.1 to 1.4 have fixed buckets; 1.5, and Nicira's extension of 1.0, have buckets with ids and properties."""
+"""Messages about groups. In OpenFlow 1.1 to 1.4, a bucket is a fixed structure. In 1.5, and in Nicira's extension of 1.0, a bucket has
+an id and properties.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +50,7 @@ GROUP_TYPES = ("all", "select", "indirect", "ff")
 BUCKET_FIRST, BUCKET_LAST, BUCKET_ALL = 0xFFFFFFFD, 0xFFFFFFFE, 0xFFFFFFFF
 BUCKET_NAMES = {BUCKET_FIRST: "first", BUCKET_LAST: "last", BUCKET_ALL: "all"}
 _NETRONOME_SELECTION, _FORMER_SELECTION = bytes.fromhex("0000154d 00000001"), bytes.fromhex("00001540 00000001")
-"""The experimenter id and type of the selection method property. Open vSwitch 2.4 sent the second value."""
+"""The experimenter id and type of the selection method property. Open vSwitch 2.4 sent `_FORMER_SELECTION`, which is still accepted."""
 
 
 class GroupCommand(IntEnum):
@@ -80,8 +82,8 @@ class Bucket(Value, frozen=True):
 
 
 class GroupMod(Message, frozen=True):
-    """Add, modify or delete a group. `selection_method` is "" (the default), "dp_hash", or "hash", which hashes the `selection_fields` that
-    the packet has.
+    """Add, modify or delete a group. `selection_method` is "" (the default), "dp_hash" or "hash". "hash" uses those `selection_fields`
+    that are present in the packet.
     """
 
     command: GroupCommand
@@ -142,7 +144,9 @@ class GroupFeaturesRequest(Message, frozen=True):
 
 
 class GroupFeaturesReply(Message, frozen=True):
-    """For each group type: the maximum number of groups, and the bitmap of supported actions. All ones means all actions of the version."""
+    """The switch's group features. For each group type, `max_groups` has the maximum number of groups and `actions` has the bitmap of
+    supported actions. A bitmap of all ones means all actions of the version.
+    """
 
     types: int = 0xF
     capabilities: int = 0xF
@@ -190,7 +194,7 @@ class _SelectionMethod(WirePart):
 
     def write(self, members: Members, version: int) -> bytes:
         chosen = members["selection_fields"]
-        if isinstance(chosen, Match):  # Earlier releases took a `Match` here, so it is still accepted.
+        if isinstance(chosen, Match):  # Earlier releases took a `Match` as `selection_fields`, so still accept one.
             chosen = [(field, value) for field, value, _ in read_entries(encode_fields(chosen))]
         fields = b"".join(oxm_header(field).exact + bits.to_bytes(field.size) for field, bits in chosen)
         return _NETRONOME_SELECTION + self._head.write(members, version) + fields
@@ -198,7 +202,7 @@ class _SelectionMethod(WirePart):
 
 def _check_mod11(members: Members, version: int) -> None:
     if members["command"] in BUCKET_COMMANDS or members.get("selection_method"):
-        raise OpenFlowError(Fault.OFPGMFC_BAD_COMMAND, "single buckets and selection methods need OpenFlow 1.5")
+        raise OpenFlowError(Fault.OFPGMFC_BAD_COMMAND, "bucket commands and selection methods need OpenFlow 1.5")
 
 
 def _write_features(members: Members, version: int) -> None:

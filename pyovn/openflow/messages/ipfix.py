@@ -1,4 +1,4 @@
-"""The statistics of a switch's IPFIX exporters, to which `sample` actions send."""
+"""Messages that query the statistics of a switch's IPFIX exporters. An exporter receives the packets of `sample` actions."""
 
 from __future__ import annotations
 

@@ -109,12 +109,12 @@ class MeterFeaturesReply(Message, frozen=True):
 
 def _check_band(members: Members, version: int) -> None:
     if members["kind"] not in (DROP_BAND, REMARK_BAND):
-        raise OpenFlowError(Fault.OFPMMFC_BAD_BAND, f"band of type {members['kind']}")
+        raise OpenFlowError(Fault.OFPMMFC_BAD_BAND, f"unknown meter band type {members['kind']}")
 
 
 def _check_unit(members: Members, version: int) -> None:
     if members["flags"] & MeterFlag.KBPS and members["flags"] & MeterFlag.PKTPS and members["command"] is not MeterCommand.DELETE:
-        raise OpenFlowError(Fault.OFPMMFC_BAD_FLAGS, "a meter counts either kilobits or packets")
+        raise OpenFlowError(Fault.OFPMMFC_BAD_FLAGS, "a meter cannot have both the kbps and the pktps flag")
 
 
 def _id(meter_id: int) -> str:

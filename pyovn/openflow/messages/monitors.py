@@ -41,7 +41,7 @@ class RemovedReason(IntEnum):
 
 
 class FlowRemoved(Message, frozen=True):
-    """A flow with the flag `SEND_FLOW_REM` was removed."""
+    """Notifies a controller that a flow with the flag `SEND_FLOW_REM` was removed."""
 
     match: Match
     priority: int
@@ -57,7 +57,9 @@ class FlowRemoved(Message, frozen=True):
 
 
 class MonitorFlag(IntFlag):
-    """The events that a monitor reports, as in OpenFlow 1.4. With OWN, the controller's own changes are reported in full."""
+    """The events that a flow monitor reports, as in OpenFlow 1.4. With OWN, the controller's own changes are reported in full instead
+    of abbreviated.
+    """
 
     INITIAL = 1
     ADD = 2
@@ -172,7 +174,7 @@ class _OnfMatch(MatchPart):
 def _read_flags(members: Members, version: int) -> None:
     flags = members["flags"]
     if members.get("command") is not MonitorCommand.DELETE and (not flags & 0xE or flags >> (7 if version >= OF14 else 6)):
-        raise OpenFlowError(Fault.OFPMOFC_BAD_FLAGS, f"monitor with flags {flags:#x}")
+        raise OpenFlowError(Fault.OFPMOFC_BAD_FLAGS, f"invalid flow monitor flags {flags:#x}")
     members["flags"] = flags if version >= OF14 else flags & 31 | (flags & 32) << 1
 
 

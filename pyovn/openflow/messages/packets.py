@@ -40,8 +40,9 @@ class PacketInReason(IntEnum):
 
 
 class PacketIn(Message, frozen=True):
-    """A packet for the controller. `metadata` has its pipeline fields, such as `in_port`. `userdata` comes from the flow's `Controller`
-    action. `continuation` is the opaque state of a paused packet, which the controller returns in `Resume`.
+    """A packet that the switch sends to the controller. `metadata` has its pipeline fields, such as `in_port`. `userdata` comes from
+    the flow's `Controller` action. `continuation` is the opaque state of a paused packet; the controller returns that state in
+    `Resume`.
     """
 
     data: bytes
@@ -56,7 +57,7 @@ class PacketIn(Message, frozen=True):
 
 
 class PacketOut(Message, frozen=True):
-    """Run `actions` on a packet with input port `in_port`; `metadata` has further initial fields (OpenFlow 1.5)."""
+    """Run `actions` on a packet with input port `in_port`. `metadata` sets other pipeline fields before the actions run (OpenFlow 1.5)."""
 
     data: bytes
     actions: Actions
@@ -111,11 +112,11 @@ def _read_out(members: Members, version: int) -> None:
     if version >= OF15:
         terms = members["metadata"].terms
         if any(slot.ETH_SRC <= at < slot.REG0 for at, _, _ in terms):
-            raise OpenFlowError(Fault.OFPBRC_PIPELINE_FIELDS_ONLY, "packet-out with a field of a header")
+            raise OpenFlowError(Fault.OFPBRC_PIPELINE_FIELDS_ONLY, "packet-out metadata contains a packet header field")
         members["in_port"] = next((value for at, value, _ in terms if at == slot.IN_PORT), ports.UNSET)
         members["metadata"] = Match(tuple(term for term in terms if term[0] != slot.IN_PORT))
     if ports.MAX <= members["in_port"] < ports.CONTROLLER:
-        raise OpenFlowError(Fault.OFPBRC_BAD_PORT, f"packet-out from port {format_port(members['in_port'])}")
+        raise OpenFlowError(Fault.OFPBRC_BAD_PORT, f"packet-out has invalid input port {format_port(members['in_port'])}")
 
 
 def _write_out(members: Members, version: int) -> None:

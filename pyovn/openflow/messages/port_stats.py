@@ -52,7 +52,7 @@ class PortStats(Value, frozen=True):
     rx_crc_errors: int = 0
     collisions: int = 0
     custom: tuple[tuple[str, int], ...] = ()
-    """The device's own counters by name, from OpenFlow 1.4 on."""
+    """The driver-specific counters, as (name, value). Sent from OpenFlow 1.4 on."""
     rfc2819: tuple[int, ...] = ()
     """The RFC 2819 counters by packet size and kind. They are decoded, but never sent."""
 

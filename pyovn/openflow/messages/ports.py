@@ -65,7 +65,7 @@ class PortReason(IntEnum):
 
 
 class PortStatus(Message, frozen=True):
-    """A port was added, deleted or modified."""
+    """Notifies a controller that a port was added, deleted or modified."""
 
     reason: PortReason
     port: PortDesc

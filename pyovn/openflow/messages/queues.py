@@ -63,7 +63,7 @@ class QueueConfig(Value, frozen=True):
 
 
 class QueueConfigReply(Message, frozen=True):
-    """The rates of queues; before OpenFlow 1.4 it repeats the request's `port`."""
+    """The rates of queues. Before OpenFlow 1.4, the reply repeats the request's `port`."""
 
     queues: tuple[QueueConfig, ...] = ()
     port: int = ports.NONE

@@ -39,7 +39,7 @@ class BarrierRequest(Message, frozen=True):
 
 
 class BarrierReply(Message, frozen=True):
-    """All messages before the request have been processed."""
+    """The reply to a `BarrierRequest`: all messages before the request have been processed."""
 
 
 class SetFlowFormat(Message, frozen=True):
@@ -55,7 +55,9 @@ class FlowModTableId(Message, frozen=True):
 
 
 class FlowAge(Message, frozen=True):
-    """Asks whether the switch reports the ages of flows: it answers with an error if it does not."""
+    """Asks whether the switch supports Nicira's extension for the idle and hard ages of flows. A switch without it replies with an
+    error.
+    """
 
 
 def _read_hello(members: Members, version: int) -> None:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 FRAGMENT_MODES = ("normal", "drop", "reassemble", "nx-match")
 """The fragment handling modes, indexed by the lowest two bits of the configuration's flags."""
 INVALID_TTL_TO_CONTROLLER = 4
-"""A flag of the configuration before OpenFlow 1.3."""
+"""A bit of `flags` in `SetConfig` and `GetConfigReply`, before OpenFlow 1.3."""
 _CAPABILITIES = (
     "FLOW_STATS", "TABLE_STATS", "PORT_STATS", "GROUP_STATS", "", "IP_REASM", "QUEUE_STATS", "ARP_MATCH_IP", "PORT_BLOCKED", "BUNDLES",
     "FLOW_MONITORING",
@@ -36,8 +36,9 @@ class FeaturesRequest(Message, frozen=True):
 
 
 class FeaturesReply(Message, frozen=True):
-    """The switch's features. `capabilities` are the version's bits, by default those of Open vSwitch. Only OpenFlow 1.0 has `actions`, and
-    only versions before 1.3 have `ports`."""
+    """The switch's features. `capabilities` is a bitmap whose meaning depends on the version; None sends the capabilities of Open
+    vSwitch. Only OpenFlow 1.0 has `actions`, and only versions before 1.3 have `ports`.
+    """
 
     datapath_id: int
     tables: int = 254
@@ -48,7 +49,9 @@ class FeaturesReply(Message, frozen=True):
     ports: tuple[PortDesc, ...] = ()
 
     def has_all_ports(self, version: int) -> bool:
-        """Whether `ports` lists all of the switch's ports. It does not from OpenFlow 1.3 on, and may not if the message is full."""
+        """Whether `ports` is known to list all of the switch's ports. False from OpenFlow 1.3 on, and if the list has its maximum
+        length.
+        """
         return len(self.ports) < _MAX_PORTS.get(version, 0)
 
 
@@ -105,7 +108,7 @@ def _config(m: GetConfigReply | SetConfig, how: Printing) -> str:
 
 def _check_config(members: Members, version: int) -> None:
     if members["flags"] > (7 if version < OF13 else 3):
-        raise OpenFlowError(Fault.OFPSCFC_BAD_FLAGS, f"configuration with flags {members['flags']:#x}")
+        raise OpenFlowError(Fault.OFPSCFC_BAD_FLAGS, f"unknown bits in switch configuration flags {members['flags']:#x}")
 
 
 def _description(m: DescReply, how: Printing) -> str:

@@ -25,7 +25,9 @@ if TYPE_CHECKING:
 
 LAST_TABLE = 253
 _INSTRUCTIONS, _NEXT_TABLES, _WRITE_ACTIONS, _APPLY_ACTIONS, _MATCH, _WILDCARDS, _WRITE_FIELDS, _APPLY_FIELDS = range(0, 16, 2)
-"""The property types of a table. Each type plus one is the variant for the table-miss flow, used if that differs."""
+"""The types of table feature properties. The next higher type is the same property for the table-miss flow; it is sent only if its
+value differs.
+"""
 _INSTRUCTION_NAMES = {6: "meter", 4: "apply_actions", 5: "clear_actions", 3: "write_actions", 2: "write_metadata", 1: "goto_table"}
 _FIELDS10 = {
     0: "in_port", 1: "vlan_vid", 2: "eth_src", 3: "eth_dst", 4: "eth_type", 5: "nw_proto", 6: "tcp_src", 7: "tcp_dst", 13: "ip_src",
@@ -71,7 +73,7 @@ class TableFeatures(Value, frozen=True):
     max_entries: int = 1000000
     properties: tuple[tuple[int, bytes], ...] = ()
     command: int = 0
-    """In a request of OpenFlow 1.5: replace, modify, enable or disable."""
+    """The command in an OpenFlow 1.5 request: replace, modify, enable or disable."""
 
 
 class TableFeaturesRequest(Message, frozen=True):
@@ -89,6 +91,7 @@ class TableFeaturesReply(Message, frozen=True):
 
 
 def _everything(table: int, version: int) -> tuple[int, ...]:
+    """The `TableStats.abilities` of a table that supports all fields, actions and instructions."""
     if version == OF10:
         return (0x3FFFFF,)
     actions, instructions = all_action_bits(version), 0x3E if table < LAST_TABLE else 0x3C

@@ -72,7 +72,7 @@ class TableStatus(Message, frozen=True):
 def _check_vacancy(members: Members, version: int) -> None:
     down, up, _ = members["vacancy"] or (0, 0, 0)
     if not down <= up <= 100:
-        raise OpenFlowError(Fault.OFPBPC_BAD_VALUE, f"vacancy from {down} to {up} percent")
+        raise OpenFlowError(Fault.OFPBPC_BAD_VALUE, f"invalid vacancy thresholds {down} and {up}: need down <= up <= 100")
 
 
 def _switched(config: int, bit: int) -> str:

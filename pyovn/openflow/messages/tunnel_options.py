@@ -1,4 +1,4 @@
-"""The table that maps Geneve options to the fields `tun_metadata0` to `tun_metadata63`."""
+"""Messages that configure and query the TLV table, which maps Geneve options to the fields `tun_metadata0` to `tun_metadata63`."""
 
 from __future__ import annotations
 
@@ -56,9 +56,9 @@ class TlvTableReply(Message, frozen=True):
 def _check(members: Members, version: int) -> None:
     for mapping in members["mappings"]:
         if mapping.index >= slot.TUN_OPTIONS:
-            raise OpenFlowError(Fault.NXTTMFC_BAD_FIELD_IDX, f"tun_metadata{mapping.index}")
+            raise OpenFlowError(Fault.NXTTMFC_BAD_FIELD_IDX, f"there is no field tun_metadata{mapping.index}")
         if members["command"] is TlvCommand.ADD and (mapping.length % 4 or not 0 < mapping.length <= 124):
-            raise OpenFlowError(Fault.NXTTMFC_BAD_OPT_LEN, f"option of {mapping.length} bytes")
+            raise OpenFlowError(Fault.NXTTMFC_BAD_OPT_LEN, f"option length {mapping.length} is not a multiple of 4 from 4 to 124")
 
 
 def _table(mappings: Iterable[TlvMapping]) -> str:

@@ -55,7 +55,7 @@ def _encode_conjunction(action: Conjunction, version: int) -> bytes:
 def _decode_conjunction(data: bytes, version: int) -> Action:
     clause, clauses, conj_id = _CONJUNCTION.unpack_from(data, 10)
     if not 2 <= clauses <= 64 or clause >= clauses:
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"clause {clause + 1} of {clauses}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"conjunction clause {clause + 1} of {clauses} is out of range")
     return Conjunction(conj_id, clause + 1, clauses)
 
 

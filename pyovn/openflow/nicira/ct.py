@@ -43,7 +43,7 @@ def _decode_ct(data: bytes, version: int) -> Action:
         raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, "ct(force) without commit")
     source = subfield_of(header, zone) if header else zone
     if isinstance(source, Subfield) and source.bits != 16:
-        raise OpenFlowError(Fault.OFPBAC_BAD_SET_LEN, f"a zone has 16 bits, not {source.bits}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_SET_LEN, f"a conntrack zone field must have 16 bits, not {source.bits}")
     actions = decode_actions(data[24:], version)
     return Ct(bool(flags & _COMMIT), bool(flags & _FORCE), source, table, alg, actions)
 
@@ -86,14 +86,14 @@ def _range(action: Nat) -> Iterator[tuple[int, bytes]]:
 def _decode_nat(data: bytes, version: int) -> Action:
     flags, present = _NAT.unpack_from(data, 10)
     if (flags & _SRC and flags & _DST) or flags > 31:
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"nat with flags {flags:#x}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"invalid nat flags {flags:#x}")
     at, parts = 16, {}
     for bit, size in _PRESENT:
         if present & bit:
             parts[bit] = int.from_bytes(data[at : at + size], "big")
             at += size
     if at > len(data) or (present & 3 and present & 12):
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"nat with range {present:#x} in {len(data)} bytes")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"nat range (fields {present:#x}) is truncated or mixes IPv4 and IPv6")
     if any(high in parts and parts.get(low, 1 << 128) > parts[high] for low, high in ((1, 2), (4, 8), (16, 32))):
         raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, "nat with a range that ends before it begins")
     first, last = (format_ipv4(parts[v4]) if v4 in parts else format_ipv6(parts[v6]) if v6 in parts else "" for v4, v6 in ((1, 4), (2, 8)))

@@ -23,7 +23,7 @@ def _encode(action: Encap | Decap, version: int) -> bytes:
 def _decode(data: bytes, version: int) -> Action:
     packet_type = int.from_bytes(data[12:16], "big")
     if data[9] == ENCAP and packet_type not in _NAMES:
-        raise OpenFlowError(Fault.NXBAC_BAD_HEADER_TYPE, f"encap of packet type {packet_type:#x}")
+        raise OpenFlowError(Fault.NXBAC_BAD_HEADER_TYPE, f"encap does not support packet type {packet_type:#x}")
     if len(data) > 16:
         raise OpenFlowError(Fault.NXBAC_UNKNOWN_ED_PROP, "encap and decap take no properties")
     return Encap(packet_type) if data[9] == ENCAP else Decap(packet_type)

@@ -64,7 +64,7 @@ def _decode(data: bytes, version: int) -> Action:
             field, at = read_field(data, at)
             result = make_subfield(field, offset, 1)
     if table == 0xFF or flags & ~7:
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"learn into table {table} with flags {flags:#x}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"learn has an invalid table ({table}) or unknown flags ({flags:#x})")
     return Learn(
         table, _decode_specs(data, at), priority, idle, hard, fin_idle, fin_hard, cookie, flags & ~WRITE_RESULT, limit, result
     )  # fmt: skip
@@ -79,7 +79,7 @@ def _decode_specs(data: bytes, at: int) -> tuple[Spec, ...]:
         spec, at = _decode_spec(data, at + 2, word)
         specs.append(spec)
     if any(data[at:]):
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, "learn is followed by bytes that are not zero")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, "learn action has nonzero padding")
     return tuple(specs)
 
 
@@ -95,7 +95,7 @@ def _decode_spec(data: bytes, at: int, word: int) -> tuple[Spec, int]:
     if kind == _OUTPUT and isinstance(source, Subfield):
         return LearnOutput(source), at
     if kind not in (_MATCH, _LOAD):
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"part {word:#x} of learn")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"learn has an invalid flow_mod_spec header {word:#x}")
     target, at = _decode_bits(data, at, bits)
     return (LearnMatch if kind == _MATCH else LearnLoad)(source, target), at
 
@@ -103,5 +103,5 @@ def _decode_spec(data: bytes, at: int, word: int) -> tuple[Spec, int]:
 def _decode_bits(data: bytes, at: int, bits: int) -> tuple[Subfield, int]:
     field, at = read_field(data, at)
     if len(data) < at + 2:
-        raise OpenFlowError(Fault.OFPBAC_BAD_LEN, "learn is cut short")
+        raise OpenFlowError(Fault.OFPBAC_BAD_LEN, "learn action is truncated")
     return make_subfield(field, _SHORT.unpack_from(data, at)[0], bits), at + 2

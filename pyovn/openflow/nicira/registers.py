@@ -43,7 +43,7 @@ _IN_PORT_HEADER = 0x00000002
 HASH_FIELDS = (
     "eth_src", "symmetric_l4", "symmetric_l3l4", "symmetric_l3l4+udp", "nw_src", "nw_dst", "symmetric_l3",
 )  # fmt: skip
-"""The values of `fields` in `Multipath` and `Bundle`, by number."""
+"""The names of the sets of packet fields that `Multipath` and `Bundle` can hash, indexed by their number on the wire."""
 LINK_ALGORITHMS = ("modulo_n", "hash_threshold", "hrw", "iter_hash")
 MEMBER_ALGORITHMS = ("active_backup", "hrw")
 
@@ -68,7 +68,9 @@ decodes_nicira(MOVE)(lambda data, version: decode_move(data, 10, 16))
 
 
 def encode_load(field: Field, value: int, mask: int) -> bytes:
-    """NXAST_REG_LOAD for each run of up to 64 bits; NXAST_REG_LOAD2 if the field has no 32-bit header."""
+    """Encode a write to a field as one NXAST_REG_LOAD for each run of up to 64 bits in `mask`. Use NXAST_REG_LOAD2 for a tunnel option
+    or a field without a 32-bit header.
+    """
     header = nxm_header(field)
     if header.experimenter or header.size == 124:
         return nicira(LOAD2, encode_entry(field, header, value, mask))
@@ -79,7 +81,9 @@ def encode_load(field: Field, value: int, mask: int) -> bytes:
 
 
 def encode_entry(field: Field, header: Header, value: int, mask: int) -> bytes:
-    """The match entry for the value that an action writes; a tunnel option is encoded without its leading zeros."""
+    """Encode the value and mask that an action writes to a field, in the format of a match entry. A tunnel option is encoded without
+    its leading zero bytes.
+    """
     size, is_whole = header.size, mask == field.full
     head = header.exact if is_whole else header.masked
     if size == 124:
@@ -99,11 +103,11 @@ def decode_written_entry(data: bytes, at: int) -> SetField:
         raise OpenFlowError(fault, problem.fact) from None
     field = entry.field
     if field is None:
-        raise OpenFlowError(Fault.OFPBAC_BAD_SET_TYPE, "unknown field")
+        raise OpenFlowError(Fault.OFPBAC_BAD_SET_TYPE, "the action sets an unknown field")
     if not field.writable:
         raise OpenFlowError(Fault.OFPBAC_BAD_SET_ARGUMENT, f"{field.name} is read-only")
     if any(data[entry.end :]):
-        raise OpenFlowError(Fault.OFPBAC_BAD_SET_ARGUMENT, f"{field.name} is followed by bytes that are not zero")
+        raise OpenFlowError(Fault.OFPBAC_BAD_SET_ARGUMENT, f"nonzero padding after the value of {field.name}")
     mask = entry.mask & field.full if data[at + 2] & 1 else field.full
     return SetField(field, entry.value & mask, mask)
 
@@ -211,7 +215,7 @@ def _encode_bundle(action: Bundle, version: int) -> bytes:
 def _decode_bundle(data: bytes, version: int) -> Action:
     algorithm, fields, basis, kind, count, packed, header = _BUNDLE.unpack_from(data, 10)
     if kind != _IN_PORT_HEADER or len(data) < 32 + 2 * count:
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"bundle of {count} members")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"bundle has a bad member type or is too short for {count} members")
     members = tuple(int.from_bytes(data[at : at + 2], "big") for at in range(32, 32 + 2 * count, 2))
     target = subfield_of(header, packed) if int.from_bytes(data[8:10], "big") == BUNDLE_LOAD else None
     return Bundle(_name(HASH_FIELDS, fields), basis, _name(MEMBER_ALGORITHMS, algorithm), members, target)
@@ -225,5 +229,5 @@ def _index(names: tuple[str, ...], name: str) -> int:
 
 def _name(names: tuple[str, ...], number: int) -> str:
     if number >= len(names):
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"{number} is none of {', '.join(names)}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"number {number} does not stand for any of {', '.join(names)}")
     return names[number]

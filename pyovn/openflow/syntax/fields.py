@@ -36,7 +36,7 @@ def _show_set_field(action: act.SetField, names: Names) -> str:
     if action.load:
         runs = load_runs(field, action.mask)
         return ",".join([f"load:{hexadecimal(action.value >> run.offset & ((1 << run.bits) - 1))}->{run}" for run in runs])
-    # In OpenFlow's vlan_vid, bit 0x1000 (OFPVID_PRESENT) means that the packet has a tag.
+    # Print bit 0x1000 (OFPVID_PRESENT) as part of vlan_vid, because OpenFlow uses it to mean that the packet has a tag.
     value = action.value | 0x1000 if field.name == "vlan_vid" and action.mask == field.full else action.value
     return f"set_field:{format_value(field, value, action.mask, names)}->{field.name}"
 

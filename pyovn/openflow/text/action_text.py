@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     ActionPrinter = Callable[[Any, Names], str]
     ActionParser = Callable[[str, Names], Action]
-    """Parses an action from its argument: the text in parentheses or after the colon."""
+    """A function that parses an action from its argument: the text in parentheses or after the colon."""
 
 PACKET_IN_REASONS = ("no_match", "action", "invalid_ttl", "action_set", "group", "packet_out")
 MAX_NESTED = 99
@@ -72,7 +72,9 @@ def numeric(word: str, bits: int, attribute: str = "") -> Keyword:
 
 
 class Keywords:
-    """The keyword arguments of an action, in printing order. Arguments with the same value as in `usual` are omitted by default."""
+    """The keyword arguments of an action, in printing order. `usual` is an instance of the action with the default values; arguments
+    with those values are not printed.
+    """
 
     def __init__(self, usual: Value, error: str, *keywords: Keyword, always: int = 0) -> None:
         self._usual, self._error, self._always = usual, error, always
@@ -98,7 +100,7 @@ class Keywords:
 
 
 def format_actions(actions: Actions, names: Names = None) -> str:
-    """An action list as printed after `actions=`; `drop` for the empty one."""
+    """Format an action list as it appears after `actions=`. An empty list is `drop`."""
     return ",".join([format_action(action, names) for action in actions]) or "drop"
 
 

@@ -33,19 +33,21 @@ if TYPE_CHECKING:
     from pyovn.openflow.ports import Names
 
     Conditions = tuple[tuple[int, str], ...]
-    """The formatted conditions of a match, each with the rank that determines its position in the text."""
+    """The formatted conditions of a match, as (sort key, text). The sort key gives the order in which conditions are printed."""
 
 _MAX_KEPT = 1 << 13
 _NICIRA, _STANDARD = Struct(">HBx8sH4sHHHQQQ"), Struct(">HBx8sH8s2xQQQ2xH")
 _HEAD15, _COUNTERS15 = Struct(">H2xBxH8sQ2xH"), Struct(">II8sII4xIQIQ4x")
 _TWO_WORDS, _FOUR_SHORTS = Struct(">II"), Struct(">4H")
 _TOGETHER = (slot.ETH_TYPE, slot.NW_PROTO, slot.VLAN_TCI, slot.PACKET_TYPE, slot.IN_PORT, slot.ACTSET_OUTPUT)
-"""Slots whose entries cannot be printed alone, because their text depends on other entries or on port names."""
+"""The slots (indexes into `PacketFields`) whose match entries cannot be formatted one at a time, because their text depends on other
+entries or on port names.
+"""
 _APPLY_ACTIONS = b"\0\4"
 
 
 class _Unusual(Exception):
-    """Raised for a reply that needs the general decoder."""
+    """Raised when the optimized code cannot handle a reply, so that the general decoder is used instead."""
 
 
 class _Memo(dict):  # type: ignore[type-arg]
@@ -63,7 +65,9 @@ class _Memo(dict):  # type: ignore[type-arg]
 
 
 def _reader(header: bytes) -> Callable[[bytes], Conditions]:
-    """Return a function that formats match entries with this header. That function returns () for entries that cannot be printed alone."""
+    """Return a function that formats match entries with this NXM or OXM header. That function returns () for entries that must be
+    formatted together with others (see `_TOGETHER`).
+    """
     field, has_mask, size, start = read_header(header, 0)
     if field is None:
         raise _Unusual
@@ -78,12 +82,12 @@ def _reader(header: bytes) -> Callable[[bytes], Conditions]:
             return lambda entry: ((rank, label + show(number(entry[start:]), full, full)),)
 
     def read(entry: bytes) -> Conditions:
-        found: Conditions = ()
+        conditions: Conditions = ()
         for at, width, full, rank, label, show in places:
             mask = number(entry[at + to_mask : at + to_mask + width]) & full if has_mask else full
             if mask and show:
-                found += ((rank, label + show(number(entry[at : at + width]), mask, full)),)
-        return found
+                conditions += ((rank, label + show(number(entry[at : at + width]), mask, full)),)
+        return conditions
 
     return read
 

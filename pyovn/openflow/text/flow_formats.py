@@ -1,4 +1,6 @@
-"""Flow formats, as in `ovs-ofctl -F`: one per OpenFlow version, but four for OpenFlow 1.0. A set of formats is a bitmap."""
+"""Flow formats, as in `ovs-ofctl -F`: one per OpenFlow version, but four for OpenFlow 1.0 (standard or NXM matches, with or without the
+table id extension). A set of formats is a bitmap.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +13,7 @@ if TYPE_CHECKING:
 PLAIN10, PLAIN10_TABLES, NXM10, NXM10_TABLES, FORMAT11 = 1, 2, 4, 8, 16
 PLAIN, NXM, OXM, ANY_FORMAT = 3, 12, 0x1E0, 0x1FF
 WITH_TABLES = ANY_FORMAT & ~(PLAIN10 | NXM10)
-"""The formats in which a flow command can name a table."""
+"""The flow formats in which a flow_mod can specify a table."""
 _NAMES = {
     "any": ANY_FORMAT, "OpenFlow10": PLAIN, "NXM": NXM, "OXM": OXM, "OpenFlow10-table_id": PLAIN10, "OpenFlow10+table_id": PLAIN10_TABLES,
     "NXM-table_id": NXM10, "NXM+table_id": NXM10_TABLES, "OpenFlow11": FORMAT11,
@@ -20,17 +22,17 @@ _NAMES = {
 
 
 def formats_of(versions: Iterable[int]) -> int:
-    """The formats of these versions."""
+    """The bitmap of the flow formats that belong to these OpenFlow versions."""
     return sum({PLAIN | NXM if version == OF10 else 4 << version for version in versions})
 
 
 def formats_since(version: int) -> int:
-    """The formats of this version and later ones."""
+    """The bitmap of the flow formats of this OpenFlow version and all later versions."""
     return formats_of(range(version, OF15 + 1))
 
 
 def versions_of(formats: int) -> tuple[int, ...]:
-    """The versions that have one of these formats."""
+    """The OpenFlow versions to which at least one of these flow formats belongs."""
     return tuple(version for version in VERSIONS if formats & formats_of([version]))
 
 

@@ -64,7 +64,9 @@ def match_formats(match: Match) -> int:
 
 
 def action_formats(actions: Actions, *, instructions: bool = True) -> int:
-    """The formats that can express actions. A meter is an instruction before OpenFlow 1.5, and comes first."""
+    """The flow formats that can express `actions`. Before OpenFlow 1.5, a meter is an instruction, so it must come first and cannot be
+    nested.
+    """
     formats = ANY_FORMAT
     for at, action in enumerate(actions):
         if type(action) in _ACTIONS_SINCE:
@@ -115,45 +117,46 @@ class _FlowReader:
     def __init__(self, command: FlowCommand, names: Names) -> None:
         self.command, self.names, self.formats = command, names, ANY_FORMAT
         self.slots: dict[int, tuple[int, int]] = {}
-        self.found: dict[str, Any] = {"table": ALL_TABLES, "flags": 0}
+        self.settings: dict[str, Any] = {"table": ALL_TABLES, "flags": 0}
 
     def take(self, key: str, value: str) -> None:
         if add_condition(self.slots, key, value, self.names) or key in _IGNORED:
             return
         is_known = key in _KEYS[self.command] or key in ("table", "cookie")
         if is_known and key in FLOW_FLAGS:
-            self.found["flags"] |= 1 << FLOW_FLAGS.index(key)
+            self.settings["flags"] |= 1 << FLOW_FLAGS.index(key)
             self.formats &= formats_since(_FLAGS_SINCE[FLOW_FLAGS.index(key)])
             return
         require(value, f"field {key} missing value")
         require(is_known, f"unknown keyword {key}")
         if key == "table":
-            self.found[key] = parse_table(value, self.names)
-            self.formats &= ANY_FORMAT if self.found[key] == ALL_TABLES else WITH_TABLES
+            self.settings[key] = parse_table(value, self.names)
+            self.formats &= ANY_FORMAT if self.settings[key] == ALL_TABLES else WITH_TABLES
         elif key == "cookie":
             self._cookie(*value.partition("/"))
         elif key == "out_port":
-            self.found[key] = parse_port(value, self.names, "{} is not a valid OpenFlow port")
+            self.settings[key] = parse_port(value, self.names, "{} is not a valid OpenFlow port")
         elif key == "out_group":
-            self.found[key] = parse_group_id(value)
+            self.settings[key] = parse_group_id(value)
             self.formats &= formats_since(OF11)
         else:
-            self.found[key] = parse_number(value, 16, key)
+            self.settings[key] = parse_number(value, 16, key)
 
     def _cookie(self, value: str, slash: str, mask: str) -> None:
         if slash:
             require(self.command is not FlowCommand.ADD, "flow additions cannot use a cookie mask")
-            self.found.update(cookie=parse_number(value, 64), cookie_mask=parse_number(mask, 64))
-            self.formats &= ~PLAIN if self.found["cookie_mask"] else ANY_FORMAT
+            self.settings.update(cookie=parse_number(value, 64), cookie_mask=parse_number(mask, 64))
+            self.formats &= ~PLAIN if self.settings["cookie_mask"] else ANY_FORMAT
             return
         require(self.command < FlowCommand.DELETE, f"cannot set cookie (to match on a cookie, specify a mask, e.g. cookie={value}/-1)")
-        self.found["cookie" if self.command is FlowCommand.ADD else "new_cookie"] = parse_number(value, 64)
+        self.settings["cookie" if self.command is FlowCommand.ADD else "new_cookie"] = parse_number(value, 64)
 
 
 def parse_flow(text: str, command: FlowCommand = FlowCommand.ADD, names: Names = None) -> tuple[FlowMod, int]:
     """Parse a flow. Returns the `FlowMod` and the flow formats that can express it. The table is `ALL_TABLES` if the text has none.
 
-    Raises ValueError, which names the invalid part. Its cause is an `OpenFlowError` if the actions are inconsistent with the match.
+    Raises a ValueError that names the invalid part. If the actions are inconsistent with the match, the error's `__cause__` is an
+    `OpenFlowError`.
     """
     head, tail = split_actions(text) if command < FlowCommand.DELETE else (text, "")
     if tail is None:
@@ -161,12 +164,12 @@ def parse_flow(text: str, command: FlowCommand = FlowCommand.ADD, names: Names =
     reader = _FlowReader(command, names)
     each_pair(head, reader.take)
     match, offset = from_slots(reader.slots), len(text) - len(tail)
-    consistency = Consistency(match, reader.found["table"])
+    consistency = Consistency(match, reader.settings["table"])
     try:
         actions = consistency.checked(parse_checked_actions(tail, names, instructions=True, offset=offset))
         formats = reader.formats & match_formats(match) & action_formats(actions) & (ANY_FORMAT if consistency.is_strict else PLAIN | NXM)
         if not formats:
-            raise OpenFlowError(Fault.OFPBAC_MATCH_INCONSISTENT, "no flow format can express this")
+            raise OpenFlowError(Fault.OFPBAC_MATCH_INCONSISTENT, "no flow format can express this flow")
     except OpenFlowError as problem:
         raise PlacedError(ValueError(f"actions are invalid with specified match ({problem.fault.name})"), offset) from problem
-    return FlowMod(match, actions, command, **reader.found), formats
+    return FlowMod(match, actions, command, **reader.settings), formats

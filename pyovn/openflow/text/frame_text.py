@@ -7,7 +7,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import dissect, empty_flow
 
 _CHECKSUMS = {6: ("tcp", 16, 2, 20), 17: ("udp", 6, 2, 8), 132: ("sctp", 8, 4, 12), 1: ("icmp", 2, 2, 8), 58: ("icmp6", 2, 2, 4)}
-"""By IP protocol: its name, the offset and size of the checksum, and the size of the header."""
+"""For each IP protocol number: the protocol's name, the offset and size of its checksum, and the size of its header."""
 
 
 def format_frame(frame: bytes) -> str:

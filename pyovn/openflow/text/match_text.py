@@ -62,7 +62,7 @@ _PRINTERS: dict[str, ValuePrinter] = {
 }
 """The printers for fields whose format in a match differs from their format in an action."""
 _INNER = {slot.MPLS_LSE1: "mpls_lse1", slot.MPLS_LSE2: "mpls_lse2"}
-"""The printed names of the inner MPLS labels, whose slots belong to no field."""
+"""The printed names of the second and third MPLS labels. These have slots in `PacketFields`, but no `Field`."""
 _styles: dict[Field, tuple[int, str, ValuePrinter | None]] = {}
 
 
@@ -71,7 +71,9 @@ def _rank(label: str, at: int = 0) -> int:
 
 
 def condition_style(field: Field) -> tuple[int, str, ValuePrinter | None]:
-    """How to print a field's condition: (rank in the printing order, `name=`, value printer). The printer is None for port numbers."""
+    """How to print a condition on `field`: (sort key for the printing order, `name=`, value printer). The printer is None for port
+    numbers.
+    """
     if field not in _styles:
         label = _LABELS.get(field.name, field.name)
         _styles[field] = _rank(label, field.slot), f"{label}=", _PRINTERS.get(field.name) or VALUE_PRINTERS.get(field.format)
@@ -84,7 +86,7 @@ def _condition(field: Field, value: int, mask: int, names: Names) -> tuple[int, 
 
 
 def format_conditions(match: Match, names: Names) -> list[tuple[int, str]]:
-    """All conditions of a match with their ranks, unsorted."""
+    """Format all conditions of a match as (sort key, text), unsorted."""
     asked = {at: (value, mask) for at, value, mask in match.terms}
     eth_type, protocol = asked.get(slot.ETH_TYPE, (0, 0))[0], asked.get(slot.NW_PROTO, (None, 0))[0]
     conditions, printed = [], [slot.VLAN_TCI]
@@ -167,7 +169,7 @@ def add_condition(slots: dict[int, tuple[int, int]], key: str, text: str, names:
     elif key not in FIELDS:
         return key == "eth"
     elif key == "dl_vlan" and integer(text) == 0xFFFF:
-        # In OpenFlow 1.0, this number means packets without a VLAN tag.
+        # As in OpenFlow 1.0, dl_vlan=0xffff matches packets without a VLAN tag.
         slots[slot.VLAN_TCI] = (0, 0xFFFF)
     elif text != "*":
         require(text, f"field {key} missing value")

@@ -102,8 +102,10 @@ def _table_lines(new: TableAbilities, old: TableAbilities) -> Iterator[str]:
         yield from (f"  {title}: {_fields(fields)}" for title, fields in ways.items() if fields)
 
 
-def _as_for(table: int, abilities: TableAbilities) -> TableAbilities:
-    """Adapt a table's abilities to a later table, which cannot be its own Goto-Table target."""
+def _without_goto_target(table: int, abilities: TableAbilities) -> TableAbilities:
+    """Remove `table` from the Goto-Table targets in the previous table's `abilities`, so that the two tables can be compared. A table
+    can never be its own target.
+    """
     hit, miss = (replace(each, next_tables=each.next_tables - {table}) for each in (abilities.hit, abilities.miss))
     return replace(abilities, hit=hit, miss=miss)
 
@@ -119,7 +121,7 @@ def format_tables(tables: Iterable[tuple[int, str, str, TableAbilities]]) -> str
     text, old_counters, old = "", None, TableAbilities()
     alike: list[int] = []
     for number, name, counters, new in tables:
-        old = _as_for(number, old)
+        old = _without_goto_target(number, old)
         is_same = (counters, new) == (old_counters, old)
         if is_same and not name:
             alike.append(number)
