@@ -194,7 +194,7 @@ TABLES = [
 
 @pytest.mark.parametrize(("module", "table"), TABLES, ids=lambda value: getattr(value, "__table__", ""))
 def test_bad_value_affects_only_its_own_row(module, table, host):
-    """`PYOVN_SEEDS` multiplies the number of attempts. The `ear` fixture fails the test if any exception is logged."""
+    """`PYOVN_SEEDS` multiplies the number of attempts. The test also fails if any exception is logged; the `ear` fixture checks that."""
     for _ in hostility(host, module, table, Random(table.__table__)):
         host.run(0.5)
         for message in host.switch.heard:
@@ -221,7 +221,7 @@ MACS = bytes.fromhex("00000000000200000000004c")
 
 
 def sane_frames():
-    """A frame of every kind that services look at, over IPv4 and IPv6."""
+    """A valid frame of every kind that ovn-controller's packet-in handlers parse, over IPv4 and IPv6."""
     heads = {port: b"\x03\xe8" + port.to_bytes(2, "big") + (8 + len(data)).to_bytes(2, "big") for port, data in DATAGRAMS.items()}
     udp = [(17, heads[port] + b"\0\0" + data) for port, data in DATAGRAMS.items()]
     for protocol, data in [*udp, *((protocol, bytes.fromhex(text)) for protocol, text in MESSAGES.items())]:

@@ -1,4 +1,4 @@
-"""Tests the OpenFlow session with the switch: bundles, refused messages, groups and meters."""
+"""Tests the OpenFlow session with ovs-vswitchd: bundles, refused messages, groups and meters."""
 
 from __future__ import annotations
 
@@ -42,13 +42,13 @@ from pyovn.openflow.message import (
 
 
 class Bench:
-    """An OpenFlow session in which the test plays the switch."""
+    """An OpenFlow session in which the test acts as ovs-vswitchd."""
 
     def __init__(self) -> None:
         ours, self.peer = channel_pair()
         self.bands = (Band(5),)
         self.has: dict[type, list[object]] = {}
-        """The replies to send, keyed by the type of request, that describe the switch's existing state."""
+        """The replies that describe the bridge's existing flows, groups and meters, keyed by the type of request."""
         self.switch = Switch(ours, lambda number: GroupMod(GroupCommand.ADD, number), self.meter)
 
     def meter(self, number: int) -> MeterMod:
@@ -56,7 +56,9 @@ class Bench:
         return MeterMod(MeterCommand.ADD, number, bands=self.bands)
 
     def step(self, *, known_options: bool = False, refuse: tuple[int, ...] = (), now: float = 0.0) -> list[object]:
-        """Run one round, and return the messages that the switch received. The bundled messages at the indexes in `refuse` get an error."""
+        """Run one round, and return the OpenFlow messages that ovn-controller has sent. The bundled messages at the indexes in `refuse`
+        get an error.
+        """
         self.switch.listen(now)
         self.switch.flush(now)
         received = self.peer.take()
@@ -181,7 +183,7 @@ def test_unrelated_error_skips_no_flow():
     assert [message for message in bench.step() if not isinstance(message, PacketOut)] == []
 
 
-def test_late_error_is_applied_after_the_next_bundle():
+def test_error_that_arrives_after_a_later_bundle_skips_only_the_refused_flows():
     bench = synced(rule(1))
     bench.switch.want([rule(2), rule(3), rule(4, Group(5))], ())
     bench.switch.flush(0.0)
@@ -204,7 +206,9 @@ def test_learned_flows_are_deleted_when_the_learn_action_changes():
 
 
 def restarted(had, wanted, groups=(), meters=(), **odd):
-    """A new session that wants the flows `wanted`, with a switch that already has the flows `had`. The next step reads them."""
+    """A new session that wants the flows `wanted`, on a bridge that already has the flows `had`. The next `step` reads the bridge's
+    flows.
+    """
     bench = Bench()
     dumped = [FlowStats(each.match, each.actions, each.table, each.priority, each.cookie, **odd) for each in had]
     bench.has = {
@@ -218,7 +222,7 @@ def restarted(had, wanted, groups=(), meters=(), **odd):
     return bench
 
 
-def test_a_switch_that_has_all_flows_is_sent_none():
+def test_no_flows_are_sent_to_a_bridge_that_already_has_them_all():
     rules = [rule(1), rule(2, Group(5))]
     bench = restarted(rules, rules, [GroupDesc(5, GroupMod(GroupCommand.ADD, 5).type)])
     bench.step()
@@ -229,7 +233,7 @@ def test_a_switch_that_has_all_flows_is_sent_none():
     assert GroupMod(GroupCommand.DELETE, 5) in bench.step()
 
 
-def test_a_switch_with_other_flows_is_sent_the_differences():
+def test_only_the_differences_are_sent_to_a_bridge_with_other_flows():
     had = [rule(1), rule(2, Group(6), Meter(8)), rule(3, resubmit(10)), rule(5, Group(5), Meter(7))]
     bench = restarted(had, [rule(1), rule(3), rule(4), had[3]], [GroupDesc(number, 3) for number in (5, 6)], (7, 8))
     bench.step()
@@ -241,14 +245,14 @@ def test_a_switch_with_other_flows_is_sent_the_differences():
     assert meters == [(MeterCommand.MODIFY, 7), (MeterCommand.DELETE, 8)]
 
 
-def test_a_flow_that_would_expire_is_sent_again():
+def test_installed_flow_with_a_timeout_is_sent_again_without_it():
     bench = restarted([rule(1)], [rule(1)], hard_timeout=5)
     bench.step()
     assert flows(bench.step()) == [(FlowCommand.ADD, 1)]
 
 
 @pytest.mark.parametrize("is_refused", [True, False])
-def test_all_flows_are_replaced_if_those_of_the_switch_cannot_be_read(is_refused):
+def test_all_flows_are_replaced_if_the_installed_flows_cannot_be_read(is_refused):
     bench = restarted([rule(1), rule(2)], [rule(1)])
     bench.has[FlowStatsRequest] = [Error(1, 2)] if is_refused else []
     bench.step()
@@ -256,7 +260,7 @@ def test_all_flows_are_replaced_if_those_of_the_switch_cannot_be_read(is_refused
     assert flows(bench.step()) == [(FlowCommand.DELETE, 0), (FlowCommand.ADD, 1)]
 
 
-def test_many_flows_are_one_bundle_over_several_turns():
+def test_many_flows_are_sent_as_one_bundle_over_several_iterations():
     bench = synced(rule(0, Group(5)))
     bench.switch.want([*map(rule, range(1, 2 * FLOWS_A_TURN + 1)), rule(1 << 20, Group(5))], [rule(0, Group(5))])
     turns = [bench.step()]

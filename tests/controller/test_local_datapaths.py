@@ -48,7 +48,7 @@ def test_reachable_datapaths_are_local(kind: str, chassis: str, plugged: bool, l
     assert local_datapaths(db) == local
 
 
-def test_new_local_datapath_does_not_affect_others() -> None:
+def test_only_datapaths_linked_to_a_plugged_vm_are_local() -> None:
     db = network()
     plug(db, True)
     assert (is_local(db, LS2), is_local(db, ALONE)) == (True, False)

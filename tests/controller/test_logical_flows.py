@@ -33,7 +33,7 @@ def test_port_group_has_only_local_members(groups: dict[str, tuple[str, ...]], m
     assert scope_of(db, "outport == @web && ip4", uuid(0x50)).port_groups.get("web") == members
 
 
-def test_a_forwarding_group_watches_the_tunnel_to_each_port():
+def test_tunnel_port_is_found_only_for_a_port_on_another_chassis():
     db = host()
     other = chassis(db, 0x10, "hv2", "192.0.2.2")
     tunnel(db, 0x20, "hv2", "192.0.2.2", 5)

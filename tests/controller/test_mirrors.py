@@ -1,4 +1,4 @@
-"""Tests that the switch's Mirror rows are created, changed and removed as ports, sinks and southbound mirrors change."""
+"""Tests that the Mirror rows of Open vSwitch are created, changed and removed as ports, sinks and southbound mirrors change."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def test_mirrored_packets_are_sent_through_a_tunnel() -> None:
     }
 
 
-def test_a_mirror_follows_its_row() -> None:
+def test_mirror_is_updated_and_deleted_with_its_southbound_row() -> None:
     hv, _, (ref,) = host(mirror("probe", "gre", "192.0.2.99"))
     hv.network(Update(sb.Mirror, by_uuid(ref), {"sink": "192.0.2.1", "filter": "from-lport", "index": 3}))
     hv.run()
@@ -83,7 +83,7 @@ def test_local_mirror_uses_the_interface_with_its_mirror_id() -> None:
     assert "probe" in {row.name for row in hv.ovs.rows(vswitch.Port).values()}
 
 
-def test_foreign_mirrors_are_kept() -> None:
+def test_mirrors_that_ovn_did_not_create_are_kept() -> None:
     hv, _, _ = host()
     bridge = next(iter(hv.ovs.find(vswitch.Bridge, "name", "br-int")))
     hv.configure(

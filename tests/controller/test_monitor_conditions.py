@@ -49,7 +49,7 @@ class Remote:
         self.start()
 
     def start(self) -> None:
-        """Start a new ovn-controller with a new replica and an empty switch."""
+        """Start a new ovn-controller with a new replica and an empty bridge."""
         self.replica = Replica(sb, ["tcp:central"])
         self.wire = Wire(self.replica, {"tcp:central": self.server}, port=1000 * (len(self.server.sessions) + 1))
         ours, theirs = channel_pair()
@@ -120,7 +120,7 @@ def test_ovn_monitor_all_fetches_everything(far: Far) -> None:
 
 
 def test_port_is_up_and_nb_cfg_acknowledged_only_with_all_flows(far: Far) -> None:
-    """The flows of a newly local switch arrive in a later reply than its port."""
+    """The logical flows of a newly local logical switch arrive in a later monitor update than its port."""
     assert far.acknowledged == 7
     far.near.plug("tap1", "vm-a", 5)
     seen = []
@@ -146,7 +146,7 @@ def test_condition_change_is_flushed_before_the_loop_sleeps(far: Far) -> None:
     assert far.copied == {1, 2}
 
 
-def test_a_flow_that_moves_to_a_new_datapath_group_stays_in_the_switch(far: Far) -> None:
+def test_flow_that_moves_to_a_new_datapath_group_stays_installed(far: Far) -> None:
     far.near.plug("tap1", "vm-b", 5)
     far.run()
     (flow,) = far.replica.rows(sb.LogicalFlow)
@@ -244,7 +244,9 @@ def new_group(far, number):
 
 
 def new_router(far, number, *, has_gateway=False):
-    """The operations that add a router to the switch of vm-a. Hosts of that switch need the router, unless it has a gateway elsewhere."""
+    """The operations that add a router to the logical switch of vm-a. The router becomes local on that switch's hosts, unless
+    `has_gateway` gives it a gateway port elsewhere.
+    """
     own = {"type": "patch", "datapath": Named("r"), "tunnel_key": 1, "logical_port": f"r{number}", "options": {"peer": f"a{number}"}}
     theirs = {"datapath": binding_of(far, "vm-a").datapath, "tunnel_key": number, "logical_port": f"a{number}"}
     operations = [Insert(sb.DatapathBinding, {"tunnel_key": number}, uuid_name="r"), flow(Named("r"), 5)]
@@ -333,7 +335,7 @@ def both(far):
     return far
 
 
-def test_other_datapaths_and_claims_do_not_wait_for_a_set(both):
+def test_other_datapaths_and_port_claims_do_not_wait_for_a_missing_address_set(both):
     a, b = (binding_of(both, name) for name in ("vm-a", "vm-b"))
     written = both.agent.sb.count
     stall(both, *new_set(both, 1), flow(a.datapath, 88), flow(b.datapath, 99), Update(sb.PortBinding, by_uuid(a.uuid), {"chassis": None}))
@@ -365,7 +367,7 @@ def test_a_new_port_gets_no_flows_before_the_set_of_its_acl(both):
 
 
 @pytest.mark.parametrize("arrival", ["plugged", "moved", "migrating"])
-def test_an_arriving_port_gets_no_flows_before_the_set_of_its_acl(both, arrival):
+def test_port_that_moves_here_gets_no_flows_before_the_address_set_of_its_acl_arrives(both, arrival):
     (chassis,) = both.sb.rows(sb.Chassis).values()
     names = {"plugged": "", "moved": chassis.name, "migrating": f"other,{chassis.name}"}[arrival]
     port = {"logical_port": "new", "datapath": binding_of(both, "vm-a").datapath, "tunnel_key": 9}
@@ -381,7 +383,7 @@ def test_an_arriving_port_gets_no_flows_before_the_set_of_its_acl(both, arrival)
     assert seen == {(0, False), (1, True)}
 
 
-def test_an_arriving_subport_gets_no_flows_before_the_set_of_its_acl(both):
+def test_subport_that_moves_here_gets_no_flows_before_the_address_set_of_its_acl_arrives(both):
     a, b = (binding_of(both, name).datapath for name in ("vm-a", "vm-b"))
     commit(
         both,
@@ -395,7 +397,7 @@ def test_an_arriving_subport_gets_no_flows_before_the_set_of_its_acl(both):
     assert seen == {(0, False), (1, True)}
 
 
-def test_a_subport_is_up_only_when_the_switch_has_its_flows(both):
+def test_subport_is_up_only_when_vswitchd_has_confirmed_its_flows(both):
     port = {"logical_port": "sub", "datapath": binding_of(both, "vm-a").datapath, "tunnel_key": 9, "parent_port": "vm-a", "tag": 7}
     commit(both, Insert(sb.PortBinding, port))
     with mock.patch.object(both.switch, "run"):
@@ -405,7 +407,7 @@ def test_a_subport_is_up_only_when_the_switch_has_its_flows(both):
     assert binding_of(both, "sub").up
 
 
-def test_a_port_group_stays_while_its_switch_gets_another_key(both):
+def test_flow_with_a_port_group_stays_while_its_switch_gets_another_tunnel_key(both):
     datapath = binding_of(both, "vm-a").datapath
     commit(both, Insert(sb.PortGroup, {"name": "1_g", "ports": ("vm-a",)}), flow(datapath, 88, "inport == @g"))
     both.run()
@@ -414,7 +416,7 @@ def test_a_port_group_stays_while_its_switch_gets_another_key(both):
 
 
 def gateway_port(far, name, datapath):
-    """The operations that create a gateway port, with a group of its own that has this host."""
+    """The operations that create a gateway port, with a new HA chassis group whose only member is this host."""
     (chassis,) = far.sb.rows(sb.Chassis)
     port = {"logical_port": name, "type": "chassisredirect", "datapath": datapath, "tunnel_key": 7, "ha_chassis_group": Named("g")}
     return (
@@ -518,7 +520,7 @@ def test_conditions_do_not_grow_with_other_tenants(both, change):
     assert set(every_flow(both.agent.switch.desired)) == set(take_rules(omniscient(both)).gained)
 
 
-def test_a_host_copies_its_igmp_groups_on_any_datapath(far):
+def test_stale_igmp_group_of_this_host_is_deleted_even_on_a_nonlocal_datapath(far):
     (chassis,) = far.sb.rows(sb.Chassis)
     commit(far, Insert(sb.IGMPGroup, {"address": "239.0.0.1", "chassis": chassis, "datapath": binding_of(far, "vm-a").datapath}))
     far.start()
@@ -551,7 +553,7 @@ WORK = (
     routing.TABLES, neighbors.TABLES, mirrors.WANTED, qos.QUEUES, problems.PROBLEMS, garp.ANNOUNCED, advertiser.ADVERTISED,
     bfd.WATCHED, next_hops.ASKED, prefix_delegation.WISHES, service_monitor.TARGETS, mcast_snooping.SNOOPED, mcast_snooping.ASKING,
 )  # fmt: skip
-"""The collections for everything that a host computes apart from OpenFlow flows."""
+"""The query collections for everything that ovn-controller computes apart from OpenFlow flows."""
 
 NETWORKS = sorted(path.stem for path in differential.recorded_path("").parent.glob("*.json"))
 SEEDS = int(os.environ.get("PYOVN_SEEDS", "0"))

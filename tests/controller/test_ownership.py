@@ -1,4 +1,6 @@
-"""Tests that the first of two machines with one chassis name keeps it, and that a chassis whose machine does not answer is taken over."""
+"""Tests that the first of two machines with one chassis name keeps the name, and that a chassis whose machine does not answer is taken
+over.
+"""
 
 import pytest
 

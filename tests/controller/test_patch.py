@@ -66,7 +66,7 @@ def test_patch_port_of_another_integration_bridge_is_kept() -> None:
     assert patch_operations(db) == []
 
 
-def test_a_patch_follows_its_network_to_another_bridge() -> None:
+def test_patch_port_is_moved_when_its_network_is_mapped_to_another_bridge() -> None:
     db = network(ovn_bridge_mappings="phys:br-ex")
     plug(db)
     feed(db, vswitch.Port, uuid(0x70), name="patch-ln-to-br-int", external_ids={"ovn-localnet-port": "ln"})

@@ -54,7 +54,7 @@ def test_missing_bridge_mapping_is_reported(options, text):
 
 
 @pytest.mark.parametrize(("shared", "problems"), [("true", 1), ("false", 0)])
-def test_gateways_without_bfd_contact_are_reported(shared, problems):
+def test_ha_chassis_group_with_flow_based_tunnels_is_reported_because_bfd_cannot_run(shared, problems):
     db = host(ovn_enable_flow_based_tunnels=shared)
     other = chassis(db, 0x50, "hv2", "192.0.2.2")
     for number, ref in ((0x61, OURS), (0x62, other)):
@@ -135,7 +135,7 @@ def test_unencrypted_ipsec_traffic_is_reported():
 
 
 @pytest.mark.parametrize(("wanted", "lines"), [("hv1", []), ("hv2", ["Not claiming lport p, chassis hv1 requested-chassis hv2"])])
-def test_a_host_that_has_no_chassis_row_yet_does_not_refuse_its_own_ports(wanted, lines, caplog):
+def test_not_claiming_is_logged_at_startup_only_for_a_port_requested_elsewhere(wanted, lines, caplog):
     caplog.set_level("INFO", "binding")
     hv = Host()
     hv.run()
@@ -149,12 +149,12 @@ def test_a_host_that_has_no_chassis_row_yet_does_not_refuse_its_own_ports(wanted
     assert [line for line in caplog.messages if line.startswith("Not claiming")] == lines
 
 
-def test_iface_id_ver_is_checked_only_after_the_switch_has_opened_the_interface():
+def test_iface_id_ver_is_checked_only_after_the_interface_has_an_ofport():
     hv = Host()
     hv.run()
     port = {"logical_port": "p", "datapath": Named("d"), "tunnel_key": 1, "options": {"iface-id-ver": "2"}}
     hv.network(Insert(sb.DatapathBinding, {"tunnel_key": 1}, "d"), Insert(sb.PortBinding, port))
-    # Another port makes the switch local, so that the host has its rows.
+    # Plug in another port to make the logical switch local, so that the host has the switch's rows.
     hv.plug("other", "q", 1)
     hv.network(Insert(sb.PortBinding, {"logical_port": "q", "datapath": next(iter(hv.sb.rows(sb.DatapathBinding))), "tunnel_key": 2}))
     interface = hv.plug("tap", "p", -1)

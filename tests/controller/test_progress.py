@@ -8,7 +8,7 @@ from tests.controller.host import Host
 
 
 @pytest.mark.parametrize("ofport", [9, -1], ids=["added", "refused"])
-def test_nb_cfg_is_acknowledged_only_after_the_switch_has_processed_a_new_tunnel(ofport):
+def test_nb_cfg_is_acknowledged_only_after_vswitchd_has_processed_a_new_tunnel(ofport):
     host = Host()
     host.run()
     Host("hv2", host.southbound, "192.0.2.2").run()

@@ -58,7 +58,7 @@ def test_port_gets_a_queue_on_the_egress_interface() -> None:
         assert shown(hv) == wanted
 
 
-def test_queues_follow_their_ports() -> None:
+def test_queues_are_added_changed_and_removed_with_the_qos_options_of_their_ports() -> None:
     hv, (p, q) = host({})
     both = SHAPED | {"qdisc_queue_id": "5", "qos_min_rate": "7"}
     hv.network(Update(sb.PortBinding, by_uuid(q), {"options": both}))
@@ -72,7 +72,7 @@ def test_queues_follow_their_ports() -> None:
     assert shown(hv) == {} and not hv.ovs.rows(vswitch.Queue)
 
 
-def test_foreign_qos_is_kept() -> None:
+def test_qos_that_ovn_did_not_create_is_kept() -> None:
     hv, _ = host()
     hv.configure(
         Insert(vswitch.QoS, {"type": "linux-noop"}, uuid_name="o"), Insert(vswitch.Interface, {"name": "eth0"}, uuid_name="i"),

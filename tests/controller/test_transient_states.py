@@ -128,8 +128,8 @@ def test_connections_survive_the_replacement_of_their_datapath(far):
 
 
 @pytest.mark.parametrize("returns", [False, True])
-def test_rows_that_are_gone_after_a_reconnection_may_return(far, returns):
-    """This imitates a server that has been restored from a backup, which ovn-northd has yet to correct."""
+def test_connections_are_kept_if_rows_missing_after_a_reconnection_return_in_time(far, returns):
+    """This imitates a southbound database that has been restored from a backup, and that ovn-northd has yet to correct."""
     far.wire.cut()
     commit(far, *removal(far))
     far.run(50)
@@ -142,7 +142,7 @@ def test_rows_that_are_gone_after_a_reconnection_may_return(far, returns):
     assert {type(message) for message in flushes(far)} == (set() if returns else {CtFlush, CtFlushZone})
 
 
-def test_rows_that_are_deleted_after_a_reconnection_end_their_connections_at_once(far):
+def test_connections_are_flushed_at_once_if_rows_are_deleted_well_after_a_reconnection(far):
     far.wire.cut()
     far.run(50)
     commit(far, *removal(far))
@@ -173,7 +173,7 @@ def test_zone_in_its_grace_period_does_not_delay_other_flushes(far):
 
 
 @pytest.mark.parametrize(("chassis", "speaks"), [("hv1", True), ("hv2", False)])
-def test_without_its_chassis_a_host_exchanges_routes_for_its_own_unbound_gateways_only(chassis, speaks):
+def test_host_exchanges_routes_only_for_its_own_gateways_even_without_a_chassis_row(chassis, speaks):
     db = rows.host()
     for number, (name, peer) in enumerate((("r-s", "s-r"), ("s-r", "r-s"))):
         options = {"peer": peer, "l3gateway-chassis": chassis, "dynamic-routing": "true"}

@@ -27,8 +27,10 @@ FIREWALL = (
 
 
 class Outage(NamedTuple):
-    """An outage. `cause` and `undo` are commands to run on `host`; `FIX` in `undo` stands for the doctor's suggested command. `fault` is
-    part of the expected report on `asked`, by default `host`.
+    """An outage to cause and undo.
+
+    `cause` and `undo` are commands to run on `host`; `FIX` in `undo` stands for the command that `pyovn doctor` suggests. `pyovn
+    doctor` runs on the host `asked`, by default `host`, and its report must contain the text `fault`.
     """
 
     host: str

@@ -65,7 +65,7 @@ def test_metrics_match_the_replies_of_the_daemons(system):
     assert expected.items() <= values(system).items()
 
 
-def test_a_paused_host_falls_behind(system, lab):
+def test_paused_host_reports_an_older_configuration_number(system, lab):
     lab.must("node2", "ovn-appctl -t ovn-controller debug/pause")
     try:
         lab.must("node1", "ovn-nbctl --wait=sb sync")
@@ -102,13 +102,13 @@ def test_waiting_requests_share_one_collection():
     assert exporter.take()[0][1].startswith(b"HTTP/1.1 503")
 
 
-def test_other_requests_begin_no_collection():
+def test_wrong_path_or_hostname_starts_no_metrics_collection():
     client = Browser(Exporter(lambda: pytest.fail("a collection was started")))
     assert (client.get("/")[0], client.get("/metrics", Host="other.example")[0]) == (404, 403)
 
 
 @pytest.mark.parametrize("words", ["", "--nonsense", "host", "--port=many", "--port=70000", "--listen=1.2.3", "--name=host1"])
-def test_bad_input_gets_one_line(words, capsys, monkeypatch, tmp_path):
+def test_bad_arguments_print_a_one_line_error(words, capsys, monkeypatch, tmp_path):
     for name in ("OVS_RUNDIR", "OVN_RUNDIR"):
         monkeypatch.setenv(name, str(tmp_path))
     assert main(words.split()) == 1
@@ -117,6 +117,6 @@ def test_bad_input_gets_one_line(words, capsys, monkeypatch, tmp_path):
 
 
 @pytest.mark.parametrize("address", ["127.0.0.1:9000", "[::1]:9000", ":9000"])
-def test_a_port_in_the_listen_address_points_to_the_port_option(address, capsys):
+def test_port_in_the_listen_address_gets_an_error_that_suggests_the_port_option(address, capsys):
     assert main([f"--listen={address}"]) == 1
     assert capsys.readouterr().err == f"pyovn metrics: --listen={address}: give only an IP address here, and the port with --port\n"

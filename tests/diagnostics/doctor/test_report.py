@@ -1,4 +1,4 @@
-"""The output and exit status of `pyovn doctor`, and the checks that need no real host. The databases are those of a lab."""
+"""Tests the output and exit status of `pyovn doctor`, and the checks that need no real host. They run against a simulated network."""
 
 import json
 from io import StringIO
@@ -18,8 +18,8 @@ NEW_YEAR = 1798761600
 
 
 class LabSystem:
-    """A `System` for the second host of a lab. `replies` overrides the output of commands: a list gives successive outputs, and an
-    exception is raised.
+    """A `System` for the second host of a simulated network. `replies` overrides the output of commands: a list gives successive
+    outputs, and an exception is raised.
     """
 
     def __init__(self, lab):
@@ -85,7 +85,7 @@ def test_healthy_host_passes_every_check(system):
     assert "No fault found. No packets were sent" in text
 
 
-def test_check_without_its_input_is_not_reported_as_passed(system):
+def test_doctor_check_without_its_input_is_reported_as_not_checked(system):
     system.replies["ip -j address"] = CannotCheck("ip: No such file or directory")
     status, text = run(system, "--json")
     checks = {check["name"]: check for check in json.loads(text)["checks"]}
@@ -165,13 +165,13 @@ def test_one_fault_is_reported_and_its_fix_works(system, lab, name):
     assert run(system)[0] == 0
 
 
-def test_hung_northd_is_restarted_and_a_dead_one_is_started(system):
+def test_fix_is_restart_for_a_hung_northd_and_start_for_a_dead_one(system):
     for error, fix in ((NoAnswer("timed out"), "ovn-ctl restart_northd"), (CannotCheck("no pidfile"), "ovn-ctl start_northd")):
         system.replies["status"] = error
         assert local_northd(Node(system, {}, {})).fix == fix
 
 
-def test_daemons_that_are_behind_share_one_wait():
+def test_doctor_waits_only_once_for_several_daemons_that_are_behind():
     lab, waits = in_lab(), []
     system = LabSystem(lab)
     system.sleep, system.now = waits.append, lambda: NEW_YEAR + sum(waits)

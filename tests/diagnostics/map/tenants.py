@@ -1,4 +1,4 @@
-"""Builds a multi-tenant network as Neutron would, and walks through its map in a browser."""
+"""Builds a multi-tenant network as Neutron would, and navigates its `pyovn map` page in a browser."""
 
 from __future__ import annotations
 
@@ -137,7 +137,9 @@ def _assert_fitted_and_readable(page: Page) -> None:
 
 
 def visit(page: Page, address: str, tenants: int) -> Iterator[tuple[str, float]]:
-    """Go from the overview to a tenant, a question and a project. After each step, yields its name and how many seconds it took."""
+    """Navigate from the overview to a tenant's router, ask a reachability question, and open a project. After each step, yields its
+    name and how many seconds it took.
+    """
 
     def step(name, action, done):
         start = time.monotonic()

@@ -1,4 +1,4 @@
-"""The map's answers without a southbound database."""
+"""Tests the map's reachability answers when it has no southbound database and compiles the network itself."""
 
 import json
 from queue import Queue
@@ -27,5 +27,5 @@ def test_network_is_compiled_again_only_after_a_change(monkeypatch):
 
     assert (reaches(), reaches(), compile_network.call_count) == (True, True, 1)
     transact_json(store.database, [{"op": "update", "table": "Logical_Switch_Port", "where": [], "row": {"enabled": False}}])
-    # The first answer tries out its remedy, which must not affect the second answer.
+    # Ask twice: the first answer tries its remedy on a copy of the databases, which must not affect the second answer.
     assert (reaches(), reaches()) == (False, False)

@@ -1,4 +1,4 @@
-"""The views of a network that is too large for one drawing."""
+"""Tests the map's views of a network that is too large for one drawing."""
 
 from __future__ import annotations
 

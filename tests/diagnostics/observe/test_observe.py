@@ -136,7 +136,7 @@ def test_each_host_reports_a_connection_once_with_its_backend(net):
     assert seen(net, act, host="node2") == ["vm1 → vm2  icmp  new  out by vm2"]
 
 
-def test_json_names_the_row(net):
+def test_json_output_identifies_the_acl_that_dropped_the_packet(net):
     net.must("node1", f"ovn-nbctl {DROP_5432}")
     (line,) = seen(net, send(net, "tcp.dst == 5432"), "--json")
     assert "tcp.dst == 5432" in net.nbctl("get", "acl", json.loads(line)["cause"]["row"], "match")
@@ -207,7 +207,7 @@ def test_names_of_the_cloud_system_are_shown_and_accepted(net):
     assert line.startswith("web1 → db1  tcp/5432")
 
 
-def test_observer_continues_after_a_switch_restart(net):
+def test_observer_continues_after_a_restart_of_ovs_vswitchd(net):
     net.must("node1", f"ovn-nbctl {DROP_5432}")
 
     def restart_and_send():
@@ -233,7 +233,7 @@ def test_an_unbound_port_is_named_as_in_the_cloud_system(net):
 
 @pytest.fixture
 def rapidly(monkeypatch):
-    """Makes `send` return before the meters have refilled."""
+    """Shortens the simulated time per packet, so that a series of `send` calls ends before the rate limiters have refilled."""
     monkeypatch.setattr("pyovn.lab.vm.TRAVEL_S", 0.0001)
 
 

@@ -1,4 +1,4 @@
-"""Adds less common northbound settings to the clouds of `clouds.py`, a few to each cloud."""
+"""Adds less common northbound settings to the random networks (clouds) of `clouds.py`, a few to each."""
 
 from __future__ import annotations
 
@@ -165,7 +165,7 @@ def snat_for_some_destinations(cloud):
 
 def nat_options(cloud):
     machine, router, _ = _tenant_machine(cloud)
-    # Skip a VM that already has a NAT rule, because either of two rules for one address may win.
+    # Skip a VM that already has a NAT rule, because it is undefined which of two rules for one address applies.
     if _planned(cloud, rf"lr-nat-add .* ({ip_address(machine.v4)})\b"):
         return
     router, port = next(iter(_planned(cloud, rf"^lrp-add ({router}|gr{machine.switch}) (\S+-s{PROVIDER}) ")))

@@ -1,4 +1,4 @@
-"""Compares the answers of `pyovn why` and `must` with packets, in the random clouds of `clouds.py`.
+"""Compares the answers of `pyovn why` and `pyovn check` with simulated packets, in the random networks of `clouds.py`.
 
 python -m tests.diagnostics.reach.cloud_questions 0:300 [QUESTIONS_FOR_EACH_SEED]
 
@@ -44,7 +44,9 @@ def _tag(vlan):
 
 
 class CloudWires(Wires):
-    """`Wires` plus the physical router, which answers for the internet. It has no routes to private addresses."""
+    """Extends `Wires`, which sends and receives the VMs' packets, with the physical router. That router answers for the internet, and
+    has no routes to private addresses.
+    """
 
     def __init__(self, lab, cloud):
         super().__init__(lab, cloud)
@@ -93,7 +95,10 @@ class CloudWires(Wires):
 
 
 def ask(seed, count, is_wanted=lambda source, target, kind: True):
-    """Ask random questions in one cloud. Returns how often each result came up, a line for each wrong answer, and `settings_in`."""
+    """Ask random reachability questions in the network for `seed`, and compare each answer with simulated packets.
+
+    Returns the number of each kind of result, a line for each wrong answer, and the northbound settings that the network uses.
+    """
     cloud = plan_cloud(seed)
     add_options(cloud)
     lab, random = bring_up(cloud), cloud.random
@@ -107,7 +112,7 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True):
             questions += [(part, start, goal, kind) for start in part.senders for goal in part.targets if start != goal for kind in KINDS]
     questions = [each for each in questions if is_wanted(each[0].senders[each[1]].key, each[0].targets[each[2]].key, each[3])]
     if any("external_port_range" in command for command in cloud.commands):
-        # Such SNAT changes the id of a ping, which the replies of `Wires` do not copy.
+        # Skip pings: SNAT with a port range changes the ICMP id, which the simulated VMs do not copy into their replies.
         questions = [each for each in questions if each[3].number != ICMP]
     # Choose half of the questions from traffic that is predicted to pass, because most traffic between tenants does not.
     random.shuffle(questions)
