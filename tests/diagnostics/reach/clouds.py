@@ -341,7 +341,7 @@ def bring_up(cloud):
         lab.wait(0.1)
         lab.must(host, " -- ".join(["ovs-vsctl comment", *ports]))
     lab.must(HOSTS[0], " -- ".join(["ovn-nbctl --wait=hv", *cloud.commands]))
-    # BFD between gateways needs some seconds.
+    # Wait for the BFD sessions between the gateways to come up.
     lab.wait(4)
     lab.must(HOSTS[0], "ovn-nbctl --wait=hv sync")
     return lab

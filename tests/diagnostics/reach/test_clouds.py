@@ -27,7 +27,7 @@ def test_answers_agree_with_packets(seed):
         pytest.param(268, "m2-10", "203.0.113.102", "tcp", id="no external machine replaces a lost ARP reply of a router"),
     ],
 )
-def test_answer_agrees_with_packets(seed, source, target, kind):
+def test_answer_agrees_with_packets_in_a_known_hard_case(seed, source, target, kind):
     wanted = (source, target, KINDS[kind == "tcp"])
     results, wrong, _ = ask(seed, 1, lambda *question: question == wanted)
     assert not wrong

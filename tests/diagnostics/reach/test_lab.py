@@ -1,4 +1,4 @@
-"""Tests that the hosts' switches carry the traffic that is predicted to pass, and no other traffic."""
+"""Tests that the simulated hosts forward the traffic that the analysis predicts to pass, and no other traffic."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ HARD_SEEDS = (11, 21, 31)
 """Seeds with difficult cases: a reply from another address, a stateless ACL after a commit on the same host, and NAT back to the sender."""
 MAX_REMEDIES = 10
 BOXES = 3
-"""The number of boxes per verdict from which a packet is sent, for each switch and address family."""
+"""For each logical switch, address family and predicted outcome, the number of packet sets (`Box`) from which a sample packet is sent."""
 
 
 def drawn(random: Random, box: Box) -> tuple[int, ...]:
@@ -49,8 +49,8 @@ def packets_of(random: Random, part: Reachability) -> Iterator[tuple[int, ...]]:
 
 
 def try_packet(wires: Wires, part: Reachability, point: tuple[int, ...]) -> tuple[bool, bool]:
-    """Send a packet, and return whether it arrives and whether it is answered. If it is predicted to arrive, use the
-    witness's first hop.
+    """Send a packet, and return whether it arrives and whether it is answered. If it is predicted to arrive, send it to the next hop of
+    the predicted example packet.
     """
     start, goal = part.senders[point[0]], part.targets[point[1]]
     packet = Packet(int(ip_address(start.addresses[0])), int(ip_address(goal.addresses[0])), *point[PROTOCOL:])

@@ -1,5 +1,5 @@
-"""Simulated VMs that are independent of the logical flows: they send real frames through the lab's switches, answer ARP, and record the
-frames that they receive.
+"""Simulated VMs that are independent of the logical flows: they send real frames through the simulated hosts, answer ARP, and record
+the frames that they receive.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ def packet_in(flow: PacketFields, *, is_reply: bool) -> Packet | None:
 
 
 class Wires:
-    """Sends and receives frames for the VMs of a plan, in its lab."""
+    """Sends and receives frames on behalf of the VMs of a planned network, in its lab."""
 
     def __init__(self, network: Network, plan: Plan) -> None:
         self.network, self.plan = network, plan
@@ -115,7 +115,9 @@ class Wires:
         return filter(None, (self._mac_of(sender, address) for address in ([target] if is_near else configured)))
 
     def carry(self, sender: Machine, packet: Packet, receiver: Machine | None, hop: int = 0) -> tuple[Machine, Packet] | None:
-        """Send a packet, and return the VM that receives it, with the packet as received. If `receiver` is given, only that VM counts."""
+        """Send a packet, and return the VM that receives it, with the packet as received. If `receiver` is given, other VMs are
+        ignored.
+        """
         for mac in [hop] if hop else self._hops(sender, packet.target):
             for machine, flow in self._send(sender, packet.frame(mac, sender.mac)):
                 arrived = packet_in(flow, is_reply=packet.is_reply)
@@ -124,7 +126,9 @@ class Wires:
         return None
 
     def exchange(self, sender: Machine, packet: Packet, receiver: Machine | None, hop: int = 0) -> tuple[bool, bool]:
-        """Whether a packet of a new connection arrives, and whether its reply does, and for TCP one more segment in each direction."""
+        """Whether the first packet of a new connection arrives, and whether it is answered. For TCP, one more segment must also pass in
+        each direction.
+        """
         for name in self.network.nodes:
             self.network.must(name, "ovs-appctl dpctl/flush-conntrack")
         there = self.carry(sender, packet, receiver, hop)

@@ -98,7 +98,7 @@ def test_traces_match_upstream(name: str) -> None:
 @pytest.mark.slow
 @pytest.mark.reference
 @pytest.mark.parametrize("form", FORMS)
-def test_trace_shows_the_openflow_flows(form: str) -> None:
+def test_ovs_option_shows_the_same_openflow_flows_as_upstream(form: str) -> None:
     network = of_hosts.POLICY
     with deployment() as made:
         made.node.shell(network.commands)
@@ -113,7 +113,7 @@ def test_trace_shows_the_openflow_flows(form: str) -> None:
     assert "cookie=" in outputs[0] or form == "--minimal"
 
 
-def test_unreachable_switch_is_reported_and_the_trace_continues(tmp_path: Path) -> None:
+def test_unreachable_ovs_bridge_is_reported_and_the_trace_continues(tmp_path: Path) -> None:
     out, err = io.StringIO(), io.StringIO()
     argv = [f"--ovs=unix:{tmp_path}/none.mgmt", *cases()[0].argv]
     assert run(argv, {}, out=out, err=err, connect=Recorded().connect, open_switch=open_switch) == 0

@@ -1,4 +1,4 @@
-"""The three ways to print a trace."""
+"""Tests the three output formats of a trace: detailed, summary and minimal."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ clone {
 """
 
 
-def test_each_output_format_is_right() -> None:
+def test_detailed_summary_and_minimal_formats_print_the_expected_text() -> None:
     assert format_trace(a_trace(), ["detailed"]) == DETAILED
     assert format_trace(a_trace(), ["summary"]) == SUMMARY
     assert format_trace(a_trace(), ["minimal"]) == MINIMAL

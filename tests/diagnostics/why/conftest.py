@@ -23,5 +23,5 @@ def net(shared):
 
 @pytest.fixture
 def ordinary_only(monkeypatch):
-    """Previews leave out unusual packets, which take most of their time."""
+    """Makes `ovn-nbctl --preview` skip spoofed and other unusual packets, which take most of its time."""
     monkeypatch.setattr(Comparison, "_arriving", lambda *_: [])

@@ -28,7 +28,9 @@ class Mistake(NamedTuple):
     undo: str = ""
     """The commands that undo the changes on hosts, if the remedy does not."""
     is_in_flows: bool = True
-    """False if the flows would pass the packets, but a VM does not send them or is not their only receiver."""
+    """False if the logical flows would pass the packets, and the traffic fails only because of a VM or host; for example, a VM does not
+    send them.
+    """
 
 
 FAR = (

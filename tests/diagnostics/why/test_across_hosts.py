@@ -60,7 +60,7 @@ def test_forwarded_port_of_another_tenant_is_reached(lab):
 
 
 @pytest.mark.parametrize(("way", "passes"), [("geneve", False), ("vxlan", True), ("vlan", True), ("unmapped vlan", False)])
-def test_only_geneve_carries_the_input_port(lab, way, passes):
+def test_acl_on_the_input_port_applies_on_another_host_only_over_geneve(lab, way, passes):
     for host in ("node1", "node2") if way == "vxlan" else ():
         lab.must(host, "ovs-vsctl set open . external_ids:ovn-encap-type=vxlan")
     if "vlan" in way:
@@ -109,7 +109,7 @@ def test_vlan_does_not_replace_a_disabled_router(lab):
     assert verdicts(lab, "a", "10.0.1.3") == (True, True, True)
 
 
-def test_node_port_with_a_template_address_is_seen(lab):
+def test_node_port_with_a_template_address_is_found_reachable(lab):
     change(lab, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1")
     change(lab, "create Chassis_Template_Var chassis=node1 variables:NODEIP=172.16.0.10")
     change(lab, "--template lb-add nodeport ^NODEIP:30080 10.0.1.3:80 tcp ipv4 -- lr-lb-add r1 nodeport")
@@ -141,7 +141,7 @@ def test_requested_chassis_is_not_blamed_for_a_wrong_interface(lab, ids):
     assert "external_ids:iface-id=c external_ids:iface-id-ver=1  # on node2" in output and "remove" not in output
 
 
-def test_fix_that_needs_a_host_is_not_called_verified(lab):
+def test_fix_that_depends_on_a_host_is_reported_as_not_verified(lab):
     change(lab, "lsp-set-options c requested-chassis=node9")
     assert "effect:  not verified" in lab.sh("node1", "pyovn why a c tcp/80").out
 
@@ -283,7 +283,7 @@ def test_gateway_on_a_vlan_drops_a_connection_whose_replies_bypass_it(backend, a
 
 
 @pytest.mark.parametrize("in_group", [False, True])
-def test_check_allows_the_removal_of_a_standby_gateway_only(lab, in_group):
+def test_check_option_allows_removing_the_standby_gateway_but_not_the_active_one(lab, in_group):
     if in_group:
         change(lab, "ha-chassis-group-add edge -- lrp-del-gateway-chassis r1-outside node1")
         change(lab, "--id=@group get HA_Chassis_Group edge -- set Logical_Router_Port r1-outside ha_chassis_group=@group")

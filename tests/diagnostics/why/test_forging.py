@@ -1,4 +1,4 @@
-"""Tests that no frame arrives where `never` holds, and that every counterexample packet does arrive."""
+"""Tests `never` lines against forged frames: no frame arrives where a line holds, and every counterexample packet does arrive."""
 
 from __future__ import annotations
 
@@ -45,14 +45,14 @@ def is_foreseen(arrival, packet) -> bool:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_never_is_sound_and_shows_real_packets(seed, record_property):
+def test_never_line_agrees_with_forged_frames_and_its_counterexamples_arrive(seed, record_property):
     site, counts = Site(seed), dict.fromkeys(("frames", "arrivals", "ok", "failed", "unclear", "shown"), 0)
     context = f"seed {seed}: {site.commands}"
     pairs = site.random.sample(list(permutations(sorted(site.guests), 2)), PAIRS)
     for sender in sorted({sender for sender, _ in pairs}):
         deliveries = [(packet, site.receivers(sender, packet)) for packet in (site.random_packet(sender) for _ in range(FRAMES))]
         counts["frames"] += FRAMES
-        # b1's second address can only be in MAC_Binding, and only after these frames were sent.
+        # Read the databases only now: b1's second address is only in MAC_Binding, and only after these frames were sent.
         network = read(site.lab)
         for target in sorted({name for _, names in deliveries for name in names}):
             ends = (ends_in(find_group(network, name, True)) for name in (sender, target))

@@ -169,7 +169,7 @@ def test_incomplete_analysis_is_reported(net, ordinary_only, monkeypatch):
 
 
 EXPECTED = "must web db tcp/5432\\nmust vm1 internet\\nnever internet any\\nnever web db udp\\n"
-"""The last line fails from the start."""
+"""Expectations for the small network. The last line fails even before any change."""
 
 
 @pytest.mark.parametrize(
@@ -223,7 +223,7 @@ GROUP = (
         (GROUP, "vm1 internet", "ha-chassis-group-add-chassis g node2 4", ""),
     ],
 )
-def test_check_refuses_only_new_requirements_on_the_path_of_a_must_line(net, setup, line, commands, said):
+def test_check_option_refuses_only_new_requirements_on_the_path_of_a_must_line(net, setup, line, commands, said):
     type_in(net, setup)
     net.must("node1", f"echo must {line} > expected; pyovn check --no-hosts expected")
     outcome = net.sh("node1", f"ovn-nbctl --check=expected {commands}")
@@ -241,7 +241,7 @@ def test_check_is_repeated_after_a_concurrent_commit(net, monkeypatch, meanwhile
     assert bool(net.must("node1", "ovn-nbctl list Port_Group")) == bool(status) and not others
 
 
-def test_check_that_cannot_run_commits_nothing(net):
+def test_invalid_check_option_commits_nothing(net):
     for words, said in (
         ("--check=none", "none: open"),
         ("--check=-", "contains no expectations"),

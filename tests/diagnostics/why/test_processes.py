@@ -91,7 +91,7 @@ def test_watch_survives_a_server_restart(central):
             watcher.terminate()
 
 
-def test_the_map_draws_an_answer_on_the_right_one_of_two_switches(central):
+def test_map_marks_the_path_on_the_right_one_of_two_switches_with_the_same_name(central):
     web = central.sh("ovn-nbctl get Logical_Switch web _uuid").stdout.strip()
     twin = central.sh("ovn-nbctl --wait=sb create Logical_Switch name=web").stdout.strip()
     with subprocess.Popen([BIN / "pyovn", "map", "--port=0"], env=central.env, stdout=subprocess.PIPE, text=True) as server:
@@ -181,7 +181,7 @@ def test_other_commands_do_not_import_northd(central):
     assert "0.0.0.0/0" in loaded.stdout and not any(word in loaded.stderr for word in (".why", ".reach", ".northd"))
 
 
-def test_hung_switch_database_does_not_block_the_answer(central):
+def test_hung_open_vswitch_database_does_not_block_the_answer(central):
     with socket.socket(socket.AF_UNIX) as hung:
         hung.bind(str(central.folder / "db.sock"))
         hung.listen()

@@ -55,7 +55,7 @@ def test_flows_of_the_oldest_release_are_understood(oldest, question, said):
 
 
 @pytest.mark.parametrize("archive", RELEASES, ids=lambda path: path.name)
-def test_all_actions_are_understood_and_each_stage_with_rows_that_drop_has_a_cause(archive, tmp_path):
+def test_flows_of_each_release_parse_and_each_dropping_stage_has_an_explanation(archive, tmp_path):
     flows = read_database(sb, str(unpacked(archive, tmp_path)[1])).rows(sb.LogicalFlow).values()
     assert not [flow for flow in flows if actions_of(flow.actions, Pipeline[flow.pipeline.upper()], flow.table_id)[1] is NEVER]
     parts = {part for flow in flows for part in conjuncts(flow.match) if not {"$", "@", "^"} & set(part)}

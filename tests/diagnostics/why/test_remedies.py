@@ -1,4 +1,6 @@
-"""Tests that a remedy works, allows little other traffic, lists that traffic, and names the cloud management system's object."""
+"""Tests the fixes that `pyovn why` suggests: each works, allows little other traffic, lists that traffic, and names the cloud
+management system's object.
+"""
 
 from __future__ import annotations
 
