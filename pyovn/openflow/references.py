@@ -57,7 +57,7 @@ def _operands(kind: type[Value]) -> tuple[str, ...]:
 def check_option(mappings: Mapping[int, TlvMapping], index: int, bits: int) -> None:
     """Raise `OpenFlowError` if `tun_metadata<index>` is not mapped to an option, or the option is shorter than `bits`."""
     if index not in mappings:
-        raise OpenFlowError(Fault.NXFMFC_INVALID_TLV_FIELD, f"tun_metadata{index} is not mapped to a Geneve option")
+        raise OpenFlowError(Fault.NXFMFC_INVALID_TLV_FIELD, f"tun_metadata{index} has no option")
     if bits > 8 * mappings[index].length:
         raise OpenFlowError(
             Fault.OFPBAC_BAD_SET_LEN, f"tun_metadata{index} has only {mappings[index].length} bytes, but {bits} bits are used"

@@ -31,4 +31,4 @@ def gc_paused(bulk: bool = True) -> Iterator[None]:
             gc.enable()
 
 
-collector_at_rest = gc_paused  # The name in earlier releases.
+collector_at_rest = gc_paused  # The name of `gc_paused` in earlier releases.

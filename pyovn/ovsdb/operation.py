@@ -1,8 +1,8 @@
 """The operations of a transaction (RFC 7047 5.2), one class each; a server parses JSON into these once.
 
-`table` is the row class, `row` a dict from column to value as in `pyovn.ovsdb.row`, `where` a list of conditions that must all hold.
-`Named("x")` refers to a row inserted by the same transaction. A dict given here may become part of a row, so it must not be changed
-afterwards.
+`table` is the row class. `row` is a dict from column name to value, with the Python types of `pyovn.ovsdb.row`. `where` is a list of
+conditions that must all hold. `Named("x")` refers to a row inserted by the same transaction. A dict given here may become part of a
+row, so it must not be changed afterwards.
 
 The frequent operations are NamedTuples, which are created in a third of the time of a frozen dataclass.
 """
@@ -114,7 +114,7 @@ class Wait(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Commit:
-    """Reply only when the transaction is on disk."""
+    """With `durable`, reply only after the transaction is on disk."""
 
     durable: bool = False
 
@@ -143,8 +143,9 @@ Operation = Insert | InsertRows | Select | Update | Mutate | Delete | Wait | Com
 
 @dataclass(slots=True)
 class Result:
-    """The result of one operation: the uuid of an insertion, the rows of a selection, the number of matching rows of any other. Results are
-    never changed, but making the class frozen would treble the time to create one."""
+    """The result of one operation: `uuid` for an insert, `rows` for a select, and `count`, the number of matching rows, for an update,
+    mutate or delete. Results are never changed, but making the class frozen would treble the time to create one.
+    """
 
     uuid: str | None = None
     rows: tuple[Mapping[str, Any], ...] | None = None

@@ -1,13 +1,13 @@
 """Rows, and the classes that declare their tables.
 
-A row is an immutable instance of its table's class with one slot per column. A changed row is a new object, and rows are compared by
-identity. Rows are msgspec structs, because there are hundreds of thousands: these are created in a tenth of the time of a class with slots
-and are ignored by the cyclic garbage collector.
+A row is an immutable instance of its table's class with one attribute per column. A changed row is a new object, and rows are
+compared by identity. There can be hundreds of thousands of rows, so they are msgspec structs. A struct is created in a tenth of the
+time of a class with `__slots__`, and Python's cyclic garbage collector ignores it.
 
-A column holds an atom, `None` for an absent optional value, a sorted tuple for a set, a dict sorted by key for a map (never changed), or
-a `Ref` for a uuid. It is declared as `str`, `X | None`, `tuple[X, ...]`, `dict[K, V]` or `Ref[OtherTable]`. `Annotated` adds `Range`,
-`Length`, `OneOf` or `WEAK` to an atom, and `Size`, `EPHEMERAL` or `IMMUTABLE` to a column. A module of such classes with SCHEMA, VERSION
-and CKSUM is a database's schema; `schema_of(module)` reads it.
+A column holds an atom, `None` for an absent optional value, a sorted tuple for a set, a dict sorted by key for a map (never
+changed), or a `Ref` for a uuid. It is declared as `str`, `X | None`, `tuple[X, ...]`, `dict[K, V]` or `Ref[OtherTable]`. `Annotated`
+adds `Range`, `Length`, `OneOf` or `WEAK` to an atom, and `Size`, `EPHEMERAL` or `IMMUTABLE` to a column. A module of such classes
+with SCHEMA, VERSION and CKSUM is a database's schema; `schema_of(module)` reads it.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def fetcher(columns: Sequence[str]) -> Callable[[Any], tuple[Any, ...]]:
 
 
 class TableType(_StructMeta):
-    """The metaclass of tables. It creates a slot for each column and stores the keyword arguments of the class statement."""
+    """The metaclass of tables. It creates a struct field for each column and stores the keyword arguments of the class statement."""
 
     __table__: str
     __indexes__: tuple[tuple[str, ...], ...]
@@ -114,7 +114,9 @@ class Table(Struct, metaclass=TableType):
 
     @property
     def row_version(self) -> str:
-        """The column `_version`. `version` is shared by all rows of a commit; this is unique to the row."""
+        """The value of the OVSDB column `_version`. The attribute `version` is shared by all rows of a commit, so it is mixed with the
+        uuid to make it unique to the row.
+        """
         return _mixed(self.version, self.uuid) if self.version else NO_UUID
 
     def __repr__(self) -> str:

@@ -59,7 +59,9 @@ class Store(Hashable, Protocol):
         """Send the operations as one transaction."""
 
     def set_conditions(self, table: type[Table], where: Sequence[Condition] | None) -> None:
-        """Restrict the store to rows of the table that meet any of these conditions (None: all rows); it may contain more."""
+        """Restrict the store to the rows of the table that meet any of these conditions (None: all rows). The store may still contain
+        other rows.
+        """
 
     @property
     def conditions_applied(self) -> bool:

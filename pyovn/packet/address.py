@@ -19,7 +19,7 @@ def format_ipv4(value: int) -> str:
 
 
 def _groups(text: str) -> list[int] | None:
-    """The 16-bit groups on one side of `::`; the last may be a dotted quad."""
+    """Parse the 16-bit groups on one side of `::` in an IPv6 address. The last part may be a dotted IPv4 address."""
     if not text:
         return []
     groups: list[int] = []

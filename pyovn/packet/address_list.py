@@ -1,6 +1,8 @@
-"""Parses `MAC [IP[/LENGTH]…]`, the syntax of a port's `addresses` and `port_security` and of the southbound `mac` and `nat_addresses`.
+"""Parses `MAC [IP[/LENGTH]…]`, the syntax of a logical port's `addresses` and `port_security` and of the southbound `mac` and
+`nat_addresses`.
 
-Tokens are separated by spaces or commas. Parsing stops at the first token that is not an IP address, and the caller interprets the rest.
+Tokens are separated by spaces or commas. Parsing stops at the first token that is not an IP address, and the caller interprets the
+rest.
 """
 
 from __future__ import annotations

@@ -22,7 +22,7 @@ class Arp(NamedTuple):
 
 
 def parse(data: bytes) -> Arp:
-    """Parse a message; padding is ignored. `Malformed` if it is truncated or for other protocols."""
+    """Parse an ARP message; padding is ignored. Raises `Malformed` if it is truncated or not for IPv4 over Ethernet."""
     if len(data) < _HEADER.size:
         raise Malformed("arp", f"{len(data)} bytes are too short for a message")
     hardware, protocol, hardware_len, protocol_len, op, sha, spa, tha, tpa = _HEADER.unpack_from(data)

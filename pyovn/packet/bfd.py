@@ -34,7 +34,7 @@ def parse(data: bytes) -> Bfd:
     if first >> 5 != 1 or not _HEADER.size <= length <= len(data):
         raise Malformed("bfd", f"bad version or length: version {first >> 5}, length {length} in {len(data)} bytes")
     if flags & (MULTIPOINT | AUTHENTICATED) or not multiplier or not mine:
-        raise Malformed("bfd", f"invalid header: flags {flags:#x}, multiplier {multiplier}, discriminator {mine}")
+        raise Malformed("bfd", f"unsupported flags ({flags:#x}), or zero multiplier ({multiplier}) or discriminator ({mine})")
     return Bfd(second >> 6, multiplier, mine, yours, tx, rx, echo, flags, first & 0x1F)
 
 

@@ -22,10 +22,10 @@ DIAGNOSTICS = (
 
 STATES = ("admin_down", "down", "init", "up")
 PATH_IS_DOWN = (PATH_DOWN, CONCATENATED, REVERSE_CONCATENATED)
-"""The diagnostics of a live peer that should not be sent traffic."""
+"""The diagnostic codes with which a peer whose session is up says that it cannot forward traffic."""
 
 SLOW_US = 1_000_000
-"""The minimum interval of a session that is not up (6.8.3)."""
+"""The minimum transmit interval, in microseconds, while a session is not up (RFC 5880, 6.8.3)."""
 
 _NEXT_STATE = {
     (DOWN, DOWN): INIT, (DOWN, INIT): UP,
@@ -36,7 +36,9 @@ _NEXT_STATE = {
 
 
 class Terms(NamedTuple):
-    """The parameters of this end: minimum send and receive intervals, detection multiplier, and the state of its path."""
+    """The configured parameters of the local end of a BFD session: minimum transmit and receive intervals, detection multiplier, and
+    diagnostic.
+    """
 
     min_tx_us: int = 100_000
     min_rx_us: int = 1_000_000
@@ -112,7 +114,7 @@ class Session:
         return packets
 
     def offer(self, terms: Terms, now: float) -> None:
-        """Change the parameters; while the session is up the peer must confirm them (6.8.3)."""
+        """Change the local parameters. If the session is up, start a poll sequence so that the peer confirms them (RFC 5880, 6.8.3)."""
         if terms == self.terms:
             return
         if terms.diagnostic != self.terms.diagnostic:
@@ -139,7 +141,7 @@ class Session:
 
     @property
     def detection_s(self) -> float:
-        """Seconds after which a silent peer is down."""
+        """The detection time: the session goes down after this many seconds without a packet from the peer."""
         return self.remote.multiplier * max(self.terms.min_rx_us, self.remote.min_tx_us) / 1e6
 
     def _become(self, state: int, diagnostic: int, now: float) -> None:

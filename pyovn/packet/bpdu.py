@@ -53,7 +53,7 @@ class Bpdu(NamedTuple):
 
 
 def parse(frame: bytes) -> Bpdu:
-    """Parse a frame; `Malformed` for those that 9.3.4 discards. A BPDU of MSTP is read as one of RSTP."""
+    """Parse a frame. Raises `Malformed` for a BPDU that 802.1D, 9.3.4 discards. An MSTP BPDU is read as an RSTP BPDU."""
     header = ethernet.parse(frame)
     data = header.payload[: header.type]
     if header.type > MAX_LENGTH or len(data) < 7 or not data.startswith(_LLC_AND_PROTOCOL):
@@ -68,7 +68,7 @@ def parse(frame: bytes) -> Bpdu:
     if kind == CONFIGURATION:
         flags &= TOPOLOGY_CHANGE | TOPOLOGY_CHANGE_ACK
         if times.message_age >= times.max_age:
-            raise Malformed("bpdu", f"an age of {times.message_age} s is beyond the maximum")
+            raise Malformed("bpdu", f"message age {times.message_age} s has reached max age {times.max_age} s")
     return Bpdu(kind, flags, PriorityVector(root, cost, bridge, port), times)
 
 

@@ -1,20 +1,21 @@
 """The Internet checksum (RFC 1071) and its incremental update (RFC 1624).
 
-65536 is 1 modulo 65535, so the one's complement sum of 16-bit words is the number modulo 65535.
+65536 is 1 modulo 65535. So the one's complement sum of the 16-bit words equals the whole data, read as one big integer, modulo
+65535.
 """
 
 from __future__ import annotations
 
 _HALF_BITS = 16 * 360
 _HALF = (1 << _HALF_BITS) - 1
-"""The mask for folding a number at half the length of a typical full-size packet (720 bytes)."""
+"""The mask of the low 720 bytes of an integer, about half of a full-size packet. `ones_sum` adds the two halves before it divides."""
 
 
 def ones_sum(data: bytes) -> int:
     """The one's complement sum of big-endian 16-bit words; an odd last byte is padded with zero."""
     number = int.from_bytes(data, "big")
     if len(data) > 1000:
-        # Fold the number in half first, which makes the division faster.
+        # Add the upper and lower halves of the integer first. The sum is unchanged, and the modulo operation gets faster.
         number = (number >> _HALF_BITS) + (number & _HALF)
     if len(data) & 1:
         number <<= 8

@@ -44,13 +44,13 @@ class Dhcp4:
         return value[0] if len(value) == 1 else 0
 
     def address_option(self, code: int) -> int | None:
-        """The address, or the first of several, in an option."""
+        """The IPv4 address in the option `code`, or the first address if it has several. None if the option is missing or too short."""
         value = self.options.get(code, b"")
         return int.from_bytes(value[:4], "big") if len(value) >= 4 else None
 
 
 def parse(data: bytes) -> Dhcp4:
-    """Parse a message; `Malformed` if it is truncated or an option exceeds it."""
+    """Parse a DHCP message. Raises `Malformed` if the message or an option is truncated, or the magic cookie is missing."""
     if len(data) < _HEADER.size:
         raise Malformed("dhcp", f"{len(data)} bytes are too short for a message")
     op, _, _, hops, xid, secs, flags, ciaddr, yiaddr, siaddr, giaddr, chaddr, sname, file, cookie = _HEADER.unpack_from(data)

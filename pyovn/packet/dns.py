@@ -29,8 +29,8 @@ class Answer(NamedTuple):
 
 
 class Dns(NamedTuple):
-    """A query, or the response to build. `name` is in lower case without the final dot. `rest` holds the bytes after a query's question,
-    which contain `additional` records.
+    """A DNS query, or the response to build. `name` is in lower case without the final dot. `rest` holds the bytes after a query's
+    question, and `additional` is the number of additional records in those bytes.
     """
 
     ident: int
@@ -138,9 +138,9 @@ def _any_name(data: bytes, at: int) -> tuple[str, int]:
         size = data[at]
         if size >= 0xC0 and at + 1 < len(data):
             earlier = int.from_bytes(data[at : at + 2], "big") & 0x3FFF
-            # Each pointer must lead to a place before the labels that were just read, so pointers cannot form a loop.
+            # Require each pointer to lead to an offset before the labels that were just read, so that pointers cannot form a loop.
             if earlier >= start:
-                raise Malformed("dns", "a name refers to itself or to a later one")
+                raise Malformed("dns", "a compression pointer does not point backwards")
             end, at, start = end or at + 2, earlier, earlier
         elif size < 64 and at + 1 + size <= len(data):
             labels.append(data[at + 1 : at + 1 + size].decode("ascii", "replace").lower())

@@ -1,7 +1,7 @@
-"""Extracts the fields that a switch matches on from a frame, as Open vSwitch does.
+"""Extracts the fields that OpenFlow matches on from a frame, as Open vSwitch does.
 
-Malformed headers yield no fields: a layer is parsed only if the frame has all the bytes that its header announces. All fields above an
-invalid layer are zero.
+Malformed headers yield no fields: a layer is parsed only if the frame has all the bytes that its header announces. All fields above
+an invalid layer are zero.
 """
 
 from __future__ import annotations
@@ -13,7 +13,9 @@ from pyovn import forward
 from pyovn.packet import slot
 
 PacketFields: TypeAlias = list[int]
-"""One integer per slot (see `slot`); 0 if the packet does not have the field."""
+"""A packet's fields, often called a flow: one integer for each index ("slot") that `slot.py` defines. A field that the packet lacks is
+0.
+"""
 
 ETH_IPV4, ETH_ARP, ETH_VLAN, ETH_RARP, ETH_IPV6 = 0x0800, 0x0806, 0x8100, 0x8035, 0x86DD
 ETH_MPLS, ETH_MPLS_MULTICAST, ETH_QINQ = 0x8847, 0x8848, 0x88A8
@@ -67,7 +69,7 @@ def parse_flow(frame: bytes, in_port: int = 0, vlan_limit: int = 1) -> PacketFie
 
 
 def dissect(frame: bytes, flow: PacketFields, vlan_limit: int = 1) -> Layers:
-    """Fill in the header fields, which must be zero, and return the offsets of the layers."""
+    """Parse the frame's headers into `flow`, whose header fields must be zero. Returns the offsets of the layers."""
     if len(frame) < 14:
         return _NO_LAYERS
     high, low, eth_type = _ETHERNET.unpack_from(frame)
@@ -125,7 +127,7 @@ def _labels(frame: bytes, flow: PacketFields, at: int) -> None:
 
 
 def labels_of(flow: PacketFields) -> list[int]:
-    """The label stack entries as far as they are parsed, outermost first."""
+    """The MPLS label stack entries in `flow`, outermost first. At most three are parsed."""
     found: list[int] = []
     for at in LABELS if flow[slot.ETH_TYPE] in (ETH_MPLS, ETH_MPLS_MULTICAST) else ():
         found.append(flow[at])
@@ -210,7 +212,7 @@ def _extensions(frame: bytes, at: int, end: int, protocol: int) -> tuple[int, in
             offset = int.from_bytes(frame[at + 2 : at + 4], "big")
             if offset & 0xFFF8:
                 return at + 8, _FRAGMENT, slot.FRAG_ANY | slot.FRAG_LATER
-            # An atomic fragment, which is a whole packet, does not count as a fragment (RFC 6946).
+            # Do not mark an atomic fragment (offset 0, no more fragments) as a fragment, because it is a whole packet (RFC 6946).
             fragment = slot.FRAG_ANY if offset else fragment
         at, protocol = at + size, following
         if at > end:
@@ -260,7 +262,7 @@ def _neighbor(frame: bytes, flow: PacketFields, at: int, end: int) -> None:
             break
         if units == 1 and kind in (1, 2):
             if addresses[kind - 1]:
-                return  # A duplicate option makes all of them invalid.
+                return  # Leave the target and addresses zero: a duplicate option invalidates them.
             addresses[kind - 1] = int.from_bytes(frame[option + 2 : option + 8], "big")
             flow[slot.ND_OPTIONS_TYPE] = flow[slot.ND_OPTIONS_TYPE] or kind
         option += units * 8

@@ -46,8 +46,9 @@ def _offsets(frame: bytes) -> tuple[int, int]:
 
 @cache
 def _headers(at: int, payload: int) -> Struct:
-    """A struct that splits a segment's headers into the fields that vary (length, sequence number, flags) and the runs that must
-    be equal."""
+    """Return a struct that splits a segment's headers into the fields that vary (length, sequence number, flags) and the byte ranges
+    that must be equal in all merged segments.
+    """
     return Struct(f">{'16sH2x4s2x12s' if at == 34 else '18sH2s36s'}I5sB2s2x{payload - at - 18}s")
 
 
@@ -76,7 +77,7 @@ def _successive(frames: list[bytes], at: int, payload: int) -> int:
 
 
 def _joined(parts: list[bytes], at: int, payload: int) -> tuple[bytes, Offload | None]:
-    """Merge segments into one frame with an unfinished checksum, as a sender with TCP segmentation offload would produce it."""
+    """Merge segments into one frame with a partial checksum, as a sender with TCP segmentation offload would produce it."""
     head, is_ipv4 = bytearray(parts[0][:payload]), at == 34
     length = sum(map(len, parts)) - (len(parts) - 1) * payload - at
     if is_ipv4:

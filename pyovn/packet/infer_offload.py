@@ -1,8 +1,8 @@
 """Infers the pending checksum and segmentation offloads of frames that come out of a tunnel.
 
-Virtual links between hosts (veth, virtio) carry encapsulated frames with unfinished checksums and without segmenting them, and a UDP
-socket does not report that. Such a frame is recognized by the pseudo-header's sum in its checksum field. If a finished checksum happens
-to have that value, computing it again gives the same value, so a false positive is harmless.
+Virtual links between hosts (veth, virtio) carry encapsulated frames with partial checksums and without segmenting them, and a UDP
+socket does not report that. Such a frame is recognized by the pseudo-header's sum in its checksum field. If a complete checksum
+happens to have that value, computing it again gives the same value, so a false positive is harmless.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ _IPV4, _IPV6 = Struct(">BxH2xHxB2x8s").unpack_from, Struct(">4xHBx32s").unpack_f
 
 
 def left_open(frame: bytes, datagram_size: int = 0) -> Offload | None:
-    """The offloads of a frame whose TCP or UDP checksum is unfinished, otherwise None. `datagram_size` is the UDP segment size that the
-    socket reported.
+    """The pending offloads of a frame whose TCP or UDP checksum is partial (only the pseudo-header's sum), otherwise None.
+    `datagram_size` is the UDP segment size that the socket reported.
     """
     l3, l4, end, protocol, addresses = _layout(frame)
     offset = CHECKSUM_AT.get(protocol)
@@ -49,8 +49,8 @@ def _carried(payload: bytes) -> bytes:
 
 
 def _open_within(inner: bytes, end: int) -> Offload | None:
-    """The checksum offload of `inner`, a frame that the sender encapsulated in a tunnel of its own and that ends at offset `end` of the
-    outer frame. Linux has already segmented such frames.
+    """The pending checksum offload of `inner`, or None. `inner` is a frame that the sending VM encapsulated in its own tunnel; it ends
+    at offset `end` of the outer frame. Linux has already segmented such frames.
     """
     _, l4, last, protocol, addresses = _layout(inner)
     offset = CHECKSUM_AT.get(protocol)

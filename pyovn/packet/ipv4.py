@@ -33,7 +33,9 @@ def parse(data: bytes) -> Ipv4:
     first, tos, total, ident, fragment, ttl, proto, _, src, dst = _HEADER.unpack_from(data)
     header = (first & 15) * 4
     if first >> 4 != 4 or header < _HEADER.size or not header <= total <= len(data):
-        raise Malformed("ipv4", f"bad version or length: version {first >> 4}, header length {header}, total {total} in {len(data)} bytes")
+        raise Malformed(
+            "ipv4", f"bad version or length: version {first >> 4}, header length {header}, total length {total}, {len(data)} bytes received"
+        )
     if checksum(data[:header]):
         raise Malformed("ipv4", "the header's checksum is wrong")
     return Ipv4(src, dst, proto, data[header:total], ttl, tos, ident, fragment, data[_HEADER.size : header])

@@ -1,4 +1,4 @@
-"""The slow protocols of link aggregation: LACPDUs and markers (IEEE 802.1AX-2014, 6.4.2 and 6.5.3)."""
+"""Parses and builds the two IEEE "slow protocols" of link aggregation: LACPDUs and marker PDUs (IEEE 802.1AX-2014, 6.4.2 and 6.5.3)."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class Lacpdu(NamedTuple):
 
 
 class Marker(NamedTuple):
-    """A marker, or the response that repeats its requester's port, system and transaction."""
+    """A marker PDU or its response. `requester` holds the requester's port, system and transaction id, which the response repeats."""
 
     requester: bytes
     is_response: bool = False

@@ -29,7 +29,9 @@ def parse_group(payload: bytes) -> int:
 
 
 def parse_report(payload: bytes, count: int) -> tuple[Record, ...]:
-    """The `count` groups of a version 2 report (the lower half of the message's second word); `Malformed` if truncated."""
+    """Parse the group records of a version 2 report. `count` is their number, from the low 16 bits of the ICMPv6 header's second word.
+    Raises `Malformed` if they are truncated.
+    """
     return tuple(_records(payload, count))
 
 

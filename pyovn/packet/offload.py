@@ -1,7 +1,8 @@
 """Checksum and segmentation offload (virtio 1.2, 5.1.6).
 
-VMs on one host exchange frames of up to 64 KB with unfinished checksums, which the switch forwards as they are. `whole_frames` computes
-the checksums and the segments when real frames are needed.
+VMs on one host exchange frames of up to 64 KB with partial checksums, and ovs-vswitchd forwards such frames unchanged.
+`whole_frames` completes the checksums and segments the payload when ordinary frames are needed, such as for a device without
+offloads.
 """
 
 from __future__ import annotations
@@ -36,8 +37,9 @@ _WORD, _TWO_WORDS, _LONG = Struct(">H"), Struct(">HH"), Struct(">I")
 
 
 class Offload(NamedTuple):
-    """The offloads of a frame: compute the checksum from `start` on, and split the payload into segments of `size` bytes. The checksum
-    field holds the sum of the pseudo-header, not complemented."""
+    """The work still pending on a frame: compute the checksum from `start` on, and split the payload into segments of `size` bytes.
+    Until then the checksum is partial: its field holds the sum of the pseudo-header, not complemented.
+    """
 
     start: int
     """The offset of the transport header in the frame."""
@@ -59,7 +61,7 @@ def read(header: bytes, frame: bytes) -> tuple[bytes, Offload | None]:
 
 @lru_cache(maxsize=4096)
 def _parse_header(header: bytes) -> tuple[Offload | None, bool]:
-    """The offloads in a virtio-net header, and whether the checksum is unfinished. Cached, because there are few distinct headers."""
+    """The offloads in a virtio-net header, and whether the checksum is partial. Cached, because there are few distinct headers."""
     flags, kind, _, size, start, offset = _HEADER.unpack(header)
     kind, is_open = kind & ~_ECN, bool(flags & _NEEDS_CHECKSUM)
     if not size or kind not in (TCP_V4, TCP_V6, UDP_SEGMENTS):
@@ -87,7 +89,7 @@ def _written(offload: Offload, is_reduced: bool) -> bytes:
 
 
 def is_of(offload: Offload, frame: bytes, protocol: int, l4: int) -> bool:
-    """Whether the offloads are for the frame's own transport header and of a kind that TCP and UDP use."""
+    """Whether `offload` applies to the frame's TCP or UDP header at offset `l4`, with a segmentation type that fits `protocol`."""
     if offload.start != l4 or offload.offset != CHECKSUM_AT.get(protocol) or l4 + offload.offset + 2 > len(frame):
         return False
     return not offload.kind or (offload.kind == UDP_SEGMENTS) == (protocol == UDP)
@@ -108,7 +110,7 @@ def longest(frame: bytes, offload: Offload) -> int:
 
 
 def whole_frames(frame: bytes, offload: Offload, limit: int | None = None) -> list[bytes]:
-    """The frames on the wire after checksums and segmentation; with `limit`, at most that many."""
+    """Complete the checksum and segment the frame. Returns the frames to put on the wire; with `limit`, at most that many."""
     if offload.kind and len(frame) > _payload_at(frame, offload) + offload.size and network_at(frame) + 20 <= offload.start:
         outer = network_at(frame)
         inner = _inner_network_at(frame, outer, offload.start)
@@ -118,8 +120,9 @@ def whole_frames(frame: bytes, offload: Offload, limit: int | None = None) -> li
 
 
 def _inner_network_at(frame: bytes, outer: int, l4: int) -> int:
-    """The offset of the IP header that precedes `l4`. It differs from `outer` if the sender has encapsulated the packet in its
-    own tunnel."""
+    """The offset of the IP header that precedes offset `l4`. It differs from `outer` if the sending VM has encapsulated the packet in
+    its own tunnel.
+    """
     earliest = _transport_at(frame, outer)
     for at in range(l4 - 20, max(earliest, l4 - 60) - 1, -4):
         if frame[at] == 0x40 | (l4 - at) // 4 and _WORD.unpack_from(frame, at + 2)[0] == len(frame) - at:
@@ -160,8 +163,8 @@ def _payload_at(frame: bytes, offload: Offload) -> int:
 
 
 def _opened(frame: bytes, kind: int) -> tuple[bytes, int]:
-    """Make the checksum of a frame that a NIC coalesced (GRO) unfinished, as a sender with offloads leaves it. Returns the frame and the
-    offset of its transport header.
+    """Replace the checksum of a frame that a NIC coalesced (GRO) by a partial checksum, as a sender with offloads would leave it.
+    Returns the frame and the offset of its transport header.
     """
     l3 = network_at(frame)
     is_ipv6 = frame[l3 : l3 + 1] >= b"\x60"
@@ -194,7 +197,7 @@ def _segments(frame: bytes, offload: Offload, l3: int, limit: int | None) -> lis
     if is_ipv4:
         _LONG.pack_into(start, l3 + 2, 0)
         _WORD.pack_into(start, l3 + 10, 0)
-    # The checksums of the parts that all segments share are computed only once.
+    # Sum the header bytes that all segments share only once; the loop below adds the fields that differ.
     network_sum = ones_sum(bytes(start[l3 : l3 + (start[l3] & 0xF) * 4]))
     addresses = int.from_bytes(start[l3 + 12 : l3 + 20] if is_ipv4 else start[l3 + 8 : l3 + 40], "big")
     pseudo_sum = pseudo_header(addresses, 0, UDP if kind == UDP_SEGMENTS else TCP, 0)

@@ -1,4 +1,5 @@
-"""A packet as a frame and its flow. Fields are set in the flow; the frame is rewritten when it is read.
+"""`Packet`: a frame together with its parsed fields (`flow`). Actions set fields in `flow`, and the frame is rewritten when it is next
+read.
 
 Only changed fields are written. Checksums are updated incrementally, so a wrong checksum stays wrong.
 """
@@ -12,7 +13,7 @@ from pyovn.packet.offload import Offload
 from pyovn.packet.rewrite import rewrite
 
 _HEADER_SLOTS = slice(slot.ETH_SRC, slot.REG0)
-"""The slots that are read from the frame."""
+"""The part of `PacketFields` that is parsed from the frame's headers, as opposed to metadata and registers."""
 
 MPLS_TYPES = (ETH_MPLS, ETH_MPLS_MULTICAST)
 BOTTOM, DEFAULT_TTL, EXPLICIT_NULL_6 = 0x100, 64, 2
@@ -28,8 +29,9 @@ def new_label(flow: PacketFields) -> int:
 
 
 class Packet:
-    """A packet in a pipeline. Any field of `flow` may be written at any time. The frame may be longer than the MTU or have an unfinished
-    checksum: `offload` describes this, `whole_frames` finishes it."""
+    """A packet in an OpenFlow pipeline. Any field of `flow` may be written at any time. The frame may be longer than the MTU or have a
+    partial checksum. `offload` describes that pending work, and `whole_frames` does it.
+    """
 
     __slots__ = ("_frame", "_inner", "_layers", "_offload", "_seen", "flow", "reassembled", "vlan_limit")
 
@@ -74,7 +76,7 @@ class Packet:
         return self._offload is not None
 
     def whole_frames(self) -> list[bytes]:
-        """The frames to put on the wire: this frame with its checksum finished, or its segments."""
+        """The frames to put on the wire: this frame with its checksum completed, or its segments."""
         frame = self.frame
         if self._offload is None:
             return [frame]
@@ -103,7 +105,9 @@ class Packet:
 
     @property
     def as_written(self) -> tuple[bytes, Layers]:
-        """The frame as last written, and its layers: for reading fields that the flow lacks, without the cost of `frame`."""
+        """The frame and its layers, without the pending changes in `flow`. Use it to read bytes that are not in `flow`, without the
+        cost of rewriting the frame.
+        """
         return self._frame, self._layers
 
     def copy(self) -> Packet:

@@ -40,7 +40,7 @@ def parse(data: bytes) -> list[Capture]:
     """Parse a file of either byte order; `Malformed` if it is invalid. An incomplete last record is dropped."""
     order = next((order for order in "<>" if len(data) >= _HEADER_SIZE and Struct(order + "I").unpack_from(data)[0] == _FILE[1]), None)
     if order is None:
-        raise Malformed("pcap", "not a capture file with microseconds")
+        raise Malformed("pcap", "not a classic pcap file with microsecond timestamps")
     record = Struct(order + "IIII")
     captures, at = [], _HEADER_SIZE
     while at + _RECORD_SIZE <= len(data):

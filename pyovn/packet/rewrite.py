@@ -27,7 +27,7 @@ _CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
 
 def rewrite(frame: bytes, layers: Layers, before: PacketFields, after: PacketFields, is_open: bool = False) -> bytes:
     """Return `frame` with its fields changed from `before` to `after`. Fields that the frame does not have are ignored. `is_open` means
-    that the transport checksum is unfinished and holds the pseudo-header's sum (see `offload`).
+    that the transport checksum is partial: it holds only the pseudo-header's sum (see `offload`).
     """
     out = bytearray(frame)
     if len(out) < 14:
@@ -64,7 +64,9 @@ def _vlan(out: bytearray, before: PacketFields, after: PacketFields) -> bytearra
 
 
 def _dei(out: bytearray, old: int, at: int) -> int:
-    """The mask to clear from a new TCI so that the frame's DEI bit is preserved. In a flow, that bit means "tag present" instead."""
+    """The mask to clear from a new TCI so that the frame's DEI bit is preserved. In `PacketFields`, that bit means "tag present"
+    instead.
+    """
     return slot.VLAN_PRESENT if not old or not out[at] & 0x10 else 0
 
 
@@ -86,7 +88,7 @@ def _fix(out: bytearray, at: int, change: int, *, optional: bool = False) -> Non
 
 
 def _add(out: bytearray, at: int, change: int) -> None:
-    """Update the uncomplemented sum at `at`."""
+    """Add `change` to the partial (uncomplemented) checksum at offset `at`."""
     if change:
         out[at : at + 2] = ((int.from_bytes(out[at : at + 2], "big") + change) % 0xFFFF or 0xFFFF).to_bytes(2, "big")
 

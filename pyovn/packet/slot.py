@@ -1,9 +1,10 @@
-"""The position of each base field in a `PacketFields`, the same for every spelling and view of it.
+"""The slots of a packet. A slot is an index into `PacketFields`, the list of integers that holds a packet's fields. OpenFlow fields
+that are aliases or parts of one another use the same slot.
 
-As in Open vSwitch, fields that never occur together share a slot: ARP's addresses and operation are in IPv4's slots, ICMP's type and
-code in the transport ports', ND's link-layer addresses in ARP's.
+As in Open vSwitch, fields that never occur together also share a slot: ARP's addresses and operation use IPv4's slots, ICMP's type
+and code use those of the transport ports, and ND's link-layer addresses use ARP's.
 
-The positions are `Final` literals, so that mypyc can put them into the code of the compiled modules.
+The slots are `Final` literals, so that mypyc can inline them in the compiled modules.
 """
 
 from __future__ import annotations

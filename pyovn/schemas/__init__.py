@@ -33,7 +33,9 @@ MODULES = {
 
 
 def classes_for(schema: DatabaseSchema) -> Mapping[str, type[Table]]:
-    """The classes of a database's rows, by table: the declared classes if the schema matches them, else generated ones."""
+    """The row classes of a database, keyed by table name. These are the classes declared in this package if `schema` equals the
+    declared schema; otherwise they are created from `schema`.
+    """
     from pyovn.ovsdb.data.schema import canonical
     from pyovn.ovsdb.row import schema_of, tables_for, tables_of
 
@@ -75,7 +77,9 @@ FILES = {
 
 
 def schema_of_file(path: str) -> DatabaseSchema | None:
-    """The declared schema that a file of this name would hold, so that databases can be created where no such file is installed."""
+    """The built-in schema for a schema file name such as `ovn-nb.ovsschema`, or None. It lets databases be created where that file is
+    not installed.
+    """
     from pyovn.ovsdb.row import schema_of
 
     module = FILES.get(path.rpartition("/")[2])

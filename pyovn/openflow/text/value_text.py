@@ -83,7 +83,7 @@ def format_value(field: Field, value: int, mask: int | None = None, names: Mappi
     if field.format is Format.PORT:
         return format_port(value, names)
     if field.format is Format.TUNNEL_FLAGS and mask == 1:
-        mask = None  # Only `oam` can be set, so this is the whole field.
+        mask = None  # Only the `oam` flag can be set, so a mask of 1 counts as the full mask.
     return VALUE_PRINTERS[field.format](value, field.full if mask is None else mask, field.full)
 
 
@@ -151,7 +151,7 @@ def _parse_numbers(text: str, field: Field) -> tuple[int, int]:
         require(not number >> 8 * field.size, f"{text}: {what} too large for {field.size}-byte field {field.name}")
         numbers.append(number)
     require(field.maskable or numbers[1:] in ([], [0], [(1 << 8 * field.size) - 1]), f"{text}: invalid mask for field {field.name}")
-    # OpenFlow's vlan_vid has a thirteenth bit for the presence of a tag, which dl_vlan implies.
+    # Ignore bit 0x1000, with which OpenFlow's vlan_vid marks a tagged packet, because dl_vlan already implies a tag.
     if field.name == "dl_vlan":
         numbers[0] &= ~0x1000
     require(not numbers[0] >> (13 if field.name == "vlan_vid" else field.bits), f"{text} is not a valid value for field {field.name}")

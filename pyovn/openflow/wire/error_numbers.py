@@ -20,8 +20,8 @@ _SINCE = {
     "OFPBPC_BAD_TYPE": OF14, "OFPBFC_SCHED_NOT_SUPPORTED": OF15, "NXBRC_NXM_INVALID": OF12, "OFPBFC_BAD_VERSION": OF14,
     "NXR_NOT_SUPPORTED": OF12, "NXBAC_BAD_HEADER_TYPE": OF13, "NXBAC_CT_DATAPATH_SUPPORT": OF12, "NXTFFC_DUP_TABLE": OF13,
 }  # fmt: skip
-"""The first version in which a fault has its latest numbers. Each entry also applies to the following members of `Fault`, up to the next
-entry.
+"""The first OpenFlow version in which an error has the type and code that `Fault` gives it. Each entry also applies to the following
+members of `Fault`, up to the next entry.
 """
 
 _EARLIER: dict[Fault, dict[str, ErrorNumbers]] = {

@@ -1,4 +1,6 @@
-"""The matches of OpenFlow 1.0 and 1.1: fixed structures with a few fields, and a bit for each that makes it a wildcard."""
+"""Encodes and decodes the matches of OpenFlow 1.0 and 1.1. They are fixed structures with a few fields and a bitmap of the wildcarded
+fields.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +39,9 @@ WILDCARD_BITS = {
     },
 }  # fmt: skip
 _PREFIXES10 = {"nw_src": 8, "nw_dst": 14}
-"""The bit offsets in OpenFlow 1.0's `wildcards` of each address's count of wildcarded bits."""
+"""OpenFlow 1.0's `wildcards` holds, for each IPv4 address, the number of wildcarded low bits. These are the bit offsets of the two
+counts.
+"""
 _MASKED11 = ("dl_src", "dl_dst", "nw_src", "nw_dst", "metadata")
 
 
@@ -66,7 +70,7 @@ def read_fixed(data: bytes, at: int, version: int) -> dict[str, tuple[int, int]]
     structure = STRUCTURES[version]
     structure.read(data, at, version, members)
     if members.get("length", structure.size) != structure.size:
-        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"match of {members['length']} bytes")
+        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"match has length {members['length']} instead of {structure.size}")
     masks = {name: FIELDS[name].full for name, bit in WILDCARD_BITS[version].items() if not members["wildcards"] >> bit & 1}
     if version == OF10:
         masks.update({name: ONES32 << (members["wildcards"] >> shift & 63) & ONES32 for name, shift in _PREFIXES10.items()})
@@ -95,7 +99,7 @@ def _checked11(asked: dict[str, tuple[int, int]]) -> Match:
     match = normalized(Match.of(asked))
     for name in ("dl_vlan", "dl_vlan_pcp", "nw_tos"):
         if name in asked and match.get(FIELDS[name])[1] and asked[name][0] & ~FIELDS[name].full:
-            raise OpenFlowError(Fault.OFPBMC_BAD_VALUE, f"{name}={asked[name][0]}")
+            raise OpenFlowError(Fault.OFPBMC_BAD_VALUE, f"value {asked[name][0]} is out of range for {name}")
     if meets(match, Need.ICMPV4) and max(match.at(slot.TP_SRC), match.at(slot.TP_DST)) > 0xFF:
         raise OpenFlowError(Fault.OFPBMC_BAD_FIELD, "ICMP type or code of more than 8 bits")
     return match

@@ -44,7 +44,9 @@ def optional(absent: int) -> Conversion:
 
 
 def one_of(kind: Callable[[int], int], fault: Fault, offset: int = 0) -> Conversion:
-    """The conversion for an enumeration whose wire values are lower by `offset`."""
+    """The conversion between a wire value and the enumeration `kind`, whose members equal the wire value plus `offset`. An unknown wire
+    value raises `OpenFlowError` with `fault`.
+    """
 
     def read(number: int) -> int:
         try:
@@ -70,7 +72,7 @@ CODES: dict[str, tuple[str, Conversion]] = {
 
 
 def _member(code: str) -> tuple[str, Conversion | None]:
-    """The code for `struct`, and its conversion: `16s` is a null-terminated string, `4I` a tuple."""
+    """Translate a member's type code to a `struct` format and a conversion. `16s` is a null-terminated string, and `4I` is a tuple."""
     if len(code) == 1 or code in CODES:
         return CODES.get(code, (code, None))
     inner = Struct(">" + code)
@@ -85,7 +87,7 @@ class WirePart:
     name = ""
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
-        """Read the part that begins at `at` into the members; returns where it ends."""
+        """Decode the part that begins at offset `at` into `members`. Returns the offset of its end."""
         raise NotImplementedError
 
     def write(self, members: Members, version: int) -> bytes:
@@ -124,7 +126,9 @@ class FixedPart(WirePart):
 
 
 class CodedPart(WirePart):
-    """A member with its own codec. It takes the remaining bytes, or `size` bytes, where `size` is a number or a member's name."""
+    """A member of a wire structure with its own encoder and decoder. It occupies the remaining bytes, or `size` bytes; `size` is a
+    number, or the name of the member that holds the size.
+    """
 
     def __init__(
         self, name: str, decode: Callable[[bytes, int], Any], encode: Callable[[Any, int], bytes], size: str | int = "",
@@ -136,7 +140,7 @@ class CodedPart(WirePart):
         size: int = self._size if isinstance(self._size, int) else members[self._size] if self._size else len(data) - at
         end = at + size + -size % self._unit
         if end > len(data):
-            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"{self.name} of {size} bytes in {len(data) - at}")
+            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"{self.name} is truncated: length {size}, with {len(data) - at} bytes left")
         members[self.name] = self._decode(data[at : at + size], version)
         return end
 
@@ -159,8 +163,8 @@ def rows(name: str, codes: str) -> CodedPart:
 
 
 class Derived(WirePart):
-    """A part that occupies no bytes. Its `read` hook runs after the earlier parts are read and its `write` hook before they are written, to
-    check or compute members.
+    """A `WirePart` that occupies no bytes, and only checks or computes members. Its `read` hook runs after the preceding parts have
+    been read. Its `write` hook runs before those parts are written.
     """
 
     def __init__(self, read: Callable[[Members, int], object] | None = None, write: Callable[[Members, int], object] | None = None) -> None:
@@ -178,15 +182,15 @@ class Derived(WirePart):
 
 
 def implied(**values: object) -> Derived:
-    """Members that a structure lacks on the wire, with the values that they get when it is read."""
+    """Declare members that are not on the wire in this layout. Decoding gives them these `values`."""
     return Derived(lambda members, version: members.update(values))
 
 
 class PropertyList(WirePart):
-    """The remaining bytes as properties, keyed by type.
+    """Encodes the remaining bytes of a structure as properties (type, length, value). `parts` is keyed by property type.
 
-    A property is not written if its first member has the value in `absent`. Unknown properties are skipped, unless `strict` gives the
-    list's name for an error message.
+    A property is not written if its first member has the value in `absent`. Unknown properties are skipped. If `strict` is set, they
+    are errors instead, and `strict` is the list's name in the error message.
     """
 
     def __init__(self, parts: Mapping[int, str | WirePart], absent: Mapping[str, object] | None = None, strict: str = "") -> None:
@@ -198,7 +202,7 @@ class PropertyList(WirePart):
         for kind, payload in read_properties(data[at:]):
             part = self._parts.get(kind)
             if isinstance(part, FixedPart) and part.size != len(payload):
-                raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"property {kind} of {len(payload)} bytes")
+                raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"property {kind} has {len(payload)} bytes instead of {part.size}")
             if part:
                 part.read(payload, 0, version, members)
             elif self._strict:
@@ -229,7 +233,7 @@ class WireLayout:
             if "length" in members:
                 end = start + members.pop("length")
                 if not at <= end <= len(data):
-                    raise error(f"{self.kind.__name__} of {end - start} bytes in {len(data) - start}")
+                    raise error(f"bad length {end - start} for {self.kind.__name__}, with {len(data) - start} bytes left")
                 data, at = data[start:end], at - start
         return self.kind(**{name: members[name] for name in self.kind.__struct_fields__ if name in members}), end or at
 

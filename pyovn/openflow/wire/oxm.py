@@ -1,7 +1,8 @@
 """Encodes and decodes matches as NXM and OXM entries (OpenFlow 1.5.1, 7.2.3).
 
-Most matches of a network have the same fields and masks and differ only in values. The layout of such a match is computed once and
-cached as a number, into which the values are shifted.
+Most matches of a network have the same fields and masks and differ only in values. For each combination of fields and masks, the
+encoding with all values zero is computed once and cached as one big integer (`_Plan`). Encoding a match then only shifts its values
+into that integer. A "term" is one (slot, value, mask) of `Match.terms`.
 """
 
 from __future__ import annotations
@@ -57,7 +58,9 @@ _METADATA = FIELDS["metadata"]
 _but_metadata: dict[tuple[object, ...], tuple[bytes, bytes]] = {}
 """A cache for matches with `metadata`: the encoded bytes before and after its value, keyed by the other terms and the version."""
 _read: dict[bytes, tuple[str | None, tuple[Term, ...]] | None] = {}
-"""A cache of entries that were decoded twice. The value is None after the first time, because most addresses never recur."""
+"""A cache of decoded match entries, keyed by their bytes. Most addresses never recur, so the first occurrence stores only None and the
+second stores the result.
+"""
 _satisfied: set[tuple[object, ...]] = set()
 """A cache of successful prerequisite checks."""
 _plans: dict[tuple[object, ...], _Plan] = {}
@@ -88,8 +91,8 @@ def encode_fields(match: Match, version: int = OF15, *, oxm: bool = True) -> byt
 
 
 def _deciding_bits(match: Match) -> tuple[tuple[int, int], ...]:
-    """(Index, mask of the relevant bits) for each term whose value affects the layout. That includes unmasked tunnel options, whose encoded
-    length depends on the value.
+    """(Index, mask of the relevant bits) for each term whose value affects the layout. That includes unmasked tunnel options, because
+    their encoded length depends on the value.
     """
     return tuple((n, _DECIDING.get(at, mask)) for n, (at, _, mask) in enumerate(match.terms) if at in _DECIDING or mask == _WHOLE_OPTION)
 
@@ -103,7 +106,9 @@ def _remember(key: tuple[object, ...], match: Match, version: int) -> _Plan:
 
 
 class _Entry(Value, frozen=True):
-    """One entry of a match: its term, its position within the term, and the matched bits."""
+    """One NXM or OXM entry to encode: its header, the index of its term in `Match.terms`, its bit position within that term, and its
+    masks.
+    """
 
     header: Header
     term: int
@@ -119,7 +124,8 @@ def _plan(match: Match, version: int) -> _Plan:
         width = header.size
         full = entry.full
         if width == 124:
-            # Open vSwitch cuts off the end of an option that is longer than its mapping, so leading zeros are left out.
+            # Leave out the leading zero bytes of a tunnel option, because Open vSwitch truncates a value that is longer than the
+            # option's TLV mapping.
             width = ((match.terms[entry.term][1] if entry.mask == full else entry.mask).bit_length() + 7) // 8 or 1
             masked, exact = _option_header(header, width, True), _option_header(header, width, False)
         else:
@@ -161,7 +167,9 @@ def _entries(match: Match, version: int) -> Iterator[_Entry]:
 
 
 def _rank(field: Field) -> int:
-    """The position of a field's entry; numbered fields and transport ports stay in the order of their slots."""
+    """The sort key for a field's entry. Numbered fields such as registers share a key, as do transport ports, so they stay in the order
+    of `Match.terms`.
+    """
     name = "ports" if field.slot in (slot.TP_SRC, slot.TP_DST) else field.name.rstrip("0123456789")
     return _ORDER.find(f" {name} ")
 
@@ -171,7 +179,7 @@ def _header(field: Field, version: int) -> Header:
         field = FIELDS["in_port_oxm" if version >= OF12 else "in_port"]
     header = field.header_in(version)
     if header is None:
-        raise OpenFlowError(Fault.OFPBMC_BAD_FIELD, f"{field.name} cannot be sent")
+        raise OpenFlowError(Fault.OFPBMC_BAD_FIELD, f"{field.name} has no NXM or OXM encoding")
     return header
 
 
@@ -188,11 +196,11 @@ def _vlan_entries(match: Match, term: int, version: int) -> Iterator[_Entry]:
 
 
 def encode_match(match: Match, version: int = OF15) -> bytes:
-    """OpenFlow 1.2's match structure: type, length, entries, padding to 8 bytes."""
+    """Encode a match as OpenFlow 1.2's `ofp_match`: type, length, entries, and padding to a multiple of 8 bytes."""
     terms = match.terms
     if not terms or terms[0][0] != slot.METADATA or terms[0][2] != _METADATA.full:
         return _framed(encode_fields(match, version))
-    # Cache the encoding without `metadata`, because OVN uses the same match on many datapaths.
+    # Cache the encoding without the value of `metadata`, because OVN uses the same match on many logical datapaths.
     key = terms[1:], version
     known = _but_metadata.get(key)
     if known is not None:
@@ -213,13 +221,13 @@ def _framed(entries: bytes) -> bytes:
 def decode_match(data: bytes, at: int = 0, *, loose: bool = False) -> tuple[Match, int]:
     """Decode a match structure; returns the match and its end, with padding."""
     if len(data) < at + 4:
-        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, "no match")
+        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, "the message ends before its match")
     kind, size = _HEAD.unpack_from(data, at)
     end = at + size + -size % 8
     if kind != _OXM_MATCH:
-        raise OpenFlowError(Fault.OFPBMC_BAD_TYPE, f"match of type {kind}")
+        raise OpenFlowError(Fault.OFPBMC_BAD_TYPE, f"unsupported match type {kind}")
     if size < 4 or end > len(data):
-        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"match of {size} bytes in {len(data) - at}")
+        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"bad match length {size}, with {len(data) - at} bytes left")
     return decode_fields(data[at + 4 : at + size], loose=loose), end
 
 
@@ -266,7 +274,7 @@ def _terms(field: Field, value: int, mask: int) -> tuple[Term, ...]:
 
 
 def _merged(terms: list[Term], loose: bool) -> Match:
-    """Join the terms of one slot; matching the same bits twice is an error."""
+    """Merge terms that belong to the same slot. Unless `loose` is set, matching the same bits twice is an error."""
     slots: dict[int, tuple[int, int]] = {}
     for at, value, mask in terms:
         old_value, old_mask = slots.get(at, (0, 0))
@@ -315,13 +323,13 @@ class ReadEntry(Value, frozen=True):
 def read_header(data: bytes, at: int) -> tuple[Field | None, bool, int, int]:
     """Decode an entry's header. Returns the field (None if unknown), whether there is a mask, and the payload's size and offset."""
     if len(data) < at + 4:
-        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"{len(data) - at} bytes where a header has 4")
+        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"field header is truncated: {len(data) - at} of 4 bytes")
     word = _WORD.unpack_from(data, at)[0]
     oxm_class, number, size, experimenter = word >> 16, word >> 9 & 0x7F, word & 0xFF, 0
     at += 4
     if oxm_class == 0xFFFF:
         if size < 4 or len(data) < at + 4:
-            raise OpenFlowError(Fault.OFPBMC_BAD_LEN, "experimenter field without experimenter")
+            raise OpenFlowError(Fault.OFPBMC_BAD_LEN, "experimenter field is too short for its experimenter id")
         experimenter = _WORD.unpack_from(data, at)[0]
         at, size = at + 4, size - 4
     return BY_HEADER.get((oxm_class, number, experimenter)), bool(word & 0x100), size, at
@@ -332,12 +340,12 @@ def read_entry(data: bytes, at: int) -> ReadEntry:
     field, has_mask, size, start = read_header(data, at)
     end = start + size
     if end > len(data):
-        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"field of {size} bytes in {len(data) - start}")
+        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"field is truncated: length {size}, with {len(data) - start} bytes left")
     if field is None:
         return ReadEntry(None, size, end, 0, 0)
     width = size // 2 if has_mask else size
     if (width != field.size and field.size != 124) or (has_mask and size % 2) or width > 124:
-        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"{field.name} of {size} bytes")
+        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"bad length {size} for field {field.name}")
     value = int.from_bytes(data[start : start + width], "big")
     mask = int.from_bytes(data[start + width : end], "big") if has_mask else field.full
     if has_mask and value & ~mask:
@@ -349,7 +357,7 @@ def read_entry(data: bytes, at: int) -> ReadEntry:
     else:
         mask &= field.full
     if value & ~mask:
-        raise OpenFlowError(Fault.OFPBMC_BAD_VALUE, f"{field.name} has no value {value:#x}")
+        raise OpenFlowError(Fault.OFPBMC_BAD_VALUE, f"value {value:#x} is out of range for {field.name}")
     return ReadEntry(field, width, end, value, mask)
 
 

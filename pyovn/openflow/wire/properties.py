@@ -30,10 +30,10 @@ def read_properties(data: bytes) -> Iterator[tuple[int, bytes]]:
     at = 0
     while at < len(data):
         if len(data) < at + 4:
-            raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"{len(data) - at} bytes where a property has 4")
+            raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"property header is truncated: {len(data) - at} of 4 bytes")
         kind, size = _HEAD.unpack_from(data, at)
         if size < 4 or at + size > len(data):
-            raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"property of {size} bytes in {len(data) - at}")
+            raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"bad property length {size}, with {len(data) - at} bytes left")
         yield kind, data[at + 4 : at + size]
         at += size + -size % 8
 

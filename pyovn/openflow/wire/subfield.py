@@ -1,4 +1,6 @@
-"""Encodes and decodes bit ranges: a field's header, with offset and width packed into 16 bits or separate."""
+"""Encodes and decodes the bit ranges (`Subfield`) in Nicira's actions. A range is a field's header with an offset and a width. Some
+actions pack offset and width into one 16-bit number.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +19,7 @@ def nxm_header(field: Field) -> Header:
     """The header of a field in Nicira's actions."""
     header = field.nxm or field.oxm
     if header is None:
-        raise OpenFlowError(Fault.OFPBAC_BAD_SET_TYPE, f"{field.name} cannot be sent")
+        raise OpenFlowError(Fault.OFPBAC_BAD_SET_TYPE, f"{field.name} has no NXM or OXM encoding")
     return header
 
 
@@ -25,24 +27,28 @@ def oxm_header(field: Field, version: int = OF15) -> Header:
     """The header of a field in standard OpenFlow actions."""
     header = field.header_in(version)
     if header is None:
-        raise OpenFlowError(Fault.OFPBAC_BAD_SET_TYPE, f"{field.name} cannot be sent")
+        raise OpenFlowError(Fault.OFPBAC_BAD_SET_TYPE, f"{field.name} has no NXM or OXM encoding")
     return header
 
 
 def header_of_32_bits(field: Field) -> bytes:
-    """The header for actions with room for only 32 bits, which cannot name an experimenter's fields."""
+    """The field's header, for an action that has room for only 32 bits. Raises `OpenFlowError` for an experimenter's field, whose
+    header has 64 bits.
+    """
     header = nxm_header(field)
     if header.experimenter:
-        raise OpenFlowError(Fault.OFPBAC_BAD_SET_TYPE, f"{field.name} has no header of 32 bits")
+        raise OpenFlowError(Fault.OFPBAC_BAD_SET_TYPE, f"{field.name} cannot be used in this action, which needs a 32-bit field header")
     return header.exact
 
 
 def make_subfield(field: Field | None, offset: int, bits: int) -> Subfield:
-    """A decoded bit range; OpenFlowError if the field or bits do not exist."""
+    """Build the `Subfield` for a decoded bit range. Raises `OpenFlowError` if the field is unknown or the range exceeds its width."""
     if field is None:
         raise OpenFlowError(Fault.OFPBAC_BAD_SET_TYPE, "unknown field")
     if bits < 1 or offset + bits > field.bits:
-        raise OpenFlowError(Fault.OFPBAC_BAD_SET_LEN, f"bits {offset} to {offset + bits - 1} of {field.name}, which has {field.bits}")
+        raise OpenFlowError(
+            Fault.OFPBAC_BAD_SET_LEN, f"{field.name} has no bits {offset} to {offset + bits - 1}: its width is {field.bits}"
+        )
     return Subfield(field, offset, bits)
 
 

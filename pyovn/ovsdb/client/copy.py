@@ -36,7 +36,9 @@ class Interest:
     where: tuple[Condition, ...] | None = None
 
     def where_for(self, theirs: TableSchema) -> tuple[Condition, ...] | None:
-        """The conditions to send for the server's table. If the table lacks a column that they use, all rows are requested."""
+        """The conditions to send, given the server's schema of the table. None (all rows) if a condition uses a column that the server
+        lacks.
+        """
         named = {condition.column for condition in self.where or ()} - {""}
         return self.where if all(column_of(theirs, name) for name in named) else None
 
@@ -46,7 +48,9 @@ EVERYTHING = Interest()
 
 @dataclass(frozen=True, slots=True)
 class CopiedColumn:
-    """How to read a column's value and its difference from an update. JSON values of the Python type `plain` need no conversion."""
+    """How to decode a column's value, or an `update2` difference, from a monitor update. JSON values of the Python type `plain` need no
+    conversion.
+    """
 
     type: Type
     plain: Any
@@ -59,8 +63,8 @@ Updates = Mapping[str, Mapping[str, Any]]
 
 
 class Copying(Protocol):
-    """The storage that a replica writes to: a client's `Copy`, or the database of a backup or relay server (`Followed`). A failed update
-    changes nothing.
+    """The interface of the storage into which a `Replica` writes: a client's `Copy`, or the database of a backup or relay server
+    (`Followed`). A failed update changes nothing.
     """
 
     name: str
@@ -84,7 +88,7 @@ class Copying(Protocol):
 
 
 ReadRow = Callable[[str, Mapping[str, Any]], Table]
-"""Builds a row from its uuid and its row update."""
+"""A function that builds a row from its uuid and its row update."""
 
 
 class Copy:
@@ -97,7 +101,7 @@ class Copy:
         self._columns: dict[str, dict[str, CopiedColumn]] = {}
         self._read_row: dict[str, ReadRow] = {}
         for name, data in self.tables.items():
-            # The server guarantees referential integrity, so the copy counts no references. It does maintain the schema's indexes.
+            # Drop the reference tracking, because the server guarantees referential integrity. Keep only the schema's unique indexes.
             data.links.clear()
             data.indexes[:] = data.unique.values()
             columns = self._columns[name] = _copied_columns(data.table)
@@ -124,7 +128,7 @@ class Copy:
 
     def replace_all(self, updates: Updates | msgspec.Raw, *, form: str, transaction_id: str = "") -> list[Change]:
         """Make the copy equal to a complete set of initial rows. Only real differences are reported as changes."""
-        return self._all_or_none(self._replacing(_of_tables(updates) if isinstance(updates, msgspec.Raw) else updates, form))
+        return self._all_or_none(self._replacing(_split_by_table(updates) if isinstance(updates, msgspec.Raw) else updates, form))
 
     def _all_or_none(self, made: Iterator[Change]) -> list[Change]:
         """Collect the changes that an iterator applies. If the iterator raises an exception, they are rolled back."""
@@ -149,8 +153,8 @@ class Copy:
                     yield _put(data, uuid, row)
 
     def _read_table(self, name: str, encoded: Any, event: str) -> tuple[Mapping[str, Any], Iterable[tuple[str, Table]]]:
-        """Returns a table's updates keyed by uuid, and the (uuid, row) pairs built from them. Uses the fast reader if the JSON has the
-        usual form.
+        """Decode a table's initial rows. Returns the row updates keyed by uuid, and the (uuid, row) pairs built from them. Uses the
+        faster `InitialRows` if it can decode the JSON.
         """
         if isinstance(encoded, msgspec.Raw) and event == "initial":
             with contextlib.suppress(msgspec.DecodeError):
@@ -167,8 +171,8 @@ class Copy:
         return InitialRows(data.table, how)
 
     def apply(self, updates: Updates, *, form: str, transaction_id: str = "") -> list[Change]:
-        """Apply an `update` or `update2`. If it contradicts the copy, the update wins, except that an `update2` that modifies an unknown
-        row is an error.
+        """Apply an `update` or `update2`. An insertion of a known row replaces it, and a deletion of an unknown row is ignored. An
+        `update2` that modifies an unknown row raises `OvsdbError`.
         """
         return self._all_or_none(self._applying(updates, form))
 
@@ -176,7 +180,7 @@ class Copy:
         """Like `apply`, for an `update2` that is still encoded. The update may omit the contents of rows that this client is `inserting`;
         see `own_rows`.
         """
-        return self._all_or_none(self._applying_encoded(_of_tables(updates), inserting))
+        return self._all_or_none(self._applying_encoded(_split_by_table(updates), inserting))
 
     def _applying_encoded(self, tables: Mapping[str, msgspec.Raw], inserting: Sequence[InsertRows]) -> Iterator[Change]:
         for name in [name for name in tables if name in self.tables]:
@@ -190,16 +194,16 @@ class Copy:
             data.add(inserted)
             yield from [Change(data.table, uuid, None, row) for uuid, row in inserted.items()]
             for uuid in [uuid for uuid in encoded if uuid not in inserted]:
-                yield from self._new_form(name, uuid, encoded[uuid].decoded())
+                yield from self._apply_update2(name, uuid, encoded[uuid].decoded())
 
     def _applying(self, updates: Updates, form: str) -> Iterator[Change]:
-        one = self._old_form if form == "update" else self._new_form
+        one = self._apply_update if form == "update" else self._apply_update2
         for name, rows in updates.items():
             if name in self.tables:
                 for uuid, update in rows.items():
                     yield from one(name, uuid, update)
 
-    def _old_form(self, name: str, uuid: str, update: Mapping[str, Any]) -> Iterable[Change]:
+    def _apply_update(self, name: str, uuid: str, update: Mapping[str, Any]) -> Iterable[Change]:
         data = self.tables[name]
         new = update.get("new")
         if new is None:
@@ -211,7 +215,7 @@ class Copy:
         values = {column: columns[column].read(value, None) for column, value in new.items() if column in columns}
         return (_put(data, uuid, replaced(known, values, known.version)),)
 
-    def _new_form(self, name: str, uuid: str, update: Mapping[str, Any]) -> Iterable[Change]:
+    def _apply_update2(self, name: str, uuid: str, update: Mapping[str, Any]) -> Iterable[Change]:
         data = self.tables[name]
         known = data.rows.get(uuid)
         if "delete" in update:
@@ -248,7 +252,7 @@ class _Update(msgspec.Struct, gc=False):
 _decode_updates = msgspec.json.Decoder(dict[str, _Update]).decode
 
 
-def _of_tables(updates: msgspec.Raw) -> dict[str, msgspec.Raw]:
+def _split_by_table(updates: msgspec.Raw) -> dict[str, msgspec.Raw]:
     return msgspec.json.decode(updates, type=dict[str, msgspec.Raw])
 
 
@@ -270,7 +274,9 @@ REMEMBERED = 1024
 
 
 def _row_reader(data: TableData, columns: Mapping[str, CopiedColumn]) -> ReadRow:
-    """Return a function that builds a row from its uuid and update. That function caches a plan for each combination of columns."""
+    """Return a function that builds a row from its uuid and row update. For each combination of column names, that function caches the
+    columns' positions and decoders.
+    """
     table, defaults = data.table, tuple(data.defaults.values())
     places = {name: place for place, name in enumerate(data.defaults)}
     nowhere = (len(defaults), None, lambda value, resolve: None)

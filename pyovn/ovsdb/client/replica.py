@@ -46,21 +46,21 @@ TXN_BY_ERROR = {"not owner": counter("txn_not_locked"), "timed out": TXN_TRY_AGA
 SERVER_COLUMNS = ["name", "model", "leader", "connected", "index"]
 
 SERVER_MONITOR = ["monid", "_Server"]
-"""The id of the monitor on `_Server`. Any id works; this one is familiar to readers of JSON-RPC logs."""
+"""The id of the monitor on the `_Server` database. Any id would work; this one is familiar from the JSON-RPC logs of Open vSwitch."""
 NOT_CONNECTED = {"standalone": "a backup server that has no copy of its active server yet", "relay": "a relay without its source"}
-"""The reason, by service model, why a server that is not in a cluster reports that it is not `connected`."""
+"""For each service model other than `clustered`, the explanation of `connected=false` in the `_Server` database."""
 
 METHODS = ("monitor_cond_since", "monitor_cond", "monitor")
 FORM = {"monitor_cond_since": "update3", "monitor_cond": "update2", "monitor": "update"}
 
 
 class Replica:
-    """A copy of the database that the module `schema` declares, or of the database that a `Copying` holds.
+    """A live copy of a remote database. `schema` is the module that declares the database, or a `Copying` object that stores the rows.
 
     `tables` selects the tables, columns and rows to copy (None: everything). `lock` is requested on every connection and asserted by
-    every transaction. With `leader_only`, servers that are not the cluster's leader are skipped; servers that are cut off from their
-    cluster, or whose data is older than this copy, are always skipped. `not_server` is a server id to refuse, so that a server does not
-    replicate itself. `refusal` explains why copying is impossible: the server has that id, or its schema is incompatible.
+    every transaction. With `leader_only`, servers that are not the cluster's leader are skipped. Servers that are cut off from their
+    cluster, or whose data is older than this copy, are always skipped. `not_server` is a server id to refuse, so that a server does
+    not replicate itself. `refusal` explains why copying is impossible: the server has that id, or its schema is incompatible.
     """
 
     def __init__(
@@ -100,8 +100,8 @@ class Replica:
         self._conditions_in_flight = False
         self._replies: dict[int, Then] = {}
         self._in_flight: dict[int, tuple[Pending, list[Operation], int]] = {}
-        """The transactions in flight, keyed by request id: the pending result, the operations, and the number of operations prepended to
-        the user's.
+        """The transactions in flight, keyed by request id: the pending result, the operations, and the number of operations (the lock's
+        `Assert`) that were prepended to the caller's.
         """
         self._omitting = -1
         """The request id of the latest transaction whose inserted rows the server may omit from its update; see `own_rows`."""
@@ -124,7 +124,7 @@ class Replica:
     def conditions_applied(self) -> bool:
         """Whether the copy reflects the latest conditions."""
         waiting = self._unapplied_conditions or self._conditions_in_flight
-        # A server without conditional monitors has sent every row.
+        # A server without conditional monitors sends every row, so there are no conditions to wait for.
         return self._watching and (METHODS[self._method] == "monitor" or not waiting)
 
     @property
@@ -231,8 +231,8 @@ class Replica:
                 self._fail(error)
 
     def _fail(self, error: Exception) -> None:
-        """Recover from a message that could not be handled by reconnecting. Unless the cause was a disk error, the copy may be wrong, so
-        all rows are requested again.
+        """Recover from a failure to handle a message: log it and reconnect. Unless the cause was a disk error, the copy may be wrong,
+        so all rows are requested again.
         """
         is_foreseen = isinstance(error, (ProtocolError, OvsdbError))
         log.warning("%s: cannot follow %s: %s", self.reconnect.remote, self.name, error, exc_info=not is_foreseen)
@@ -323,7 +323,8 @@ class Replica:
         # Request the lock before monitoring, so that a client that sees rows already knows whether it holds the lock.
         self._sync_lock()
         self._ask_monitor()
-        # Become change-aware only now. Until here, a conversion must end the connection, or our schema would be out of date.
+        # Send `set_db_change_aware` last. Until then, the server disconnects on a schema conversion, so the schema just fetched cannot
+        # become stale unnoticed.
         if self.reconnect.connected:
             self._ask("set_db_change_aware", [True], lambda reply: None)
 
@@ -373,7 +374,7 @@ class Replica:
         self._last_transaction = transaction_id
 
     def _sync_lock(self) -> None:
-        """Request or release the lock if the server's state differs from the wanted one."""
+        """Send `lock` and `unlock` requests, so that the lock requested on this connection is `self.lock`."""
         if self._asked_lock == self.lock:
             return
         if self._asked_lock is not None:
@@ -501,12 +502,13 @@ class Replica:
     def _on_conditions(self, reply: Reply) -> None:
         if reply.error is None:
             if self._former_monitor is not None:
-                # No update has named a transaction under the new conditions, so the client cannot resume from the last id.
+                # No update has arrived under the new conditions, so the last transaction id belongs to the old ones. Forget it, so
+                # that a reconnection fetches all rows.
                 self._last_transaction, self._former_monitor = NO_TRANSACTION, None
             self._conditions_in_flight = False
         else:
-            # The replica would lack rows, so reconnect. The new monitor request carries the conditions. If that is refused too, all rows
-            # are monitored.
+            # The replica would lack rows, so reconnect. The new monitor request carries the conditions. If the server refuses that
+            # request too, all rows are monitored.
             self._disconnect(f"conditions refused: {error_of(reply.error)}")
 
 

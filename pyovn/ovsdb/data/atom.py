@@ -15,7 +15,9 @@ from pyovn.ovsdb.operation import Named
 __all__ = ["atom_reader", "atom_to_json", "check_atom", "compact", "format_atom", "parse_atom", "syntax_error", "violation"]
 
 Resolve = Callable[[str], str] | None
-"""Turns the name of a row of the same transaction into its uuid; None where named uuids are not allowed."""
+"""A function that turns a `named-uuid` into the uuid of the row that the same transaction inserts. None where named uuids are not
+allowed.
+"""
 
 UUID = re.compile(r"[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}\Z")
 IDENTIFIER = re.compile(r"[a-zA-Z_][a-zA-Z0-9_]*\Z")
@@ -32,7 +34,9 @@ def compact(value: Any) -> str:
 
 
 def atom_reader(base: BaseType) -> Callable[[Any, Resolve], Any]:
-    """A function from JSON to a checked atom of this type. Made once per column, because every value passes through it."""
+    """Return a function that decodes JSON into a checked atom of this type. It is built once per column, so that the work per value is
+    minimal.
+    """
     take = {"integer": _integer, "real": _real, "boolean": _boolean, "string": _string, "uuid": _uuid}[base.kind]
     if base.enum is None and base.low is None and base.high is None:
         return take

@@ -32,7 +32,7 @@ REMEMBERED = 4096
 """How many decoded values of a column are cached."""
 
 UNUSUAL = (msgspec.DecodeError, UnicodeDecodeError, RecursionError, OvsdbError)
-"""The exceptions of the batch reader for rows that are invalid or use named uuids. The caller then reads the rows one by one."""
+"""The exceptions that `RowsReader` raises for rows that are invalid or use named uuids. The caller then reads the rows one by one."""
 
 ColumnWriter = Callable[[Iterable[Any]], Iterable[Any]]
 
@@ -84,8 +84,9 @@ def _struct(names: Sequence[str], kinds: Sequence[tuple[Any, Any]], **how: Any) 
 
 
 def _column_writer(type_: Type) -> ColumnWriter:
-    """Like `value.writer`, but for a whole column, with a specialized loop for each common type. Default values become `UNSET`, or stay as
-    they are if the struct omits them itself.
+    """Like `value.writer`, but converts the values of one column in many rows, with a specialized loop for each common type. Default
+    values become `UNSET`, so that they are omitted from the JSON. Values that need no conversion are passed through, because the
+    msgspec struct omits their defaults.
     """
     default, kind, write = default_of(type_), type_.key.kind, writer(type_)
     if type_.value is not None:
@@ -113,8 +114,8 @@ def plain_type(type_: Type) -> Any:
 
 @dataclass(frozen=True, slots=True)
 class ReadColumn:
-    """How to read a column. If `plain` is a type, values of that type are used unchanged; otherwise `read` converts them. A missing column
-    gets `default`, or is an error if that is `msgspec.NODEFAULT`.
+    """How `RowsReader` decodes a column. If `plain` is a type, JSON values of that type are used unchanged; otherwise `read` converts
+    them. A missing column gets `default`, or is an error if `default` is `msgspec.NODEFAULT`.
     """
 
     name: str
@@ -151,7 +152,7 @@ class RowsReader:
             for column in columns
         ]
         self.struct = _struct([column.name for column in columns], kinds, forbid_unknown_fields=strict, kw_only=True)
-        """The struct that a row is decoded to, for `values`."""
+        """The msgspec struct type for one row. `values` takes instances of this type."""
         self._decode = msgspec.json.Decoder(self.struct).decode
         self._known = [None if column.plain else _ValueCache(column) for column in columns]
 

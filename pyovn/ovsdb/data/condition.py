@@ -34,7 +34,7 @@ NEVER = Condition("", "false", None)
 """The conditions that JSON writes as `true` and `false`."""
 
 OPERANDS = 4096
-"""Size of the cache of operand readers; more than a database has pairs of column and function."""
+"""The size of the cache of operand readers. It exceeds the number of (column, function) pairs in a database."""
 
 
 def column_of(schema: TableSchema, name: str) -> Column | None:
@@ -58,7 +58,7 @@ def condition_from_json(table: type[Table], given: Any, resolve: Resolve = None)
 
 @lru_cache(OPERANDS)
 def _operand_reader(table: type[Table], name: str, function: str) -> Reader:
-    """A function that reads the value a column is compared with."""
+    """Return a function that decodes the JSON value in a condition on the column `name`."""
     schema = table_schema(table)
     column = column_of(schema, name)
     if column is None:

@@ -1,7 +1,8 @@
-"""Differences between two values of a column, as files and `update2` write them (ovsdb-server(7), <row-update2>).
+"""Differences between two values of a column, as they appear in database files and in `update2` notifications (ovsdb-server(7),
+<row-update2>).
 
-For a column of at most one element the difference is the new value. For a set it is the elements that were added or removed. For a map
-it is the added and removed pairs, and the new pairs of keys whose value changed.
+For a column of at most one element the difference is the new value. For a set it is the elements that were added or removed. For a
+map it is the added and removed pairs, and the new pairs of keys whose value changed.
 """
 
 from __future__ import annotations

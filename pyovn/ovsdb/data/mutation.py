@@ -38,7 +38,7 @@ def mutation_from_json(table: type[Table], given: Any, resolve: Resolve = None) 
 
 @lru_cache(OPERANDS)
 def _operand_reader(table: type[Table], name: str, mutator: str, with_map: bool) -> Reader:
-    """A function that reads the operand. To delete from a map, the operand is a set of keys or a map of pairs."""
+    """Return a function that decodes a mutation's operand. To delete from a map, the operand is a set of keys or a map of pairs."""
     column = mutable_column(table, name)
     if mutator not in MUTATORS:
         raise OvsdbError("unknown mutator", f"No mutator named {mutator}.")
@@ -111,7 +111,9 @@ def _members(held: Any) -> set[Any]:
 
 
 def _with(held: tuple[Any, ...], atoms: Iterable[Any]) -> tuple[Any, ...]:
-    """Insert a few atoms into a sorted set without sorting it again, because ports are added one by one to switches that have thousands."""
+    """Insert a few atoms into a sorted set without sorting it again, because ports are added one by one to logical switches that have
+    thousands of ports.
+    """
     for atom in atoms:
         place = bisect_left(held, atom)
         if held[place : place + 1] != (atom,):

@@ -1,6 +1,6 @@
 """The schema language of RFC 7047 3.2: databases and tables, and their canonical JSON. Columns are in `types.py`.
 
-Two schemas are equal if their canonical JSON is. Defaults are left out of it, as Open vSwitch leaves them out.
+Two schemas are equal if their canonical JSON is equal. As in Open vSwitch, that JSON omits members that have their default values.
 """
 
 from __future__ import annotations

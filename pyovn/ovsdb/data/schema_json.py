@@ -44,15 +44,18 @@ def _parsed(text: bytes) -> DatabaseSchema:
 
 
 def _with_corrected_flags(table: TableSchema, tables: dict[str, TableSchema]) -> TableSchema:
-    """Override column flags that cannot work. A column with strong references to a non-root table cannot be ephemeral, or those rows would
-    be lost on restart. A column with weak references must be mutable, because references to deleted rows are removed.
+    """Override column flags that cannot work. A column with strong references to a non-root table cannot be ephemeral, or the
+    referenced rows would be lost on restart. A column with weak references must be mutable, because references to deleted rows are
+    removed from it.
     """
     columns = {}
     for name, column in table.columns.items():
         bases = [base for base in (column.type.key, column.type.value) if base is not None and base.ref_table is not None]
-        holds = any(base.is_strong and not tables[str(base.ref_table)].is_root for base in bases)
-        loses = any(base.weak for base in bases)
-        columns[name] = Column(name, column.type, mutable=column.mutable or loses, ephemeral=column.ephemeral and not holds)
+        keeps_rows_alive = any(base.is_strong and not tables[str(base.ref_table)].is_root for base in bases)
+        has_weak_references = any(base.weak for base in bases)
+        columns[name] = Column(
+            name, column.type, mutable=column.mutable or has_weak_references, ephemeral=column.ephemeral and not keeps_rows_alive
+        )
     return with_fields(table, columns=columns)
 
 

@@ -1,6 +1,7 @@
 """Columns and their types (RFC 7047 3.2), to and from JSON.
 
-Command-line tools import this module, `atom_text.py`, `text.py` and `plain.py`, so these avoid imports that would slow startup.
+Command-line tools import this module, `atom_text.py`, `text.py` and `plain.py`, so these four modules avoid imports that would slow
+startup.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ UNLIMITED = None
 
 INTEGER_RANGE = (-(2**63), 2**63 - 1)
 LIMITS = {"integer": "Integer", "real": "Real", "string": "Length"}
-"""The suffix of the `min…` and `max…` members for each atomic type."""
+"""For each atomic type, the suffix of its limits in a schema, as in `minInteger` and `maxLength`."""
 
 HEX = "0123456789abcdefABCDEF"
 
@@ -60,7 +61,7 @@ class BaseType(Value, frozen=True):
 
     @property
     def is_strong(self) -> bool:
-        """Whether it is a reference that keeps its row alive."""
+        """Whether this type is a strong reference, which keeps the referenced row from being garbage-collected."""
         return self.ref_table is not None and not self.weak
 
 

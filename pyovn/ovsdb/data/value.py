@@ -27,7 +27,9 @@ REMEMBERED = 1024
 """How many decoded values of a column are cached."""
 
 AS_IS = ("string", "integer", "boolean")
-"""Kinds of atoms whose JSON form equals the Python value (JSON integers beyond 64 bits were decoded as floats)."""
+"""The atomic types whose decoded JSON is already the Python value, so that they need no conversion. (JSON integers beyond 64 bits are
+decoded as floats.)
+"""
 
 PYTHON_TYPES: dict[str, type] = {"integer": int, "real": float, "boolean": bool, "string": str, "uuid": str}
 
@@ -102,7 +104,7 @@ def _read_strings(given: Any, resolve: Resolve) -> dict[str, str]:
 
 
 def _read_strings_slowly(members: list[Any]) -> dict[str, str]:
-    """The slow path of `_read_strings`, which finds and reports the error in an invalid map."""
+    """The fallback of `_read_strings`, which finds and reports the error in an invalid map."""
     pairs: dict[str, str] = {}
     for member in members:
         if type(member) is not list or len(member) != 2:
@@ -121,7 +123,7 @@ _ANY_STRINGS = Type(BaseType("string"), BaseType("string"), 0, None)
 
 
 def _members(type_: Type, word: str, given: Any) -> list[Any]:
-    """The elements of `["set", […]]` or `["map", […]]`, whose number the type must allow."""
+    """Return the elements of `["set", […]]` or `["map", […]]`. Raises `OvsdbError` if the type does not allow that many elements."""
     if type(given) is not list or len(given) != 2 or given[0] != word or type(given[1]) is not list:
         raise syntax_error(given, f'expected ["{word}", <array>]')
     count = len(given[1])
@@ -139,8 +141,9 @@ def _how_many(type_: Type) -> str:
 
 
 def sharing(type_: Type) -> Reader:
-    """Like `reader`, but equal JSON mostly returns the same object, because most rows of a table share their values. The cache is bounded
-    and cleared when full."""
+    """Like `reader`, but the returned function usually yields the same object for equal JSON. That saves memory, because most rows of a
+    table repeat the values of other rows. The cache is bounded and cleared when full.
+    """
     read = reader(type_)
     if type_ == _ANY_STRINGS:
         return _sharing_maps(read)
@@ -167,7 +170,7 @@ def _sharing_uuids(read: Reader) -> Reader:
     known: dict[str, Any] = {}
 
     def read_uuid(given: Any, resolve: Resolve) -> Any:
-        # A named row has another uuid in each transaction, so it is not cached.
+        # Cache only plain uuids, because a `named-uuid` resolves to a different uuid in each transaction.
         if type(given) is not list or len(given) != 2 or given[0] != "uuid" or type(given[1]) is not str:
             return read(given, resolve)
         found = known.get(given[1])

@@ -1,5 +1,6 @@
-"""A database in memory: tables, transactions, listeners. A commit is checked, then written to the journal, then reported to listeners. If a
-check or the journal fails, nothing has changed."""
+"""A database in memory: tables, transactions, listeners. A commit is checked, then passed to the `journal` callback (which writes the
+database file), then reported to listeners. If a check or the callback fails, the transaction is rolled back.
+"""
 
 from __future__ import annotations
 
@@ -94,8 +95,9 @@ class Database:
         return Outcome(results)
 
     def apply(self, changes: Iterable[tuple[TableData, str, Table | None]], transaction_id: str = "") -> None:
-        """Store rows from a log or another server, under its transaction id if it has one. Raises `OvsdbError` if the result violates
-        integrity."""
+        """Commit rows that come from a database file or another server, under `transaction_id` if one is given. Raises `OvsdbError` if
+        the result violates integrity.
+        """
         transaction = Transaction(self.tables, self.new_uuid, transaction_id or self.new_uuid(), again=True)
         try:
             for data, uuid, row in changes:

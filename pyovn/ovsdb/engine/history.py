@@ -1,8 +1,9 @@
 """The most recent commits, so that a slow or reconnecting client gets only the changes that it missed (`monitor_cond_since`).
 
 The history is bounded. A client that reconnects too late gets a complete copy, and a client that lags too far gets the net changes.
-A history with `kept` false serves slow clients only: it reports `NO_TRANSACTION` as every commit's id and is dropped when no client
-lags.
+
+If `History.kept` is false, the history serves only connected clients that lag behind. It then reports `NO_TRANSACTION` as every
+commit's id, and is cleared when no client lags.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ class History:
     """The commits at positions `start` to `end` (exclusive). A commit's position is the number of commits before it."""
 
     kept: bool = True
-    """Whether reconnecting clients may resume from it (`monitor_cond_since`)."""
+    """Whether reconnecting clients may resume from this history (`monitor_cond_since`)."""
     start: int = 0
     commits: list[Committed] = field(default_factory=list)
     changes: int = 0
@@ -66,15 +67,15 @@ class History:
             self.changes = 0
 
     def after(self, transaction_id: str) -> int | None:
-        """The position after that transaction; None if it is no longer remembered."""
+        """The position of the commit that follows `transaction_id`, or None if that transaction is no longer in the history."""
         return self.positions.get(transaction_id) if self.kept else None
 
     def told(self, transaction_id: str) -> str:
-        """The transaction id to send to clients: one to resume from, or `NO_TRANSACTION`."""
+        """The transaction id to send to clients: `transaction_id` if they can resume from it, otherwise `NO_TRANSACTION`."""
         return transaction_id if self.kept and transaction_id else NO_TRANSACTION
 
     def since(self, position: int) -> list[Committed]:
-        """The commits from `position` on, which must still be remembered."""
+        """The commits from `position` on. That position must still be in the history."""
         assert position >= self.start
         return self.commits[position - self.start :]
 

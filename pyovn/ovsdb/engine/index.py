@@ -43,7 +43,7 @@ class Index:
             return
         uuid = new.uuid if old is None else old.uuid
         if before and after and len(before) + len(after) > FEW:
-            # For a large set only the added and removed elements are touched.
+            # For a large set, re-index only the added and removed elements, because most elements are unchanged.
             self._remove(uuid, set(before).difference(after))
             self._add(uuid, set(after).difference(before))
         else:

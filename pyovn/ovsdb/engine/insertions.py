@@ -44,8 +44,8 @@ def checking_reader(data: TableData) -> RowsReader:
 
 
 def transact_in_batches(database: Database, operations: Undecoded, **session: Any) -> list[Any] | None:
-    """Like `wire.transact_json`, but faster for long runs of insertions. Returns None if there are no such runs, or if the transaction does
-    not commit. The caller then runs the operations one by one, which identifies the failing one.
+    """Like `wire.transact_json`, but faster for long runs of insertions. Returns None if there are no such runs, or if the transaction
+    does not commit. The caller then runs the operations one by one, to find the operation that fails.
     """
     steps = list(_steps(database, operations))
     if len(steps) == len(operations):
@@ -88,4 +88,4 @@ def _rows(rows: RowsReader, uuids: list[str], run: Sequence[_Insertion]) -> list
     with suppress(*UNUSUAL):
         if len(set(uuids)) == len(uuids) and all(map(UUID.match, uuids)):
             return list(zip(uuids, rows.read([each.row for each in run])))
-    raise OvsdbError("not supported", "an insertion does not fit into a batch")
+    raise OvsdbError("not supported", "a batch of insertions has an invalid row or a duplicate uuid")

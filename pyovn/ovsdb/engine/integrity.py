@@ -106,7 +106,8 @@ def _drop_dead_references(transaction: Transaction, data: TableData, rows: dict[
     for link in data.weak_links:
         for uuid, old in list(rows.items()):
             new = data.rows.get(uuid)
-            # Skip unchanged columns: if their target was deleted, the loop above handles that for the target's table.
+            # Skip unchanged columns. If such a column refers to a row that was just deleted, the first loop removes the reference when
+            # this function runs for that row's table.
             if new is None or (old is not None and getattr(old, link.column) is getattr(new, link.column)):
                 continue
             if not all(map(link.target.rows.__contains__, link.refs(new))):

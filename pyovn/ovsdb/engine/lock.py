@@ -9,36 +9,38 @@ from dataclasses import dataclass, field
 
 @dataclass(slots=True)
 class Locks:
-    """The queue of sessions for each lock; the first session in a queue is the owner. The caller notifies the sessions of changes."""
+    """For each lock, `lines` has the queue of sessions that requested it; the first session in a queue is the owner. The caller must
+    notify the sessions when the owner changes.
+    """
 
     lines: dict[str, list[Hashable]] = field(default_factory=dict)
 
     def request(self, name: str, session: Hashable, *, steal: bool = False) -> Hashable | None:
         """Request or steal a lock; returns the session that lost it, if any."""
-        line = self.lines.setdefault(name, [])
-        if session in line:
-            line.remove(session)
-        robbed = line[0] if steal and line else None
-        line.insert(0 if steal else len(line), session)
-        return robbed
+        queue = self.lines.setdefault(name, [])
+        if session in queue:
+            queue.remove(session)
+        previous_owner = queue[0] if steal and queue else None
+        queue.insert(0 if steal else len(queue), session)
+        return previous_owner
 
     def release(self, name: str, session: Hashable) -> Hashable | None:
         """Release a lock or leave its queue; returns the new owner, if it changed."""
-        line = self.lines.get(name, [])
-        if session not in line:
+        queue = self.lines.get(name, [])
+        if session not in queue:
             return None
-        held = line[0] is session
-        line.remove(session)
-        if not line:
+        was_owner = queue[0] is session
+        queue.remove(session)
+        if not queue:
             del self.lines[name]
             return None
-        return line[0] if held else None
+        return queue[0] if was_owner else None
 
     def forget(self, session: Hashable) -> list[tuple[str, Hashable]]:
         """Remove a session that ended; returns each lock that has a new owner, with that owner."""
         names = [name for name, line in self.lines.items() if session in line]
-        heirs = [(name, self.release(name, session)) for name in names]
-        return [(name, heir) for name, heir in heirs if heir is not None]
+        new_owners = [(name, self.release(name, session)) for name in names]
+        return [(name, owner) for name, owner in new_owners if owner is not None]
 
     def owner(self, name: str) -> Hashable | None:
         line = self.lines.get(name)

@@ -28,9 +28,10 @@ WORTH_AN_INDEX = 32
 
 @dataclass(slots=True, eq=False)
 class TableData:
-    """One table. `references` counts the strong references to each uuid, except a row's references to itself. `kept` lists the columns that
-    are stored on disk, and `fetch_kept` gets their values from a row. `plain` has the Python types of the columns that need no other
-    check. `loosened`, shared by all tables, collects the rows of non-root tables that lost their last strong reference.
+    """The rows and indexes of one table. `references` counts the strong references to each uuid, except a row's references to itself.
+    `kept` lists the columns that are stored on disk, and `fetch_kept` gets their values from a row. `plain` has the Python type of
+    each column for which a type check is the only validation needed. `loosened`, shared by all tables, collects the rows of non-root
+    tables that lost their last strong reference, as candidates for garbage collection.
     """
 
     table: type[Table]
@@ -201,7 +202,7 @@ class Link:
 def tables_data(tables: Mapping[str, type[Table]]) -> dict[str, TableData]:
     """Empty tables, linked by their references."""
     loosened: list[tuple[TableData, str]] = []
-    result = {name: _like(_prototype(table), loosened) for name, table in tables.items()}
+    result = {name: _from_prototype(_prototype(table), loosened) for name, table in tables.items()}
     for data in result.values():
         for columns in data.schema.indexes:
             data.unique[columns] = data._index(keys_of_columns(columns))
@@ -218,8 +219,8 @@ def _kept(data: TableData, name: str, type_: Type) -> KeptColumn:
 
 @lru_cache(maxsize=512)
 def _prototype(table: type[Table]) -> TableData:
-    """An empty `TableData` with the readers, writers and defaults that depend only on the schema. All databases and replicas in the process
-    share those.
+    """An empty `TableData` with the readers, writers and defaults that depend only on the schema. It is cached, so that all databases
+    and replicas in the process share those objects.
     """
     data = TableData(table, table_schema(table))
     for name, column in data.schema.columns.items():
@@ -237,7 +238,7 @@ def _prototype(table: type[Table]) -> TableData:
     return data
 
 
-def _like(other: TableData, loosened: list[tuple[TableData, str]]) -> TableData:
+def _from_prototype(other: TableData, loosened: list[tuple[TableData, str]]) -> TableData:
     return TableData(
         other.table, other.schema, loosened=loosened, readers=other.readers, settlers=other.settlers, writers=other.writers,
         defaults=other.defaults, plain=other.plain, immutable=other.immutable, kept=other.kept, fetch_kept=other.fetch_kept,

@@ -37,7 +37,9 @@ if TYPE_CHECKING:
 
 
 class MustWait(Exception):
-    """A `Wait` does not hold yet: roll back and retry after the next change."""
+    """Raised when the condition of a `Wait` operation is not yet met. The caller rolls back, and retries the transaction after the next
+    commit.
+    """
 
 
 def _holds_none(lock: str) -> bool:
@@ -181,11 +183,11 @@ def _select(transaction: Transaction, operation: Select) -> Result:
     if operation.sort:
         rows = sorted(rows, key=lambda row: [sort_key(value) for value in picked(row, operation.sort).values()])
     values = fetcher([ATTRIBUTE.get(name, name) for name in columns])
-    found = [*map(dict, map(zip, repeat(columns), map(values, rows)))]
+    selected = [*map(dict, map(zip, repeat(columns), map(values, rows)))]
     if operation.columns is not None and "_uuid" not in columns:
         # Rows that are equal in the requested columns are returned once (RFC 7047 5.2.2).
-        found = [*{repr(row): row for row in found}.values()]
-    return Result(rows=tuple(found))
+        selected = [*{repr(row): row for row in selected}.values()]
+    return Result(rows=tuple(selected))
 
 
 def sort_key(value: Any) -> Any:
@@ -251,7 +253,7 @@ def _wait(transaction: Transaction, operation: Wait) -> Result:
     found = [picked(row, columns) for row in _matching(transaction, data, operation.where)]
     wanted = [{**data.defaults, **_settled(transaction, data, _plain(row))} for row in operation.rows]
     wanted = [{name: _uuid_or(row, given, name) for name in columns} for row, given in zip(wanted, operation.rows)]
-    # As in a select, rows that are equal in these columns count once.
+    # Compare as sets, so that rows that are equal in these columns count once, as in a `select`.
     equal = set(map(_frozen, found)) == set(map(_frozen, wanted))
     if equal == (operation.until == "=="):
         return NOTHING

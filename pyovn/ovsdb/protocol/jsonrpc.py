@@ -46,7 +46,8 @@ class Reply(NamedTuple):
 
 Message = Request | Notify | Reply
 
-# Matches a string without escapes, a quote or a brace. A repeated group would store a backtracking position for each repetition.
+# Matches a whole string without escapes, a single quote character or a brace. Strings with escapes are scanned separately, because a
+# regular expression for them would store a backtracking position for each escape.
 _TOKEN = re.compile(rb'"[^"\\]*"|["{}]')
 _BACKSLASH = 0x5C
 _OPEN, _CLOSE = b"{}"
@@ -80,7 +81,8 @@ def _braces(text: bytes, in_string: bool) -> tuple[bytes, bool]:
     """Return the braces outside strings, and whether the text ends within a string. The text must not end within an escape sequence."""
     if b"\\" in text:
         text = text.replace(b"\\\\", b"").replace(b'\\"', b"")
-    # Two adjacent quotes are either an empty string or the gap between two strings. Both can be removed.
+    # Remove adjacent quotes, so that the split yields few parts. They are either an empty string or the gap between two strings, so no
+    # brace changes sides.
     marks = text.translate(None, _NO_MARKS)
     parts = (b'"' + marks if in_string else marks).replace(b'""', b"").split(b'"')
     return b"".join(parts[::2]), len(parts) % 2 == 0
@@ -89,8 +91,8 @@ def _braces(text: bytes, in_string: bool) -> tuple[bytes, bool]:
 class Framer:
     """Splits a byte stream into JSON objects. An incomplete object is kept until the rest arrives.
 
-    The end of an object is found by counting braces outside strings. Long objects have two faster methods: `_skip_piece` counts a whole
-    chunk at once, and `_guess` tries likely ends with the JSON decoder.
+    The end of an object is found by counting braces outside strings. For long objects there are two faster methods: `_skip_piece`
+    counts the braces of a whole chunk at once, and `_guess` tries likely ends with the JSON decoder.
     """
 
     def __init__(self, largest: int = LARGEST_MESSAGE) -> None:
@@ -110,8 +112,8 @@ class Framer:
         return len(self._buffer)
 
     def take(self, data: bytes) -> list[bytes | Any]:
-        """Like `feed`, with a much faster path for the usual case that `data` consists of whole messages. Those are returned already
-        decoded.
+        """Like `feed`, with a much faster path for the usual case that `data` consists of whole messages. On that path, the messages
+        are returned as decoded dicts instead of bytes.
         """
         if not self._buffer and len(data) <= USUALLY_WHOLE and (values := _decode_whole_messages(data)) is not None:
             return values
@@ -163,7 +165,7 @@ class Framer:
         """Find the end of a long object by trial decoding, or return None.
 
         An object can only end before another object or at the end of the buffer. Few closing braces are in such a position, and the
-        decoder checks one at a tenth of the cost of scanning.
+        JSON decoder checks such a candidate at a tenth of the cost of scanning.
         """
         buffer = self._buffer
         position, self._guessed = max(self._scanned, start + self._guessed), len(buffer) - start
@@ -190,7 +192,9 @@ class Framer:
         return False
 
     def _leave_string(self) -> bool:
-        """Skip to after the closing quote, if it has arrived; an incomplete escape is examined again later."""
+        """Advance past the closing quote of the current string. Returns False if that quote has not arrived; an incomplete escape
+        sequence is then examined again on the next call.
+        """
         buffer, position = self._buffer, self._scanned
         while (quote := buffer.find(b'"', position)) >= 0:
             position = quote + 1
@@ -263,7 +267,7 @@ def _check_depth(beginning: bytearray) -> None:
 
 
 def _plain(value: object) -> Any:
-    """Convert subclasses to the types that msgspec encodes: references are a subclass of `str`, parts of long messages lazy sequences."""
+    """Convert values that msgspec cannot encode: a subclass of `str` becomes `str`, and a lazy sequence (`Undecoded`) becomes a list."""
     if isinstance(value, str):
         return str(value)
     if isinstance(value, Sequence):
@@ -275,7 +279,7 @@ _decode_json = msgspec.json.Decoder().decode
 _skip_json = msgspec.json.Decoder(msgspec.Raw).decode
 _decode_lines = msgspec.json.Decoder().decode_lines
 encode_json = msgspec.json.Encoder(enc_hook=_plain).encode
-"""A JSON value as bytes."""
+"""Encodes a value as JSON bytes."""
 
 
 _ZERO = rb"\u0000"
@@ -301,9 +305,10 @@ def may_have_zero(frame: bytes | dict[str, Any]) -> TypeGuard[bytes]:
 
 
 def decode(frame: bytes | dict[str, Any]) -> Message:
-    """Decode a message from a framer; `ProtocolError` if it is not JSON, nested too deeply, or not JSON-RPC.
+    """Decode a message that `Framer` returned. Raises `ProtocolError` if it is not JSON, nested too deeply, or not JSON-RPC.
 
-    Strings may not contain U+0000 (RFC 7047 3.1): Open vSwitch's programs could not read the table or the file.
+    Strings may not contain U+0000 (RFC 7047 3.1), because Open vSwitch's programs could then not read the table or the database
+    file.
     """
     if may_have_zero(frame) and _ESCAPED_ZERO.search(frame):
         raise ProtocolError("null bytes not supported in quoted strings")

@@ -38,7 +38,7 @@ def _has_weak_references(table: type[Table]) -> bool:
 
 
 def omitted_rows(operation: InsertRows, inserted: Mapping[str, msgspec.Raw]) -> Iterator[tuple[str, Table]]:
-    """Build the rows that an update omitted from the operation that inserted them. The rows share the operation's values, which saves
-    memory.
+    """Rebuild, from the client's own `operation`, the rows whose contents the server omitted from an update. The rows share the
+    operation's values, which saves memory.
     """
     return ((uuid, make(operation.table, uuid, values)) for uuid, values in operation.rows if inserted.get(uuid) == _AS_SENT)

@@ -1,7 +1,7 @@
 """The state machine of a connection: when to connect, probe, give up and back off.
 
-The first attempt is immediate. Each failure doubles the back-off; a connection that lasted resets it. With several remotes, all are
-tried before backing off.
+The first attempt is immediate. With several remotes, all are tried before backing off. The backoff doubles each time all remotes
+have failed, and is reset by a connection that lasted at least the minimum backoff.
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ MAX_BACKOFF_S = 8.0
 PROBE_INTERVAL_S = 5.0
 MIN_PROBE_S = 1.0
 LATE_S = 1.0
-"""If a probe's deadline is noticed more than this many seconds late, this process was stalled and may not have read the reply, so it probes
-again.
+"""If the timeout of an inactivity probe is noticed more than this many seconds late, this process was stalled and may not have read the
+reply. It then probes once more instead of disconnecting.
 """
 
 ATTEMPTS = counter("reconnect_attempt")
 
 
 def shuffled(remotes: Sequence[str], salt: str) -> list[str]:
-    """The remotes in an order that depends on the salt alone, so that clients with random salts spread evenly over the servers."""
+    """Shuffle the remotes deterministically by `salt`, so that clients with random salts spread evenly over the servers."""
     return sorted(remotes, key=lambda remote: blake2b(f"{salt} {remote}".encode(errors="replace")).digest())
 
 
@@ -73,8 +73,9 @@ class Reconnect:
         return self.remotes[max(self.index, 0)]
 
     def probe_every(self, setting: str) -> None:
-        """Set the probe interval from an option's value in milliseconds. The minimum is 1000, and 0 disables probes. If the option is
-        unset, Unix sockets are not probed, because a silent local peer is only busy.
+        """Set the inactivity probe interval from an option's value in milliseconds. The minimum is 1000, and 0 disables probes. If the
+        option is unset, Unix sockets are not probed: a local peer that dies closes the socket, so silence only means that it is
+        busy.
         """
         interval_ms = whole_number(setting, -1)
         if interval_ms >= 0:

@@ -1,5 +1,7 @@
 """Decodes the parts of a long message one at a time: the operations of a transaction, and the reply to `monitor_cond_since`. Decoding
-everything at once would need several times the memory of the resulting rows, most of which the process would not return to the system."""
+everything at once would need several times the memory of the resulting rows, and the process would not return most of that memory to
+the system.
+"""
 
 from __future__ import annotations
 

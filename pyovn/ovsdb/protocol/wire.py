@@ -61,8 +61,8 @@ USUAL: dict[str, dict[str, type]] = {
     "select": {"table": str, "where": list, "columns": list},
     "wait": {"table": str, "where": list, "until": str, "rows": list, "columns": list, "timeout": int},
 }
-"""The members of the usual form of each operation. An operation with exactly these (plus `uuid` or `uuid-name` for an insertion) skips the
-much slower general check.
+"""The members that each operation usually has. An operation with exactly these members (plus `uuid` or `uuid-name` for an insertion)
+skips `check_members`, which is much slower.
 """
 
 
@@ -127,7 +127,9 @@ def row_to_json(data: TableData, columns: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def operation_from_json(tables: Mapping[str, TableData], given: Any, resolve: Resolve, which: tuple[int, int]) -> Operation:
-    """Parse one <operation>; `resolve` returns the uuids of named rows. `which` is its position, for errors."""
+    """Parse one <operation>; `resolve` returns the uuids of named rows. `which` is (position from 1, number of operations), for error
+    messages.
+    """
     kind = given.get("op") if type(given) is dict else None
     if type(kind) is str and kind in USUAL and _is_usual(given, USUAL[kind]):
         data = tables.get(given["table"])
@@ -308,7 +310,7 @@ def operation_to_json(operation: Operation) -> dict[str, Any]:
         case Assert(lock):
             return {"op": "assert", "lock": lock}
         case InsertRows():
-            raise AssertionError("not one <operation>")
+            raise AssertionError("InsertRows is several operations; use operations_to_json")
 
 
 def _wait_to_json(operation: Wait) -> dict[str, Any]:
@@ -377,7 +379,7 @@ def outcome_from_json(operations: Sequence[Operation], answer: Sequence[Any]) ->
         count = len(operation.rows) if isinstance(operation, InsertRows) else 1
         answers = answer[len(results) : len(results) + count]
         if isinstance(operation, InsertRows) and 0 < count == len(answers) and "uuid" in (answers[-1] or ()):
-            # The last row was inserted, so all were: their results need not be decoded.
+            # The last row was inserted, so all were. Build the results from the known uuids instead of decoding them.
             results += [Result(uuid) for uuid, _ in operation.rows]
             continue
         for result_json in answers:

@@ -15,7 +15,9 @@ Watches = dict[Watch, None]
 
 
 class Audience:
-    """An index that finds the monitors whose conditions select a row, keyed by table, `Probe` and key."""
+    """An index from rows to the monitors (`Watch`) whose conditions select them. It is keyed by table, then by `Probe` (a column and a
+    kind of comparison), then by the compared value.
+    """
 
     def __init__(self) -> None:
         self.sessions: dict[Watch, Session] = {}
@@ -77,11 +79,11 @@ class Audience:
             if probe in EVERY_ROW:
                 yield by_key[True], changes
                 continue
-            found: dict[Any, list[Change]] = {}
+            changes_by_key: dict[Any, list[Change]] = {}
             for change in changes:
                 for key in filter(by_key.__contains__, _keys(probe, change)):
-                    found.setdefault(key, []).append(change)
-            yield from ((by_key[key], share) for key, share in found.items())
+                    changes_by_key.setdefault(key, []).append(change)
+            yield from ((by_key[key], share) for key, share in changes_by_key.items())
 
 
 def _keys(probe: Probe, change: Change) -> Iterable[Any]:

@@ -23,7 +23,9 @@ EQUALS, HOLDS, HOLDS_PAIR = "equals", "holds", "holds pair"
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """Extracts lookup keys from a column of a row. `how` is `EQUALS`, `HOLDS`, `HOLDS_PAIR`, or another condition's (function, value)."""
+    """Extracts the lookup keys for monitor conditions from a column of a row. `how` is `EQUALS` (`==`), `HOLDS` (`includes` one
+    element), `HOLDS_PAIR` (`includes` one map pair), or the (function, value) of any other condition.
+    """
 
     column: str
     how: Any

@@ -35,8 +35,9 @@ class ConfigurationError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class DatabaseConfig:
-    """How one database is served. An empty `model` means the model of its file. `source` and `source_options` name the server that a backup
-    or relay copies from."""
+    """How one database is served. An empty `model` means the service model of the database's file. `source` is the server that a backup
+    or relay copies from, and `source_options` are the options of that connection.
+    """
 
     model: str = ""
     source: str = ""

@@ -1,7 +1,8 @@
-"""Adds checks to a role's transaction, so that a relay can forward it safely.
+"""Adds permission checks to the transaction of a client with an RBAC role, so that a relay can forward it safely.
 
-The source runs the transaction later, with the relay's permissions, and on rows that the relay may not have seen. So each change is
-preceded by `wait` operations that fail unless, at that moment, the role has the permission and the client owns the rows.
+The relay's source server runs the transaction later, with the relay's permissions, and on rows that the relay may not have seen. So
+each change is preceded by guards: `wait` operations that fail unless, at that moment, the role has the permission and the client
+owns the rows.
 """
 
 from __future__ import annotations
@@ -24,7 +25,9 @@ class Guarded:
     def __init__(self, tables: Mapping[str, TableData], operations: Sequence[Any], actor: Actor) -> None:
         self.operations: list[Any] = []
         self._denials: list[OvsdbError | None] = []
-        """For each operation: the error to report if it is a guard and fails."""
+        """For each entry of `operations`: the permission error to report if the entry is a guard and fails, or None for the client's
+        own operations.
+        """
         for given in operations:
             for guard in _guards(tables, given, actor):
                 self.operations.append({"op": "wait", "timeout": 0, **guard})

@@ -1,7 +1,8 @@
 """Monitors: the rows that a client watches, and the notifications of their changes: `update` (RFC 7047 4.1.6), `update2` or `update3`
 (ovsdb-server(7)).
 
-A view is a monitor without its client. Clients with equal requests share a view, and each update is encoded once for all of them.
+A `View` is the selection of tables, columns and rows in a monitor request. Clients with equal requests share a view, and each update
+is encoded once for all of them.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ sorted_json = msgspec.json.Encoder(order="sorted").encode
 
 @dataclass(frozen=True, slots=True, eq=False)
 class WatchedColumn:
-    """One column of a view: how to read, encode and compare it, and for which events it is sent."""
+    """One monitored column: how to read, encode and compare it, and for which events (initial, insert, delete, modify) it is sent."""
 
     name: str
     attribute: str
@@ -59,7 +60,7 @@ class WatchedColumn:
 
 @dataclass(frozen=True, slots=True)
 class WatchedTable:
-    """One table of a view; `matches` is None if all rows match."""
+    """One monitored table of a `View`. `matches` tests a row against the monitor's conditions, and is None if all rows match."""
 
     data: TableData
     columns: tuple[WatchedColumn, ...]
@@ -220,7 +221,9 @@ def _watched(data: TableData, requests: list[Any], *, conditional: bool) -> Watc
 
 @lru_cache(maxsize=1024)
 def _shared_columns(columns: tuple[WatchedColumn, ...]) -> tuple[tuple[WatchedColumn, ...], Mapping[str, Row2]]:
-    """Cache a table's watched columns and new-row encoders, which all chassis share because their requests differ only in conditions."""
+    """Cache a table's monitored columns and the encoders for its new rows. All ovn-controller clients share them, because their monitor
+    requests differ only in conditions.
+    """
     return columns, {event: _row2(columns, event) for event in ("initial", "insert")}
 
 

@@ -25,13 +25,13 @@ WORDS: dict[type, str] = {
 """The description of each operation in a permission error."""
 
 OPERATIONS: dict[str, type] = {"insert": Insert, "delete": Delete, "update": Update, "mutate": Mutate}
-"""The operations that change rows, keyed by names in JSON."""
+"""The classes of the operations that change rows, keyed by their `op` in JSON."""
 
 
 @dataclass(frozen=True, slots=True)
 class Actor:
-    """A client's identity. `name` is from its certificate ("" without one). `role` is that of its connection ("" allows everything).
-    `database` names the database whose connection row assigned the role, if any.
+    """A client's identity for RBAC. `name` is from its certificate ("" without one). `role` is the role of its remote ("" allows
+    everything). If the role came from a row such as `Connection`, `database` names the database of that row.
     """
 
     name: str = ""
@@ -95,7 +95,9 @@ def _owns_all(permission: Any, data: TableData, operation: Insert | Delete | Upd
 
 
 def _owns(word: str, row: Mapping[str, Any], name: str) -> bool:
-    """Whether the client owns the row. An empty entry in `authorization` makes every client an owner."""
+    """Whether the client `name` owns the row according to `word`, one entry of the permission's `authorization`. An empty entry makes
+    every client an owner.
+    """
     if not word:
         return True
     column, _, key = word.partition(":")

@@ -31,8 +31,9 @@ Put = tuple[TableData, str, Table | None]
 
 
 class Followed:
-    """A `Copying` that fills a served database. `accept` returns the database for a schema, or raises `OvsdbError`; excluded tables are not
-    touched."""
+    """The storage (`Copying`) through which a relay or backup writes its source's rows into a served database. `accept` returns the
+    database for the source's schema, or raises `OvsdbError`. The tables in `exclude` are not touched.
+    """
 
     def __init__(self, name: str, accept: Accept, exclude: frozenset[str] = frozenset()) -> None:
         self.name = name
@@ -103,7 +104,7 @@ class _Initial(msgspec.Struct, gc=False):
 
 
 def _initial_rows(data: TableData, table_update: Any, version: str) -> Mapping[str, Table | None]:
-    """A table's rows from its updates. If these are still encoded, and have the usual form, they are read in batches."""
+    """Decode a table's initial rows from its row updates. Updates that are still encoded are read in batches if possible."""
     if isinstance(table_update, msgspec.Raw):
         with suppress(*UNUSUAL):
             updates = msgspec.json.decode(table_update, type=dict[str, _Initial])

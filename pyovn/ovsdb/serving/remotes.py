@@ -42,8 +42,8 @@ PLAIN = RemoteOptions()
 
 
 def wanted_remotes(specs: Mapping[str, RemoteOptions], databases: Mapping[str, Database]) -> dict[str, RemoteOptions]:
-    """Expand `specs` into the current remotes and their options. An invalid `db:` spec yields no remotes. A spec's own options override
-    those in its rows.
+    """Expand `specs`, the `--remote` arguments, into the current remotes and their options. An invalid `db:` argument yields no
+    remotes. The options given with an argument override the options in the database rows that it refers to.
     """
     wanted: dict[str, RemoteOptions] = {}
     for spec, options in specs.items():
@@ -92,7 +92,9 @@ def status_updates(
 
 
 def first_text(spec: str, databases: Mapping[str, Database]) -> str:
-    """The first non-empty string in the column that `db:DB,TABLE,COLUMN` names; `RemoteSpecError` if it does not match."""
+    """The first non-empty string in the column that `db:DB,TABLE,COLUMN` names. Raises `RemoteSpecError` if there is no such column or
+    it has the wrong type.
+    """
     data, column, target = _resolve(spec, databases)
     texts = (atom for row in data.rows.values() for atom in elements(getattr(row, column.name)) if target is None and atom)
     return next(texts, "")

@@ -124,7 +124,7 @@ def _failure_of_trial(server: ServerState, session: Session, served: Served, ope
 def _next_timeout(asked: Parked, elapsed_ms: float) -> float:
     timeouts = (op.get("timeout") for op in asked.operations if isinstance(op, dict) and op.get("op") == "wait")
     pending = [timeout for timeout in timeouts if isinstance(timeout, int) and timeout > elapsed_ms]
-    # Add a millisecond, because the clock may round down.
+    # Add a millisecond, so that the timeout has certainly expired at the retry even if the clock rounds down.
     return asked.since + min(pending) / 1000 + 0.001 if pending else NEVER
 
 
@@ -159,7 +159,8 @@ def _transact(server: ServerState, session: Session, request: Request) -> Any:
     position = served.history.end
     result = run_transaction(server, session, Parked(request.id, served.name, request.params[1:], server.now(), NEVER))
     if result is not None:
-        # Omit rows only if this transaction committed. Otherwise `position` will belong to another client's commit.
+        # Omit the client's own rows from its update (see `own_rows`) only if this transaction committed. Otherwise `position` will
+        # belong to another client's commit.
         for watch in session.watches.values() if own_tables and served.history.end > position else ():
             if watch.database == served.name:
                 watch.omitted[position] = own_tables
@@ -175,7 +176,7 @@ def _omit_own_rows(server: ServerState, session: Session, request: Request) -> A
 
 
 def _forward_to_source(server: ServerState, session: Session, request: Request, served: Served) -> Any:
-    """Forward the transaction to the server that the database is relayed from, if the session has the rights for all of it."""
+    """Forward a relay client's transaction to the relay's source server, if the session has permission for every operation."""
     operations = request.params[1:]
     failure = _failure_of_trial(server, session, served, operations) if is_restricted(served, session) else None
     if failure is not None:
@@ -280,7 +281,7 @@ def _monitor_cond_change(server: ServerState, session: Session, request: Request
     view = view_with_conditions(watch.view, requests)
     server.flush(session)
     session.watches[new_key] = session.watches.pop(sorted_json(old_ident))
-    # Views with changed conditions are shared by clients that made the same change.
+    # Derive the view's key from the old key and the request, so that clients that make the same change keep sharing a view.
     watch.ident, watch.key = encode_json(new_ident), _digest(watch.key + sorted_json(requests))
     served, known = server.databases[watch.database], server.views.setdefault(watch.key, view)
     view = known if known.database is served.database else view
@@ -317,8 +318,8 @@ def _request_lock(server: ServerState, session: Session, request: Request, *, st
     if name in session.locks:
         raise syntax_error(request.params, f'must issue "unlock" before new "{LOCK_WORD[steal]}"')
     session.locks.add(name)
-    robbed = server.locks.request(name, session, steal=steal)
-    server.notify_stolen(name, robbed)
+    previous_owner = server.locks.request(name, session, steal=steal)
+    server.notify_stolen(name, previous_owner)
     return {"locked": server.locks.owner(name) is session}
 
 

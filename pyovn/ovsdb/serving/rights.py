@@ -32,8 +32,8 @@ def sees(server: ServerState, session: Session, name: str) -> bool:
 
 
 def may_lock(server: ServerState, session: Session) -> bool:
-    """Whether the session may take locks. Locks are server-wide, so it must see every database; otherwise it could lock out other
-    databases' clients.
+    """Whether the session may take locks. Locks are server-wide, so the session must be allowed to see every database; otherwise it
+    could lock out the clients of other databases.
     """
     return all(sees(server, session, name) for name in (*server.databases, *server.awaited))
 
@@ -44,7 +44,7 @@ def may_convert(served: Served, session: Session) -> bool:
 
 
 def is_restricted(served: Served, session: Session) -> bool:
-    """Whether the session's operations need permission checks, because it has a role, or it or the database is read-only."""
+    """Whether the session's operations need permission checks: it has an RBAC role, or the session or the database is read-only."""
     return served.read_only or session.read_only or bool(session.actor.role)
 
 

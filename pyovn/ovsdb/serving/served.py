@@ -17,7 +17,9 @@ from pyovn.ovsdb.serving.monitor import View
 from pyovn.ovsdb.serving.session import Session, flush_watches
 
 Forward = Callable[[list[Any], Callable[[Reply], None]], Callable[[], None] | None]
-"""Forwards the parameters of a `transact` to another server and calls back with its reply; may return a function that cancels it."""
+"""A function that forwards the parameters of a `transact` request to another server and calls back with the reply. It may return a
+function that cancels the request.
+"""
 
 
 @dataclass(slots=True, eq=False)
@@ -47,7 +49,9 @@ class ServerState:
         self._busy: dict[Session, None] = {}
         """Sessions that may have output, in a deterministic order."""
         self._has_output = False
-        """Whether output or a commit is pending that no input caused, so that `due` must request another iteration."""
+        """Whether output or a commit is pending that was not caused by client input. `due` then returns the current time, so that the
+        event loop handles it at once.
+        """
         self._timers: TimerQueue[int] = TimerQueue()
         self._now = 0.0
 
@@ -57,13 +61,13 @@ class ServerState:
         self._busy[session] = None
 
     def send_after_updates(self, session: Session, reply: Reply) -> None:
-        """Queue a reply that arrives from a relay's source, after the updates for all commits so far."""
+        """Queue a reply from a relay's source server. It is sent after the monitor updates for all commits so far."""
         session.replies.append(reply)
         self._busy[session] = None
         self._has_output = True
 
     def flush(self, session: Session) -> None:
-        """Queue all updates that the session has not been sent."""
+        """Queue all monitor updates that the session has not been sent."""
         if session.watches:
             flush_watches(session, {name: served.history for name, served in self.databases.items()})
         self._busy[session] = None
@@ -81,7 +85,7 @@ class ServerState:
         return lambda name: self.locks.owner(name) is session
 
     def locks_of(self, port: int) -> tuple[list[str], list[str]]:
-        """The locks that a session holds and those it waits for."""
+        """The names of the locks that the session numbered `port` holds, and of the locks that it waits for."""
         session = self.sessions.get(port)
         names = sorted(session.locks) if session is not None else []
         held = [name for name in names if self.locks.owner(name) is session]

@@ -1,8 +1,9 @@
 """The state machine of a database server, between JSON-RPC sessions and databases (RFC 7047 4, ovsdb-server(7)).
 
-A port is a session's number. `receive` takes `Opened`, bytes, `Slow`, `Progress` and `Closed`; `take` returns `(port, effect)` with
-bytes, `Close` or `Reading`. A client is sent the updates of its monitors before the reply to its own transaction. Slow or busy clients
-do not delay others. All work for a client goes through `_run_for`, so an exception ends that session only.
+The argument `port` is a session's number, not a TCP port. `receive` takes `Opened`, bytes, `Slow`, `Progress` and `Closed`; `take`
+returns `(port, effect)` with bytes, `Close` or `Reading`. A client is sent the updates of its monitors before the reply to its own
+transaction. Slow or busy clients do not delay others. All work for a client goes through `_run_for`, so an exception ends that
+session only.
 """
 
 from __future__ import annotations
@@ -35,10 +36,10 @@ COMMITS = counter("ovsdb_commit")
 PROBE_INTERVAL_S = 5.0
 
 REQUESTS_A_TURN = 50
-"""How many requests of one session are answered before other sessions get their turn."""
+"""How many requests of one session are answered before the other sessions are served."""
 
 ENOUGH = 1024 * 1024
-"""While more bytes than this wait to be sent to a session, its next requests are not answered."""
+"""The output limit in bytes. While more than this waits to be sent to a session, its next requests are not answered."""
 
 
 def default_probe_interval_s(peer: str) -> float:
@@ -49,10 +50,11 @@ def default_probe_interval_s(peer: str) -> float:
 class Server(ServerState):
     """Serves databases to any number of sessions.
 
-    `own` is an empty `_Server` database, `new_uuid` generates uuids, and `locks` may be shared with `Local` stores. The program that
-    owns the files and remotes sets the callbacks `convert` (schema conversion) and `admit` (setup of new sessions). `awaited` names the
-    relayed databases whose rows have not arrived yet. Without `conditional`, only RFC 7047's monitors are supported. Clients of relayed
-    databases can always resume after a reconnection; with `remembers`, clients of all databases can.
+    `own` is an empty `_Server` database, `new_uuid` generates uuids, and `locks` may be shared with `Local` stores. The daemon that
+    creates this object sets the callbacks `convert` (schema conversion) and `admit` (setup of new sessions). `awaited` names the
+    relayed databases whose rows have not arrived yet. Without `conditional`, only RFC 7047's monitors are supported. Clients of
+    relayed databases can always resume their monitors after a reconnection (`monitor_cond_since`); with `remembers`, clients of all
+    databases can.
     """
 
     def __init__(self, own: Database, new_uuid: Callable[[], str], locks: Locks | None = None, *, remembers: bool = False) -> None:
@@ -60,9 +62,11 @@ class Server(ServerState):
         self._remembers = remembers
         self.admit: Callable[[Session], None] | None = None
         self.on_commit: Callable[[str, Committed], None] | None = None
-        """Called for each commit with its database's name, also after a conversion."""
+        """A callback that gets each commit with its database's name. It stays in effect after a schema conversion."""
         self.had_bulk = False
-        """Set after bulk work that left much memory free. The program resets it when it has returned that memory to the system."""
+        """Set after a large request, which leaves much freed memory behind. The daemon resets it after returning that memory to the
+        operating system.
+        """
         self._new_commits: set[str] = set()
         self._untrimmed: set[str] = set()
         """Databases whose history has grown since it was trimmed."""
@@ -70,7 +74,9 @@ class Server(ServerState):
         """Sessions with waiting transactions, which are retried after a commit."""
         self._slow: dict[Session, None] = {}
         self._held: dict[Session, None] = {}
-        """Sessions with more waiting requests than one turn answers, in a deterministic order."""
+        """Sessions that still have queued requests after `REQUESTS_A_TURN` were answered or `ENOUGH` was reached, in a deterministic
+        order.
+        """
         self._reading: list[tuple[int, Reading]] = []
         self._own = own
         self._serve(own, read_only=True)
@@ -83,7 +89,7 @@ class Server(ServerState):
         self._serve(database, read_only=False, forward=forward)
 
     def await_database(self, name: str) -> None:
-        """Announce a relayed database that is served as soon as its source has sent its rows."""
+        """List a relayed database in `_Server` as not connected. It is served as soon as its source server has sent its rows."""
         self.awaited.add(name)
         record(self._own, name, None, model="relay", connected=False)
 
@@ -101,7 +107,7 @@ class Server(ServerState):
         self._serve(database, read_only=served.read_only, forward=served.forward)
 
     def set_connected(self, name: str, connected: bool) -> None:
-        """Set a replicated database's `connected` column in `_Server`. Clients avoid the database while it is false."""
+        """Set a replicated database's `connected` column in `_Server`. While the column is false, clients use another server."""
         set_connected(self._own, name, connected)
 
     def _withdraw(self, name: str) -> Served:
@@ -159,7 +165,7 @@ class Server(ServerState):
             self.plan(session)
 
     def due(self) -> float:
-        """The earliest deadline of a session; now, if requests or unsent updates are waiting."""
+        """The earliest deadline of any session, or the current time if requests or unsent updates are waiting."""
         if self._has_output or (self._held and any(not session.slow for session in self._held)):
             return self._now
         return self._timers.earliest()
@@ -169,7 +175,7 @@ class Server(ServerState):
         self._settle()
         effects: list[tuple[int, bytes | Close | Reading]] = [*self._reading]
         self._reading.clear()
-        # Ending a session passes on its locks, which gives other sessions output.
+        # Repeat until no session has output, because ending a session passes its locks to other sessions, which must be notified.
         while self._busy:
             busy, self._busy = self._busy, {}
             for session in busy:
@@ -246,7 +252,9 @@ class Server(ServerState):
         session.replies.clear()
 
     def _trim_histories(self) -> None:
-        """Trim the histories. Before commits are dropped, slow sessions' monitors merge their unsent changes from them."""
+        """Trim the commit histories. The monitors of slow sessions merge their unsent changes of the dropped commits into
+        `Watch.missed`.
+        """
         slow = [watch for session in self._slow for watch in session.watches.values()]
         for name in self._untrimmed & self.databases.keys():
             history = self.databases[name].history
@@ -333,7 +341,7 @@ class Server(ServerState):
                 session.parked.remove(parked)
                 self.send(session, Reply(parked.ident, None, "canceled"))
         else:
-            # This client does not support notifications about databases, so it has to reconnect.
+            # Disconnect a client that has not sent `set_db_change_aware`, because reconnecting is its only way to learn of the change.
             self.disconnect(session, f"database {name} was removed or converted")
         self._busy[session] = None
 

@@ -24,7 +24,9 @@ LARGEST_REQUEST = 256 * 1024 * 1024
 
 @dataclass(slots=True, eq=False)
 class Watch:
-    """One monitor of a session: its JSON id, its view, and the history position up to which it has been sent updates."""
+    """One monitor of a session: its JSON id, its `View`, and the position in the database's `History` up to which it has been sent
+    updates.
+    """
 
     ident: bytes
     database: str
@@ -36,7 +38,9 @@ class Watch:
     shares: dict[int, list[list[Change]]] = field(default_factory=dict)
     """The changes not yet sent to this monitor, keyed by the commit's position in the history."""
     omitted: dict[int, Sequence[str]] = field(default_factory=dict)
-    """The tables whose new rows the client need not be sent, keyed by the history position of the client's own commit."""
+    """For a commit of this client, the tables whose new rows are sent without contents (see `own_rows`). Keyed by the commit's position
+    in the history.
+    """
 
     def sum_up(self, end: int) -> None:
         """Merge the unsent changes of the commits before position `end` into `missed`."""
@@ -53,7 +57,7 @@ def _unique_changes(share: list[list[Change]]) -> Iterable[Change]:
 
 
 class Parked(NamedTuple):
-    """A transaction whose `Wait` does not hold yet; it arrived at `since`, and its next time-out is at `due`."""
+    """A transaction that is blocked by a `wait` operation. It arrived at time `since`, and its next timeout is at `due`."""
 
     ident: Any
     database: str
@@ -64,7 +68,7 @@ class Parked(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class Forwarded:
-    """A transaction that a relay has passed to its source, and the function that cancels it there, if any."""
+    """A transaction that a relay has forwarded to its source server. `cancel`, if set, cancels it on that server."""
 
     ident: Any
     cancel: Callable[[], None] | None = None

@@ -26,7 +26,9 @@ CANCELED = Reply(None, None, "canceled")
 
 
 class Source:
-    """The base of relays and backups: a `Replica` that feeds a `Followed`. `_update_server` runs after each of its events."""
+    """The base class of `Relay` and `Backup`: a `Replica` that writes the source server's rows into a `Followed` database.
+    `_update_server` runs after each event of the replica.
+    """
 
     def __init__(self, server: Server, followed: Followed, remotes: Sequence[str], not_server: str = "") -> None:
         self.replica = Replica(followed, remotes, probe_interval_s=PROBE_INTERVAL_S, not_server=not_server)
@@ -88,7 +90,7 @@ class Backup(Source):
 
 @dataclass(slots=True, eq=False)
 class _Forwarded:
-    """A client's transaction, with its request's id once it is sent."""
+    """A relay client's transaction. `ident` is the id of the request to the source server, or None until that request is sent."""
 
     params: list[Any]
     then: Then

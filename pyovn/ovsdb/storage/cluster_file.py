@@ -81,7 +81,7 @@ def standalone_file(world: World, data: bytes, name: str) -> bytes:
             database = converted(database_in(world, b"".join(parts), name), schema_from_json(schema), world)
             parts = [snapshot(database, world.now_ms(), "converted")]
         elif schema is not None:
-            # A snapshot, or a conversion that comes with all rows.
+            # An entry with a schema and rows (a snapshot or a conversion) replaces everything before it, so start the file again.
             parts = [encode(schema)]
         if transaction:
             parts.append(encode(transaction))

@@ -73,7 +73,7 @@ class ClusterLog:
         return ""
 
     def _add_entry(self, record: Record, term: int, last: int) -> str:
-        """Add a log entry. If its index already exists, it replaces that entry and all later ones."""
+        """Add a log entry. If an entry with its index already exists, that entry and all later entries are replaced."""
         index = record["index"]
         if index > last + 1:
             return f"has entry {index}, but the last one is {last}"

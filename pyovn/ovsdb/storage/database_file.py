@@ -30,10 +30,10 @@ FindClasses = Callable[[DatabaseSchema], Classes]
 
 
 LATE_RECORDS = 100
-"""How many records that were committed during a compaction are copied in one step."""
+"""How many of the records that were committed during a compaction are copied to the new file in one step."""
 
 BATCH = 100
-"""A record with more rows of a table than this is read in batches."""
+"""If a record has more rows than this for one table, its inserted rows are decoded in batches."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +50,9 @@ class DatabaseFile:
     """A database and its locked file: commits are appended, `compact` rewrites the file."""
 
     def __init__(self, world: World, path: str, unlock: Callable[[], None]) -> None:
-        """Read the file, whose lock is held; see `open_file`. The path is made absolute, so a daemon may change its directory."""
+        """Read the file. The caller must hold its lock; see `open_file`. The path is made absolute, so that a daemon may change its
+        working directory.
+        """
         self.path = world.storage.real_path(path)
         self._world = world
         self._unlock = unlock
@@ -72,7 +74,7 @@ class DatabaseFile:
     def _append(self, committed: Committed) -> None:
         record = record_of(self.database, committed, encoded=True)
         if record:
-            # Scripts remove the time stamps from records with text tools, which expect them before the tables.
+            # Put `_date` first, because scripts that strip the time stamps with text tools expect them before the tables.
             stamped = {"_date": self._world.now_ms(), "_is_diff": True, **record}
             written = self.log.append(stamped, durable=committed.durable)
             if self._compaction is not None:
@@ -87,9 +89,10 @@ class DatabaseFile:
             pass
 
     def compaction(self, comment: str) -> Iterator[None]:
-        """Compact in short steps, one for each `next`. Transactions may run in between: they are written to the old file and, at the end,
-        appended to the new one. The old file is in use until the last step. If compaction fails with `OvsdbError`, the old file stays in
-        use."""
+        """Compact the file in short steps, one for each `next`. Transactions may run between the steps: they are written to the old
+        file and, at the end, appended to the new file. The old file is in use until the last step, and stays in use if compaction
+        fails with `OvsdbError`.
+        """
         self._check_idle()
         self._compaction = steps = self._compact(self._world.storage, comment, self._late)
         try:
@@ -121,8 +124,9 @@ class DatabaseFile:
         self._use(file, end)
 
     def convert(self, schema: DatabaseSchema) -> Database:
-        """Convert the database to another schema: a new database with the same rows replaces this one. If they do not fit, `OvsdbError` is
-        raised and nothing has changed."""
+        """Convert the database to another schema: a new database with the same rows replaces this one. If the rows violate the new
+        schema, `OvsdbError` is raised and nothing has changed.
+        """
         self._check_idle()
         database = converted(self.database, schema, self._world)
         data = snapshot(database, self._world.now_ms(), "converted")
@@ -140,7 +144,7 @@ class DatabaseFile:
         try:
             self._world.storage.sync_folder(self.path)
         except OSError as error:
-            # After a crash the name may refer to the old file again, which would lack later commits: sync the directory or stop writing.
+            # Stop writing. Without a synced directory, a crash could undo the rename, and the old file would lack all later commits.
             self.log.distrust(error)
             raise io_error(self.path, "fsync of its directory failed", error) from None
 
@@ -170,15 +174,15 @@ def create_file(world: World, path: str, schema: DatabaseSchema) -> None:
 
 
 def load(world: World, path: str) -> tuple[Database, Contents]:
-    """The database in a file, for reading only: no lock, no writes."""
+    """Load the database in a file read-only: the file is not locked, and commits are not written to it."""
     with gc_paused():
         contents = read_file(world.storage, path, members=msgspec.Raw)
         database = _empty(contents, path, world.classes, world.new_uuid)
-        contents = _possible(contents, database, path)
+        contents = _without_unknown_table(contents, database, path)
         return _filled(database, contents, path), contents
 
 
-def _possible(contents: Contents, database: Database, path: str) -> Contents:
+def _without_unknown_table(contents: Contents, database: Database, path: str) -> Contents:
     """Drop the last record if it names an unknown table. No server can have acknowledged such a commit."""
     last = contents.records[-1]
     alien = next((name for name in last if not name.startswith("_") and name not in database.tables), None)
@@ -345,7 +349,7 @@ def _replay_row(data: TableData, table: dict[str, Table], uuid: str, columns: An
         del table[uuid]
         return
     if type(columns) is not dict or not columns.keys() <= data.readers.keys():
-        raise OvsdbError("unknown column", f"row {uuid} of table {data.schema.name} has columns that the schema has not")
+        raise OvsdbError("unknown column", f"row {uuid} of table {data.schema.name} has columns that are not in the schema")
     table[uuid] = row_from_json(data, (uuid, old), columns, is_diff=is_diff, version=version)
 
 
@@ -355,7 +359,7 @@ def database_of(world: World, contents: Contents, path: str) -> Database:
 
 
 def database_of_records(contents: Contents, path: str, new_uuid: Callable[[], str], classes: FindClasses = tables_for) -> Database:
-    """`database_of` for a program that has no files."""
+    """Like `database_of`, for callers that have no `World` because they do not access files."""
     return _filled(_empty(contents, path, classes, new_uuid), contents, path)
 
 
@@ -370,8 +374,9 @@ def _filled(database: Database, contents: Contents, path: str) -> Database:
 
 
 def converted(database: Database, schema: DatabaseSchema, world: World) -> Database:
-    """The rows under another schema: columns it lacks are dropped, new ones hold their defaults. `OvsdbError` if a value does not fit its
-    column's new type."""
+    """Copy the rows into a new database with `schema`. Columns that it lacks are dropped, and new columns hold their defaults. Raises
+    `OvsdbError` if a value does not fit its column's new type.
+    """
     return copy_rows(database, Database(schema, world.classes(schema), world.new_uuid))
 
 

@@ -128,12 +128,13 @@ def decode(data: bytes, name: str, *, members: type = object) -> Contents:
             parsed.append(record)
             last, offset = offset, end
     except OvsdbError as error:
-        # A tail shorter than the shortest record was never acknowledged, whatever it is.
+        # Tolerate a damaged tail that is stale blocks or is shorter than the shortest record: it cannot be a commit that a client saw
+        # succeed.
         if offset == 0 or (len(data) - offset >= SMALLEST_RECORD and not _is_stale(data[offset:])):
             raise
         refusal = error
     if len(parsed) == 1 and SNAPSHOT.match(data, offset):
-        raise OvsdbError("ovsdb error", f"{name}: the file is cut off: the record with all rows, at offset {offset}, is not whole")
+        raise OvsdbError("ovsdb error", f"{name}: the file is cut off: the snapshot record at offset {offset} is incomplete")
     if offset < len(data):
         what = str(refusal or f"{name}: the last record, at offset {offset}, was cut short")
         warning = f"{what}; dropping its {len(data) - offset} bytes"
@@ -217,15 +218,18 @@ def _is_cut(tail: bytes) -> bool:
 
 
 def _is_whole(body: bytes, sha1: bytes) -> bool:
-    """Whether a record that claims to be longer than the rest of the file is damaged rather than truncated: the rest is a whole record or
-    contains further ones."""
+    """Whether `body`, which is shorter than its header claims, has the right hash or contains later records. The header's length is
+    then damaged, and the file was not merely truncated.
+    """
     return hashlib.sha1(body).hexdigest().encode() == sha1 or b"\nOVSDB " in body
 
 
 def _check_body(body: bytes, length: int, sha1: str, what: str) -> None:
     found = hashlib.sha1(body).hexdigest()
     if len(body) < length:
-        raise OvsdbError("syntax error", f"{what} would go {length - len(body)} bytes past the end of the file, whose records are whole")
+        raise OvsdbError(
+            "syntax error", f"{what} would go {length - len(body)} bytes past the end of the file; the record's length is damaged"
+        )
     if found != sha1:
         raise OvsdbError("syntax error", f"{what} have SHA-1 hash {found} but should have hash {sha1}")
 
@@ -255,7 +259,7 @@ class Log:
         return "" if self._broken is None else str(_io_error(f"{self.name}: an earlier write may be lost", self._broken))
 
     def append(self, record: dict[str, Any], *, durable: bool) -> bytes:
-        """Append a record and return its encoded bytes. If `durable`, sync it to disk first. Raises `OvsdbError` on failure."""
+        """Append a record and return its encoded bytes. If `durable`, sync the file before returning. Raises `OvsdbError` on failure."""
         self._check_trusted()
         data = encode(record)
         try:
@@ -280,7 +284,7 @@ class Log:
         try:
             self._file.sync()
         except OSError as error:
-            # The system may have dropped the unwritten pages, so later syncs could succeed without them.
+            # Stop writing. The kernel may have dropped the unwritten pages, so a later sync could succeed without them.
             self._broken = error
             raise _io_error(f"{self.name}: fsync failed", error) from None
 
@@ -312,7 +316,7 @@ class Log:
         self._broken = error
 
     def cut(self) -> None:
-        """Remove everything after the last whole record before the next append."""
+        """Make the next `append` first truncate everything after the last complete record."""
         self._cut_first = True
 
     def close(self) -> None:

@@ -90,8 +90,8 @@ def snapshot(database: Database, now_ms: int, comment: str) -> bytes:
 
 
 def snapshot_pieces(database: Database, now_ms: int, comment: str) -> Iterator[bytes]:
-    """Yield the JSON of a record that inserts every row, in pieces that each take a few milliseconds. It has the rows that existed at the
-    first piece.
+    """Yield the JSON of a record that inserts every row, in pieces that each take a few milliseconds to encode. The record has the rows
+    that existed when the first piece was requested.
     """
     tables = [(data, tuple(data.rows.values())) for data in database.tables.values() if data.rows]
     yield msgspec.json.encode({"_date": now_ms, "_comment": comment})[:-1]

@@ -27,14 +27,14 @@ class PastCommit(NamedTuple):
     """A commit that is recorded in the database file."""
 
     name: str
-    """A prefix of the record's hash. Positions are not used as names, because compaction changes them."""
+    """The commit's id: a prefix of its record's hash. The position in the file would not do, because compaction changes it."""
     date_ms: int
     comment: str
     changes: tuple[Change, ...]
 
 
 class UndoConflict(Exception):
-    """A later commit has changed a row that was to be reverted. `column` is empty if that commit inserted or deleted the row."""
+    """A later commit has changed a row that was to be reverted. `column` is empty if the later commit inserted or deleted the row."""
 
     def __init__(self, commit: PastCommit, change: Change, column: str) -> None:
         super().__init__(commit.name)
@@ -107,7 +107,9 @@ def _value_before(old: Any, new: Any, now: Any) -> tuple[bool, Any]:
 
 
 def guarded_operations(changes: Sequence[Change], status: Columns) -> Iterator[Operation]:
-    """Operations that make these changes, and fail if the server's rows are no longer those of the file."""
+    """Yield operations that make these changes. Their `Wait` operations fail the transaction if the server's rows differ from the rows
+    read from the file.
+    """
     for change in changes:
         table, where, schema = change.table, by_uuid(change.uuid), table_schema(change.table)
         columns = [name for name in changed_columns(change) if not schema.columns[name].ephemeral]
