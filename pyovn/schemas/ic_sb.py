@@ -228,7 +228,7 @@ class ServiceMonitor(Table, table="Service_Monitor", root=True):
     """The protocol of the check."""
 
     port: Annotated[int, Range(0, 65535)]
-    """The port that is checked."""
+    """The TCP or UDP port that is checked."""
 
     logical_port: str
     """The logical port of the target."""

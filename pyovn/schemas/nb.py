@@ -142,7 +142,7 @@ class LogicalSwitchPort(Table, table="Logical_Switch_Port", indexes=(("name",),)
     or `switch`."""
 
     options: dict[str, str]
-    """Settings of the port, some of which belong to its type."""
+    """Settings of the port. Some keys apply only to one port `type`."""
 
     parent_name: str | None
     """For a container nested in a VM: the VM's port."""
@@ -154,7 +154,7 @@ class LogicalSwitchPort(Table, table="Logical_Switch_Port", indexes=(("name",),)
     """The VLAN id of a nested container, or of the physical network at a `localnet` or `l2gateway` port."""
 
     addresses: tuple[str, ...]
-    """The addresses at the port: `MAC [IP…]`, `dynamic`, `router` or `unknown`."""
+    """The addresses of the VM or hosts behind the port: `MAC [IP…]`, `dynamic`, `router` or `unknown`."""
 
     dynamic_addresses: str | None
     """The addresses that ovn-northd assigned to a port with `dynamic` addresses."""
@@ -227,7 +227,7 @@ class NetworkFunction(
     """The health check of the network function."""
 
     id: Annotated[int, Range(1, 255)]
-    """The id, which logical flows use."""
+    """The number by which logical flows identify the network function."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -260,7 +260,7 @@ class NetworkFunctionGroup(
     """The mode: `inline`."""
 
     id: Annotated[int, Range(1, 255)]
-    """The id, which logical flows use."""
+    """The number by which logical flows identify the network function group."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -276,7 +276,7 @@ class LogicalSwitchPortHealthCheck(Table, table="Logical_Switch_Port_Health_Chec
     """The address that probes come from."""
 
     port: Annotated[int, Range(0, 65535)]
-    """The port that is checked; none for ICMP."""
+    """The TCP or UDP port that is checked; unused for ICMP."""
 
     address: str
     """The address that is checked; if absent, all addresses of the port."""
@@ -527,7 +527,7 @@ class Meter(Table, table="Meter", indexes=(("name",),), root=True):
     """The bands of the meter."""
 
     fair: bool | None
-    """Whether each row that refers to the meter has the whole rate for itself."""
+    """Whether each row that refers to the meter, such as an ACL, is limited separately instead of sharing the rate."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -667,7 +667,7 @@ class LogicalRouterStaticRoute(Table, table="Logical_Router_Static_Route"):
         ],
         ...,
     ]
-    """For ECMP routes, the header fields that are hashed to choose one."""
+    """For ECMP routes, the header fields that are hashed to choose a next hop."""
 
     options: dict[str, str]
     """Additional settings, as key-value pairs."""
@@ -683,7 +683,7 @@ class LogicalRouterPolicy(Table, table="Logical_Router_Policy"):
     """The priority; of the matching policies, the one with the highest priority applies."""
 
     chain: str | None
-    """The chain of the policy; if absent, the first chain."""
+    """The name of the chain that the policy belongs to; if absent, the chain in which evaluation starts."""
 
     match: str
     """The match: an expression as in ovn-sb(5), Logical_Flow."""
@@ -729,7 +729,7 @@ class NAT(Table, table="NAT"):
     """The logical IP address, or a prefix for `snat`."""
 
     logical_port: str | None
-    """For distributed NAT: the switch port whose chassis translates."""
+    """For distributed NAT: the logical switch port on whose chassis the translation is done."""
 
     type: Annotated[str, OneOf("dnat", "dnat_and_snat", "snat")]
     """The type: `snat`, `dnat`, or `dnat_and_snat` for both directions."""

@@ -53,7 +53,7 @@ class GlobalOptions(Settings, of="NB_Global.options"):
     """No effect: memory is returned to the system when it is freed."""
 
     use_logical_dp_groups = Flag("use_logical_dp_groups", True, readers=())
-    """No effect: flows that are alike in several datapaths always share a row."""
+    """No effect: a logical flow that is identical in several datapaths always has one southbound row."""
 
     use_parallel_build = Flag("use_parallel_build", readers=())
     """No effect. In upstream OVN, it makes ovn-northd compile flows in several threads."""
@@ -81,13 +81,13 @@ class GlobalOptions(Settings, of="NB_Global.options"):
     """Routers use one conntrack zone for both directions of NAT, which some network cards need to offload it."""
 
     northd_backoff_interval_ms = Number("northd-backoff-interval-ms", 0, _UINT32, readers=())
-    """No effect: ovn-northd never recomputes everything, so it need not collect changes."""
+    """No effect: ovn-northd processes every change incrementally, so it does not need to delay recomputation."""
 
     vxlan_mode = Flag("vxlan_mode", True)
     """Limit tunnel keys to the range of VXLAN if some chassis uses VXLAN. Set it to `false` if only VTEP gateways use VXLAN."""
 
     always_tunnel = Flag("always_tunnel")
-    """Tunnel packets to VMs of provider networks, too, instead of sending them through the localnet port."""
+    """Send packets for VMs on provider networks through tunnels instead of through the localnet port."""
 
     ecmp_nexthop_monitor_enable = Flag("ecmp_nexthop_monitor_enable")
     """Record the next hops of routes with `ecmp_symmetric_reply` in ECMP_Nexthop, and flush the connections of removed next hops."""
@@ -114,16 +114,16 @@ class GlobalOptions(Settings, of="NB_Global.options"):
     """Learn routes of other availability zones."""
 
     ic_route_adv_default = Flag("ic-route-adv-default", readers=(ZONES,))
-    """Advertise default routes, too."""
+    """With `ic-route-adv`: also advertise default routes to other availability zones."""
 
     ic_route_learn_default = Flag("ic-route-learn-default", readers=(ZONES,))
-    """Learn default routes, too."""
+    """With `ic-route-learn`: also learn default routes from other availability zones."""
 
     ic_route_adv_lb = Flag("ic-route-adv-lb", readers=(ZONES,))
-    """Advertise routes to VIPs of load balancers, too."""
+    """Also advertise routes to the VIPs of load balancers to other availability zones."""
 
     ic_route_learn_lb = Flag("ic-route-learn-lb", readers=(ZONES,))
-    """Learn routes to VIPs of load balancers, too."""
+    """Also learn routes to the VIPs of load balancers from other availability zones."""
 
     ic_route_denylist = Text("ic-route-denylist", PREFIXES, readers=(ZONES,))
     """Neither advertise nor learn routes within these prefixes."""
@@ -212,13 +212,13 @@ class SwitchConfig(Settings, of="Logical_Switch.other_config"):
     """The maximum response time in queries, in seconds."""
 
     mcast_eth_src = Text("mcast_eth_src", "a MAC address")
-    """Source MAC address of queries."""
+    """Source MAC address of IGMP and MLD queries."""
 
     mcast_ip4_src = Text("mcast_ip4_src", "an IPv4 address")
-    """Source IPv4 address of queries."""
+    """Source IPv4 address of IGMP queries."""
 
     mcast_ip6_src = Text("mcast_ip6_src", "an IPv6 address")
-    """Source IPv6 address of queries."""
+    """Source IPv6 address of MLD queries."""
 
     interconn_ts = Text("interconn-ts", "a transit switch's name", readers=(COMPILER, ZONES))
     """Written by ovn-ic: the name of the transit switch that this switch represents."""
@@ -284,7 +284,9 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     it."""
 
     activation_strategy = Choice("activation-strategy", "rarp", "garp", "na", many=True, readers=(AGENT,))
-    """With several chassis in `requested-chassis`: an additional chassis blocks the port until the VM there sends one of these packets."""
+    """With several chassis in `requested-chassis` (live migration): each additional chassis blocks the port until the VM on it sends a
+    packet of a listed type.
+    """
 
     iface_id_ver = Text("iface-id-ver", readers=(AGENT,))
     """Bind only an interface whose `external_ids:iface-id-ver` has the same value."""
@@ -396,7 +398,9 @@ class RouterOptions(Settings, of="Logical_Router.options"):
     """The kinds of routes that the router advertises."""
 
     dynamic_routing_redistribute_local_only = Flag("dynamic-routing-redistribute-local-only", readers=(COMPILER, AGENT))
-    """A chassis advertises a route with a tracked port only if that port is bound locally."""
+    """A chassis advertises a route that is tied to a logical port (`tracked_port` in Advertised_Route) only if that port is bound
+    locally.
+    """
 
     dynamic_routing_vrf_name = Text("dynamic-routing-vrf-name", INTERFACE, readers=(AGENT,))
     """The VRF on each chassis that holds the routes."""
@@ -439,7 +443,7 @@ class RouterPortOptions(Settings, of="Logical_Router_Port.options"):
     """Written by ovn-ic: the transit router that the port belongs to."""
 
     reside_on_redirect_chassis = Flag("reside-on-redirect-chassis")
-    """Traffic of this port's VLAN is routed on the gateway chassis, which it reaches through the localnet port."""
+    """Traffic of this port's VLAN is routed on the gateway chassis, and gets there through the localnet port instead of a tunnel."""
 
     redirect_type = Choice("redirect-type", "overlay", "bridged", default="overlay", readers=(COMPILER, AGENT))
     """How packets reach the gateway chassis: by tunnel, or through the physical network."""
@@ -484,7 +488,9 @@ class RouterPortOptions(Settings, of="Logical_Router_Port.options"):
     """The kinds of routes that are advertised on this port; the default is the router's setting."""
 
     dynamic_routing_redistribute_local_only = Flag("dynamic-routing-redistribute-local-only", readers=(COMPILER, AGENT))
-    """A chassis advertises a route with a tracked port only if that port is bound locally. The default is the router's setting."""
+    """A chassis advertises a route that is tied to a logical port (`tracked_port` in Advertised_Route) only if that port is bound
+    locally. The default is the router's setting.
+    """
 
     dynamic_routing_maintain_vrf = Flag("dynamic-routing-maintain-vrf", readers=(COMPILER, AGENT))
     """ovn-controller creates and deletes the VRF for the port's routes."""
@@ -615,7 +621,7 @@ class ACLOptions(Settings, of="ACL.options"):
     """`allow-related`: keep allowing established connections even if the ACL no longer matches them."""
 
     log_related = Flag("log-related")
-    """Log replies and related packets, too. Needs `log` and a `label` of its own."""
+    """Also log replies and related packets. The ACL needs `log` and a unique `label`."""
 
 
 class RouteOptions(Settings, of="Logical_Router_Static_Route.options"):
@@ -663,7 +669,7 @@ class GlobalIds(Settings, of="NB_Global.external_ids"):
     """The problems that chassis report, for `ovn-nbctl problems`."""
 
     ovn_problem_count = Number("ovn-problem-count", 0, _UINT32, readers=(CLIENT,), only_here=True)
-    """The number of errors that ovn-northd has found in this database, and of the rows that it skips."""
+    """The number of errors that ovn-northd has found in this database, plus the number of rows that it skips."""
 
     ovn_left_out = Text("ovn-left-out", "lines", readers=(CLIENT,), only_here=True)
     """The first 100 rows that ovn-northd skips because a database rejects them, for `ovn-nbctl problems`."""

@@ -59,11 +59,13 @@ class Chassis(Table, table="Chassis", indexes=(("name",),), root=True):
     """The host's configuration and the features of its ovn-controller."""
 
     transport_zones: tuple[str, ...]
-    """The transport zones: chassis create tunnels only to those in a common zone. Chassis without one form a zone, too."""
+    """The transport zones: a chassis creates tunnels only to chassis with which it shares a zone. All chassis without a zone count as
+    one zone.
+    """
 
 
 class ChassisPrivate(Table, table="Chassis_Private", indexes=(("name",),), root=True):
-    """Data of a chassis that only ovn-northd reads, so that other chassis are not notified."""
+    """Data of a chassis that only ovn-northd reads. It is kept out of Chassis, so that its changes are not sent to every other chassis."""
 
     name: str
     """The chassis name."""
@@ -237,7 +239,7 @@ class DatapathBinding(Table, table="Datapath_Binding", indexes=(("tunnel_key",),
     """The tunnel key and settings of a logical switch or router."""
 
     tunnel_key: Annotated[int, Range(1, 16777215)]
-    """The tunnel key, which is also the `metadata` field of packets in the switch."""
+    """The tunnel key, which is also the OpenFlow `metadata` field of the datapath's packets in Open vSwitch."""
 
     load_balancers: tuple[Ref[Any], ...]
     """Obsolete; see the datapath groups of Load_Balancer."""
@@ -289,7 +291,7 @@ class PortBinding(
     """For a container nested in a VM: the VM's port."""
 
     mirror_port: str | None
-    """The port whose mirrored packets this one receives."""
+    """The name of the logical port whose mirrored packets this port receives."""
 
     tag: Annotated[int, Range(1, 4095)] | None
     """The VLAN id of a nested container, or of a physical network."""
@@ -313,7 +315,7 @@ class PortBinding(
     """The mirrors of the port's packets."""
 
     mac: tuple[str, ...]
-    """The addresses at the port: `MAC [IP…]` or `unknown`."""
+    """The addresses of the VM or hosts behind the port: `MAC [IP…]` or `unknown`."""
 
     port_security: tuple[str, ...]
     """The allowed source addresses."""
@@ -471,7 +473,9 @@ class RBACPermission(Table, table="RBAC_Permission", root=True):
     """The table name."""
 
     authorization: tuple[str, ...]
-    """Columns, one of which must contain the client's name for the client to change the row; an empty string allows all rows."""
+    """The columns that identify a row's owner. A client may change a row only if one of them contains its name; an empty string allows
+    all rows.
+    """
 
     insert_delete: bool
     """Whether the role may insert and delete rows of the table."""
@@ -594,7 +598,7 @@ class IGMPGroup(Table, table="IGMP_Group", indexes=(("address", "datapath", "cha
     """The datapath of the switch on which the group was learned."""
 
     chassis: Annotated[Ref[Chassis], WEAK] | None
-    """The Chassis row; empty while that chassis is not registered."""
+    """The chassis that learned the group; empty while that chassis is not registered."""
 
     ports: tuple[Annotated[Ref[PortBinding], WEAK], ...]
     """The ports with receivers."""
@@ -619,7 +623,7 @@ class ServiceMonitor(Table, table="Service_Monitor", indexes=(("logical_port", "
     """The protocol of the check."""
 
     port: Annotated[int, Range(0, 65535)]
-    """The port that is checked."""
+    """The TCP or UDP port that is checked."""
 
     logical_input_port: str
     """For a network function: its input port."""
@@ -797,7 +801,7 @@ class AdvertisedRoute(Table, table="Advertised_Route", indexes=(("datapath", "lo
     """The destination prefix."""
 
     tracked_port: Ref[PortBinding] | None
-    """The port whose chassis advertises the route with a better metric."""
+    """The logical port that the route leads to. The chassis that binds this port advertises the route with a better metric."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""

@@ -15,7 +15,7 @@ class GlobalOptions(Settings, of="SB_Global.options"):
     """Chassis report the `nb_cfg` that they have applied in Chassis_Private."""
 
     always_tunnel = Flag("always_tunnel", readers=(AGENT,))
-    """Tunnel packets to VMs of provider networks, too."""
+    """Send packets for VMs on provider networks through tunnels instead of through the localnet port."""
 
     bfd_min_rx = Number("bfd-min-rx", 1, _UINT32, 1000, readers=(AGENT,))
     """BFD on tunnels: the shortest interval at which packets are accepted, in ms."""
@@ -69,7 +69,7 @@ class ChassisConfig(Settings, of="Chassis.other_config"):
     """The datapath type of the chassis's integration bridge."""
 
     iface_types = Text("iface-types", readers=())
-    """The interface types that the chassis's switch supports."""
+    """The interface types that the chassis's ovs-vswitchd supports."""
 
     is_interconn = Flag("is-interconn", readers=(ZONES,))
     """The chassis is a gateway to other availability zones."""
@@ -138,7 +138,7 @@ class PortOptions(Settings, of="Port_Binding.options"):
     """Type `chassisredirect`: all packets for the distributed port go through the gateway chassis."""
 
     qdisc_queue_id = Number("qdisc_queue_id", 1, 61440, readers=(AGENT,))
-    """The port's queue at the physical network."""
+    """The id of the Open vSwitch queue that shapes the port's traffic to the physical network."""
 
     qos_physical_network = Text("qos_physical_network", "a physical network's name", readers=(AGENT,))
     """The physical network on which the port's traffic is shaped."""
@@ -153,7 +153,9 @@ class PortOptions(Settings, of="Port_Binding.options"):
     """The burst size for `qos_max_rate`, in bits."""
 
     dynamic_routing_redistribute_local_only = Flag("dynamic-routing-redistribute-local-only", readers=(AGENT,))
-    """A chassis advertises a route with a tracked port only if that port is bound locally."""
+    """A chassis advertises a route that is tied to a logical port (`tracked_port` in Advertised_Route) only if that port is bound
+    locally.
+    """
 
     dynamic_routing_no_learning = Flag("dynamic-routing-no-learning", readers=(AGENT,))
     """Learn no routes on this port."""
@@ -171,7 +173,7 @@ class PortOptions(Settings, of="Port_Binding.options"):
     """Type `virtual`: when a host last claimed the port, in ms since 1970."""
 
     vport_backoff = Number("vport-backoff", 0, 2**63 - 1, readers=(AGENT,))
-    """Type `virtual`: how long other hosts wait before they claim it, in ms."""
+    """Type `virtual`: how long other hosts wait before they claim the port, in ms."""
 
     ipv6_prefix_delegation = Flag("ipv6_prefix_delegation", readers=(AGENT,))
     """Ask DHCPv6 servers behind this router port for prefixes."""

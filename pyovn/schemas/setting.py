@@ -46,16 +46,16 @@ class Setting(str, Generic[T]):
 
     @property
     def kind(self) -> str:
-        """The kind of values, as the manual shows it."""
+        """A description of the allowed values, for the manual."""
         raise NotImplementedError
 
     def fault(self, text: str) -> str:
-        """The error in a value; empty if it is valid."""
+        """Describe what is wrong with the value `text`, or return "" if it is valid."""
         raise NotImplementedError
 
     @property
     def examples(self) -> tuple[str, ...]:
-        """Values for completion."""
+        """Values to offer in shell completion."""
         return ()
 
 
@@ -205,7 +205,9 @@ def setting_docs(settings: type[Settings]) -> dict[str, str]:
 
 
 def fault(settings: type[Settings], key: str, value: str) -> str:
-    """The error in a key and value of the settings' column. Empty if the pair is valid, or if the key belongs to other software."""
+    """Describe what is wrong with a key and value in the column of `settings`. Returns "" if the pair is valid, or if the key is
+    unknown and does not look like a misspelling.
+    """
     name = settings.column.partition(".")[2]
     setting = settings.every.get(key)
     if setting is None:

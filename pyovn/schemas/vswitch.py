@@ -28,7 +28,7 @@ class OpenvSwitch(Table, table="Open_vSwitch", root=True, max_rows=1):
     """The TLS configuration."""
 
     other_config: dict[str, str]
-    """Settings of the switch."""
+    """Settings of ovs-vswitchd."""
 
     external_ids: dict[str, str]
     """Settings of ovn-controller, such as `system-id` and `ovn-remote`."""
@@ -37,7 +37,7 @@ class OpenvSwitch(Table, table="Open_vSwitch", root=True, max_rows=1):
     """A sequence number. Clients increment it, then wait for `cur_cfg` to reach it to learn that all earlier changes have taken effect."""
 
     cur_cfg: int
-    """The latest `next_cfg` that the switch has applied."""
+    """The latest `next_cfg` that ovs-vswitchd has applied."""
 
     statistics: Annotated[dict[str, str], EPHEMERAL]
     """The host's load and memory, if `other_config:enable-statistics` is set."""
@@ -237,7 +237,9 @@ class Interface(Table, table="Interface", indexes=(("name",),)):
     """The Ethernet address of the device."""
 
     mac: str | None
-    """The Ethernet address of an internal port. Other devices keep their own, and a bridge's own port has the bridge's."""
+    """The Ethernet address to set on an internal port. Other devices keep their own address, and the bridge's local port uses the
+    bridge's address.
+    """
 
     ifindex: Annotated[Annotated[int, Range(0, 4294967295)] | None, EPHEMERAL]
     """The interface index in the kernel."""
@@ -334,7 +336,7 @@ class FlowTable(Table, table="Flow_Table"):
     """The fields by which flows are grouped for eviction."""
 
     prefixes: Annotated[tuple[str, ...], Size(0, 4)]
-    """No effect: the switch always looks up IP addresses and transport ports by prefix."""
+    """No effect: ovs-vswitchd always looks up IP addresses and transport ports by prefix."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -472,10 +474,10 @@ class IPFIX(Table, table="IPFIX"):
     """The maximum number of records in the cache."""
 
     stats_interval: Annotated[int, Range(1, 3600)] | None
-    """The interval between statistics, in seconds."""
+    """The interval at which the exporter sends its own statistics, in seconds."""
 
     template_interval: Annotated[int, Range(1, 3600)] | None
-    """The interval between templates, in seconds."""
+    """The interval at which the exporter resends its IPFIX templates, in seconds."""
 
     other_config: dict[str, str]
     """Additional settings, as key-value pairs."""
@@ -488,7 +490,7 @@ class FlowSampleCollectorSet(Table, table="Flow_Sample_Collector_Set", indexes=(
     """A collector set for packets sampled by OpenFlow flows."""
 
     id: Annotated[int, Range(0, 4294967295)]
-    """The id, which flows refer to."""
+    """The id by which OpenFlow `sample` actions refer to the collector set."""
 
     bridge: Ref[Bridge]
     """The bridge whose flows use the collector set."""
@@ -507,7 +509,7 @@ class Controller(Table, table="Controller"):
     """An OpenFlow controller of a bridge."""
 
     type: Annotated[str, OneOf("primary", "service")] | None
-    """The type: `primary`, or `service` for one that does not affect the fail mode."""
+    """The type: `primary`, or `service` for a controller that does not affect the bridge's `fail_mode`."""
 
     target: str
     """The connection method: `tcp:HOST[:PORT]`, `unix:FILE`, or `ptcp:…` and `punix:…` to listen."""

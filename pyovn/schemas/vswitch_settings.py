@@ -1,4 +1,4 @@
-"""The settings in map columns of a host's database: those of `ovn-controller` and those of the switch."""
+"""The settings in map columns of the Open_vSwitch database: those of `ovn-controller` and those of `ovs-vswitchd`."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     """The host name that the southbound database shows."""
 
     rundir = Text("rundir", "a directory", readers=())
-    """Written by the switch: the directory with its sockets."""
+    """Written by ovs-vswitchd: the directory with its sockets."""
 
     ovn_remote = Text("ovn-remote", "remotes, separated by commas", readers=(AGENT,))
     """The connection methods of the southbound database, such as `ssl:10.0.0.1:6642`."""
@@ -92,7 +92,9 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     """Written by older releases that set `flow-restore-wait`. If it is found, both keys are removed."""
 
     ovs_ctl_restores_flows = Flag("ovs-ctl-restores-flows", readers=(AGENT,), only_here=True)
-    """Set by `ovs-ctl` while it restores saved flows. ovn-controller connects to the switch afterwards."""
+    """Set by `ovs-ctl` while it restores saved OpenFlow flows. ovn-controller waits until that is done before it connects to
+    ovs-vswitchd.
+    """
 
     ct_zone_range = Text("ct-zone-range", "`FIRST-LAST`", readers=(AGENT,))
     """The conntrack zones that `ovn-controller` may use."""
@@ -140,13 +142,15 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     datapath_provider = Choice(
         "datapath-provider", "auto", "module", "ebpf", "shortcuts", "python", default="auto", readers=(SWITCH,), only_here=True
     )
-    """The datapath: Linux's openvswitch module, eBPF programs, or Python in the daemon. `auto` takes the module if the host
-    has it and has not run without it since it was booted, else eBPF if the kernel accepts its programs. `shortcuts` is a
-    former name of `ebpf`."""
+    """The datapath: Linux's openvswitch module, eBPF programs, or Python in ovs-vswitchd. `auto` uses the module if the host has it,
+    unless ovs-vswitchd has used another datapath since the host was booted. Otherwise it uses eBPF, if the kernel accepts the
+    programs. `shortcuts` is a former name of `ebpf`.
+    """
 
     flow_restore_wait = Flag("flow-restore-wait", readers=(SWITCH, AGENT))
-    """If it is true when the switch starts, the switch handles no packets and connects to no controllers until it is false or removed.
-    Meanwhile the kernel forwards by the datapath flows of the previous process, and the OpenFlow flows can be restored."""
+    """If this is true when ovs-vswitchd starts, it handles no packets and connects to no controllers until the key is false or removed.
+    Meanwhile the kernel forwards by the datapath flows of the previous process, and the OpenFlow flows can be restored.
+    """
 
     enable_statistics = Flag("enable-statistics", readers=(SWITCH,))
     """Write the keys `cpu`, `load_average` and `memory` of the column `statistics` every five seconds. The keys for processes and file
@@ -159,7 +163,7 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """Milliseconds after which an unused megaflow is removed."""
 
     flow_limit = Number("flow-limit", 0, _UINT32, 200_000, readers=(SWITCH,))
-    """The maximum number of megaflows. Beyond it, packets that match none stay on the slow path."""
+    """The maximum number of megaflows. At the limit, packets that match no megaflow stay on the slow path."""
 
     bundle_idle_timeout = Number("bundle-idle-timeout", 1, _UINT32, 10, readers=(SWITCH,))
     """Seconds after which an OpenFlow bundle without new messages is discarded."""
@@ -186,7 +190,9 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """No effect: counters in the database are brought up to date every five seconds."""
 
     ovn_chassis_idx = Text("ovn-chassis-idx-", "a character, or nothing", readers=(AGENT,))
-    """Written by ovn-controller, with the chassis name appended: an index that keeps tunnel names unique among instances on this host."""
+    """Written by ovn-controller, with the chassis name appended to the key: an index that keeps tunnel names unique among the
+    ovn-controller instances on this host.
+    """
 
 
 class BridgeConfig(Settings, of="Bridge.other_config"):
@@ -199,8 +205,9 @@ class BridgeConfig(Settings, of="Bridge.other_config"):
     """Let NORMAL forward frames to the reserved multicast addresses, such as those of STP."""
 
     hwaddr = Text("hwaddr", _MAC, readers=(SWITCH,))
-    """The MAC address of the bridge's own port. By default it is the lowest address of the bridge's network cards, or else derived
-    from the bridge's uuid."""
+    """The MAC address of the bridge's local port. By default it is the lowest address of the bridge's network cards, or else derived
+    from the bridge's uuid.
+    """
 
     mac_aging_time = Number("mac-aging-time", 1, _UINT32, 300, readers=(SWITCH,))
     """The idle time after which learned MAC addresses expire, in seconds."""
@@ -209,7 +216,9 @@ class BridgeConfig(Settings, of="Bridge.other_config"):
     """The maximum number of learned MAC addresses."""
 
     disable_in_band = Flag("disable-in-band", readers=())
-    """Written by ovn-controller, so that Open vSwitch adds no hidden flows for reaching controllers. This switch never adds any."""
+    """Written by ovn-controller, so that Open vSwitch adds no hidden flows for reaching controllers. pyovn's ovs-vswitchd never adds
+    any.
+    """
 
     stp_system_id = Text("stp-system-id", _MAC, readers=(SWITCH,))
     """STP: the address in the bridge's identifier; by default the bridge's own."""
@@ -285,7 +294,9 @@ class PortConfig(Settings, of="Port.other_config"):
     """STP: the port number in the port identifier; by default the OpenFlow port number, if that is free and in range."""
 
     stp_port_priority = Number("stp-port-priority", 0, 255, 128, readers=(SWITCH,))
-    """STP: the port priority. Among paths of equal cost, the neighbor chooses the one through the port with the lowest value."""
+    """STP: the port priority. Among paths of equal cost, the neighboring bridge chooses the path through the port with the lowest
+    value.
+    """
 
     stp_path_cost = Number("stp-path-cost", 1, 65535, readers=(SWITCH,))
     """STP: the cost of the link; by default it follows from the speed."""
@@ -297,8 +308,8 @@ class PortConfig(Settings, of="Port.other_config"):
     """RSTP: the port number in the port identifier; by default the OpenFlow port number, if that is free and in range."""
 
     rstp_port_priority = Number("rstp-port-priority", 0, 240, 128, readers=(SWITCH,))
-    """RSTP: the port priority, rounded down to a multiple of 16. Among paths of equal cost, the neighbor chooses the one through the port
-    with the lowest value.
+    """RSTP: the port priority, rounded down to a multiple of 16. Among paths of equal cost, the neighboring bridge chooses the path
+    through the port with the lowest value.
     """
 
     rstp_path_cost = Number("rstp-path-cost", 1, 200_000_000, readers=(SWITCH,))
@@ -509,7 +520,9 @@ class BridgeIds(Settings, of="Bridge.external_ids"):
     """When the flows for `ovn-nb-cfg` were installed, in ms since 1970."""
 
     ct_zone = Number("ct-zone-", 0, 65535, readers=(AGENT,))
-    """With the name of a port or of a datapath's NAT appended: its conntrack zone, kept across restarts."""
+    """The conntrack zone of a logical port or of a datapath's NAT, whose name is appended to the key. It is stored so that it survives
+    restarts.
+    """
 
 
 class PortIds(Settings, of="Port.external_ids"):
@@ -531,10 +544,10 @@ class PortIds(Settings, of="Port.external_ids"):
     """The port is a patch port for this L2 gateway."""
 
     ovn_l3gateway_port = Text("ovn-l3gateway-port", readers=(AGENT,))
-    """A gateway router's patch port of an earlier release; ovn-controller removes it."""
+    """Marks a patch port that an earlier release created for a gateway router; ovn-controller removes the port."""
 
     ovn_logical_patch_port = Text("ovn-logical-patch-port", readers=(AGENT,))
-    """A patch port between datapaths of an earlier release; ovn-controller removes it."""
+    """Marks a patch port that an earlier release created between logical datapaths; ovn-controller removes the port."""
 
     ovn_owned = Flag("ovn-owned", readers=(AGENT,))
     """ovn-controller has added the port for a mirror, and removes it with the mirror."""
@@ -544,7 +557,7 @@ class PortIds(Settings, of="Port.external_ids"):
 
 
 class InterfaceConfig(Settings, of="Interface.other_config"):
-    """Settings of an interface for LACP, and state that `ovn-controller` stores in its tunnels."""
+    """Settings of an interface for LACP, and state that `ovn-controller` stores in its tunnel interfaces."""
 
     is_vtep = Flag("is-vtep", readers=(AGENT,))
     """The tunnel leads to a hardware VTEP."""
@@ -563,7 +576,7 @@ class IPFIXConfig(Settings, of="IPFIX.other_config"):
     """Settings of an IPFIX exporter."""
 
     virtual_obs_id = Text("virtual_obs_id", readers=(SWITCH,))
-    """A name for the observation point. It is not supported: the switch reports that, and sends records without it."""
+    """A name for the observation point. It is not supported: ovs-vswitchd reports that, and sends records without it."""
 
 
 class MirrorIds(Settings, of="Mirror.external_ids"):

@@ -1,9 +1,11 @@
-"""Seeded random histories of a whole simulated cloud: two tenants change their networks while daemons, hosts, cables and disks fail.
+"""Randomized tests of a whole simulated cloud. Each seed gives a "history": a list of steps in which two tenants change their networks
+while daemons, hosts, cables and disks fail.
 
     python -m tests.histories.cloud 0:500
 
-`cloud_rules.py` has the invariants, and `cloud_scenarios.py` checks deadlines and open connections. After all faults end, plugged ports
-must be up, packets must agree with `cloud_model.py`, database writes must stop, and restarted daemons must change no row and no flow.
+`cloud_rules.py` has the invariants, and `cloud_scenarios.py` checks deadlines and open connections. After all faults end, plugged
+ports must be up, packets must agree with `cloud_model.py`, database writes must stop, and restarted daemons must change no row and
+no flow.
 """
 
 from __future__ import annotations
@@ -25,13 +27,14 @@ from tests.histories.seeds import Histories, forked
 PATIENCE_S = 60
 QUIET_S = 4
 PROBES = 24
-"""How many probes between private addresses are sampled after healing. Probes that involve NAT fail most often, so all of those are sent.
+"""How many test packets between private addresses are sampled after the faults have ended. Test packets that involve NAT fail most
+often, so all of those are sent.
 """
 SERVER = f"databases {CENTRAL}"
 
 
 class History:
-    """Plays steps on a `Site` while `Rules` checks the invariants. Each event that `cloud_plan.py` can draw is a method."""
+    """Runs steps on a simulated cloud (`Site`) while `Rules` checks the invariants. Each event in `cloud_plan.EVENTS` is a method."""
 
     def __init__(self):
         self.rules = Rules()
@@ -46,7 +49,9 @@ class History:
             self.back_up(database)
 
     def step(self, key, value):
-        """Change a setting of the plan, or run an event. Raises the first violation of an invariant."""
+        """Change `key` in the plan (the desired state, see `cloud_plan.py`), or run the event `key`. Raises the first violation of an
+        invariant.
+        """
         if key in self.plan:
             self.plan[key] = value
             self.site.follow()
@@ -120,7 +125,7 @@ class History:
 
     def sync(self, _):
         """Check that a change reaches the southbound database if either ovn-northd is healthy. The check is skipped while the central
-        ovn-northd is frozen, because its Unix socket is never probed and it keeps the lock.
+        ovn-northd is frozen: the server never probes its Unix socket, so it keeps the lock.
         """
         plan, site = self.plan, self.site
         apart = (f"cable {CENTRAL}", f"cable {STANDBY}", f"cut {CENTRAL} {STANDBY}", f"filter {STANDBY} 6641", f"filter {STANDBY} 6642")
@@ -145,7 +150,7 @@ class History:
         site.delay_server(0.0)
         site.follow()
         self._arrives("sb", "a healthy ovn-northd takes over")
-        # Follow the plan again, now that ovn-northd has assigned the VMs' dynamic addresses.
+        # Apply the plan again, so that the VMs get the dynamic addresses that ovn-northd has now assigned.
         site.follow()
         self._settle()
 
@@ -165,7 +170,8 @@ class History:
         commits, agents = self.rules.commits, [self.net.nodes[host].agent for host in HOSTS]
         self.net.world.run_until(lambda: all(agent.sb.store.connected for agent in agents), self.net.now + PATIENCE_S)
         self._arrives("hv", "all hosts catch up")
-        # Rows that were rejected because of a full disk are retried only after several seconds.
+        # Wait until every ovn-controller has written the rows that a full disk had rejected; it retries them only after several
+        # seconds.
         self.net.world.run_until(lambda: not any(agent.ovs.left_out or agent.sb.left_out for agent in agents), self.net.now + PATIENCE_S)
         for _ in range(PATIENCE_S // QUIET_S):
             commits.clear()
@@ -175,8 +181,8 @@ class History:
         self.require("database writes stop", False, commits[-2:])
 
     def _check_physical_switch(self):
-        """Check that the physical switch has learned each gateway's current chassis. This must precede the probes, whose frames would
-        update the switch.
+        """Check that the physical switch has learned each gateway's current chassis. This must precede the test packets, which would
+        update its MAC table.
         """
         learned, names = self.net.lans["outside"].learned, {row.uuid: row.name for row in self.net.rows(sb.Chassis)}
         for row in self.net.rows(sb.PortBinding):
@@ -200,13 +206,13 @@ class History:
         self.require("packets agree with the model", not wrong, wrong)
 
     def start_afresh(self, _):
-        """Check that the state does not depend on the history: a restarted ovn-northd writes nothing, and a restarted ovn-controller and
-        switch produce the same flows.
+        """Check that the state does not depend on earlier steps: a restarted ovn-northd writes nothing, and a restarted ovn-controller
+        and ovs-vswitchd produce the same flows.
         """
         host = self.random.choice(HOSTS)
         node, commits = self.net.nodes[host], self.rules.commits
-        # Hosts report a port that two chassis claimed for some time after the conflict, and ovn-northd copies that report. Wait for it to
-        # expire.
+        # After two chassis have claimed one port, the hosts keep reporting that conflict for some time, and ovn-northd copies the
+        # report. Wait for it to expire, so that its removal is not counted as a write of the restarted ovn-northd.
         reports = self.site.central.sb.tables["Chassis_Private"].rows
         self.net.world.run_until(lambda: not any("at once" in str(row.external_ids) for row in reports.values()), self.net.now + PATIENCE_S)
         self._arrives("hv", "all hosts catch up")
@@ -227,12 +233,14 @@ class History:
 
 @cache
 def start():
-    """The healthy cloud with which every history begins."""
+    """The healthy cloud from which every seed's steps start."""
     return History()
 
 
 def play(seed, steps):
-    """Play steps on a forked copy of the initial cloud, then heal and check. Returns the final time and a digest of the database files."""
+    """Run the steps on a forked copy of the initial cloud, then end all faults and check the network. Returns the final time and a
+    digest of the database files.
+    """
     history = start()
 
     def on_copy():

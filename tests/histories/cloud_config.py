@@ -1,4 +1,4 @@
-"""The northbound configuration of a plan, as commands of `ovn-nbctl`."""
+"""Translates a plan (the desired state of the simulated cloud, see `cloud_plan.py`) into `ovn-nbctl` commands."""
 
 from __future__ import annotations
 
@@ -33,8 +33,9 @@ POLICIES = {
 
 
 class Piece(NamedTuple):
-    """One unit of configuration: the `ovn-nbctl` command that creates it and the one that removes it. `rows` holds the generation numbers
-    of the rows that it depends on. `BORN` in a command is replaced by the configuration's version.
+    """One unit of configuration: the `ovn-nbctl` command that creates it and the command that removes it. `rows` holds the generation
+    numbers of the rows that it depends on, so that it is created again when one of them is. `BORN` in a command is replaced by the
+    configuration's version.
     """
 
     rows: object

@@ -1,4 +1,4 @@
-"""The flows of a simulated host, in a form that does not depend on its history."""
+"""The OpenFlow flows of a simulated host, normalized so that they do not depend on the order of earlier changes."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ VARIES = re.compile("table=(66|67|69|79),")
 
 
 def flows_of(node):
-    """The flows that packets see in a host's integration bridge, also while its switch is frozen."""
+    """The flows installed in a host's integration bridge. They are read directly, so this works even while ovs-vswitchd is frozen."""
     return list(every_rule(node.switch.ofproto.bridges["br-int"]))
 
 
@@ -26,8 +26,9 @@ class Tables:
         self._groups = {group.group_id: f"{group.type} {group.buckets}" for group in groups}
 
     def missing_from(self, other):
-        """The flows and groups that `other` lacks. Groups and conjunctions are compared by contents, because their ids depend on
-        history."""
+        """The flows and groups that `other` lacks. Groups and conjunctions are compared by contents, because their ids depend on the
+        order of allocation.
+        """
         same = self._flows & other._flows if self._groups == other._groups else set()
         return sorted(self._texts(same) - other._texts(same))
 

@@ -1,4 +1,6 @@
-"""Predicts which probes get which answers in a healthy cloud. The model reads only the plan, and shares no code with the product."""
+"""Predicts the answer to each test packet (`Probe`) in a healthy cloud. The model reads only the plan (see `cloud_plan.py`), and shares
+no code with the product.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +10,8 @@ from tests.histories.cloud_plan import OUTSIDE, TENANTS, VIP, VMS, address, addr
 
 
 class Probe(NamedTuple):
-    """A test request from a VM to an address. `kind` is tcp, udp, udp6, or old, which is UDP from a source port that stays the same
-    throughout the history.
+    """A test request from a VM to an address. `kind` is `tcp`, `udp`, `udp6` or `old`. `old` is UDP from a source port that never
+    changes, so that it meets conntrack entries from earlier steps.
     """
 
     source: str
@@ -26,15 +28,16 @@ def expected(plan):
         found.update(_between_vms(plan, vm))
         found.update(_with_translation(plan, vm))
     for tenant in TENANTS:
-        # Replies of a backend with a floating address of its own are not modelled.
+        # Skip a load balancer if a backend has its own floating IP, because the model does not cover that backend's replies.
         if not any(floating(plan, vm) for vm in backends(plan, tenant)):
             found[Probe("outside", public(tenant, 1), "tcp")] = _balanced(plan, "outside", tenant)
     return found
 
 
 def _is_distributed(plan, vm):
-    """Whether the VM's tenant has a distributed router. A gateway router also applies NAT between its own subnets, which is not
-    modelled."""
+    """Whether the VM's tenant has a distributed router. A gateway router also applies NAT between its own subnets, and the model does
+    not cover that.
+    """
     return "only" not in plan[f"gateways {vm[0]}"]
 
 

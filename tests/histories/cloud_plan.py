@@ -1,7 +1,7 @@
 """The desired state of a simulated cloud (a "plan"), and the random steps that change it.
 
-A plan is a dict of settings such as "host a0" or "cut node1 node2". A step changes one setting, and `Site` then updates the network to
-match, so any list of steps can be played. A new feature needs a line in `CHANGES`, its commands in `cloud_config.py`, and its expected
+A plan is a dict of settings such as "host a0" or "cut node1 node2". A step changes one setting, and `Site` then updates the network
+to match, so any list of steps is valid. A new feature needs a line in `CHANGES`, its commands in `cloud_config.py`, and its expected
 behavior in `cloud_model.py`.
 """
 
@@ -110,7 +110,8 @@ def _split_gateways(random):
 
 def port_returns_while_disconnected(random):
     vm, host = random.choice(VMS), random.choice(HOSTS)
-    # The host monitors nothing of the tenant, so its latest transaction is older than the port's deletion.
+    # Move all VMs and gateways off `host`, so that it gets no updates about the tenant and its latest transaction id is older than the
+    # port's deletion.
     other = next(each for each in HOSTS if each != host)
     away = [*([f"host {each}", other] for each in VMS), *([f"gateways {tenant}", other] for tenant in TENANTS), [f"monitor-all {host}", ""]]
     deleted = [[f"port {vm}", "1"], ["wait", 20], [f"port {vm}", ""], ["wait", 1], [f"host {vm}", host], ["wait", 1]]
@@ -127,7 +128,9 @@ def _accidents(random):
 
 
 SCENARIOS = (_split_gateways, port_returns_while_disconnected, _busy_cloud, _accidents)
-"""Sequences that random steps would rarely form. One of them ends each history, in whatever network the other steps have built."""
+"""Step sequences that random steps would rarely form. One of them is appended to each seed's steps, and runs in the network that those
+steps have built.
+"""
 
 
 def _some(random, things):
@@ -151,8 +154,9 @@ def incarnation(plan, vm):
 
 
 def mac(plan, vm):
-    """The VM's MAC address, which changes with its port's generation. Both tenants use the same addresses, so that leaks between
-    them show."""
+    """The VM's MAC address, which changes with its port's generation. Both tenants use the same addresses, so that a leak between
+    tenants is noticed.
+    """
     return f"02:00:00:00:0{plan[f'port {vm}'] or 1}:1{vm[1]}"
 
 

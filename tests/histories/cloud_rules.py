@@ -1,4 +1,4 @@
-"""The invariants that must hold at every moment of a cloud's history, whatever has failed."""
+"""The invariants that must hold at every moment in the simulated cloud, whatever has failed."""
 
 from __future__ import annotations
 
@@ -20,13 +20,14 @@ ACL_PRIORITY = 1000 + DENY
 
 
 class Rules:
-    """Checks the invariants of a `Site`. It observes every commit, every frame that reaches a VM, and every flow that
-    ovn-controller sends."""
+    """Checks the invariants of a simulated cloud (`Site`). It observes every commit, every frame that reaches a VM, and every flow that
+    ovn-controller sends.
+    """
 
     def __init__(self):
         self.site = None
         self.broken = None
-        """The first violation. It is not raised at once, because daemons isolate exceptions."""
+        """The first violation. It is not raised at once, because the daemons would catch the exception."""
         self.commits = []
         """(Host, change) for each row change since the list was last cleared."""
         self._keys, self._owners, self._guarded, self._sets = {}, {}, {}, {}
@@ -39,7 +40,7 @@ class Rules:
         self._has_lost_keys = False
 
     def watch(self, site):
-        """Start observing the site's databases and ovn-controllers."""
+        """Start observing the databases and ovn-controllers of `site`."""
         self.site = site
         site.central.databases.watchers.append(partial(self._committed, CENTRAL))
         for host in HOSTS:
@@ -67,7 +68,9 @@ class Rules:
             self.went_back()
 
     def went_back(self):
-        """A database has lost its latest commits. Tunnel keys may then be reassigned while hosts still use the earlier ones."""
+        """Called when a database has lost its latest commits. Tunnel keys may then be reassigned while hosts still use the earlier
+        keys.
+        """
         self._keys.clear()
         self._owners.clear()
         self._guarded.clear()
@@ -158,14 +161,16 @@ class Rules:
             self._created_ms[new.logical_port] = now_ms
         elif new.up and not old.up and new.chassis:
             host = self.site.central.sb.tables["Chassis"].rows[new.chassis].name
-            # Allow for latency: the host may have reported the port up before it learned that the VM was unplugged.
+            # Skip the check if the VM was just unplugged: the host may have reported the port up before it learned of that.
             known_at = self.site.net.now - self.site.server_delay_s - 2 * max(LATENCIES_S)
             if self._unplugged_at.get((host, new.logical_port), 0) < known_at:
                 self._installed(host, new.logical_port, now_ms)
 
     def _installed(self, host, vm, reported_ms):
         """Check that a port reported as up or installed has its ACL's flows, if the ACL existed before the host could know of the port.
-        Reports about an earlier port of the same name, and switches restarted since the VM was plugged in, are exempt.
+
+        Reports about an earlier port of the same name are exempt. So are hosts whose ovs-vswitchd was restarted after the VM was
+        plugged in.
         """
         if reported_ms < self._created_ms.get(vm, 0):
             return

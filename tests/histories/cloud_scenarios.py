@@ -11,13 +11,13 @@ from tests.histories.cloud_model import expected
 from tests.histories.cloud_plan import CENTRAL, HOSTS, PORT, VMS, exists
 
 SERVER_DELAY_S, CHANGE_INTERVAL_S, DEADLINE_S = 0.3, 0.25, 6.0
-"""The deadline includes the round trips of `ovn-northd` to the same slow server."""
+"""`DEADLINE_S` includes ovn-northd's own round trips to the database server, which is delayed by `SERVER_DELAY_S`."""
 MARKER_PRIORITY = 777
 
 
 def check_deadlines(history, vm, host):
-    """Check that a moved VM's port comes up and a new ACL gets its flows in time, while other tenants keep adding routers and ACLs to a
-    slow server.
+    """Check that a moved VM's port comes up and a new ACL gets its flows in time, while the database server is slow and other tenants
+    keep adding routers and ACLs.
     """
     net, plan = history.net, history.plan
     switch = f"s{vm[0]}{plan[f'subnet {vm}']}"

@@ -1,4 +1,6 @@
-"""A network of the lab that follows a plan: its faults, its configuration and its VMs."""
+"""`Site`: a simulated network (`pyovn.lab`) that is kept equal to a plan (see `cloud_plan.py`): its faults, its configuration and its
+VMs.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ OLD_PORT = 5000
 
 
 class Place(NamedTuple):
-    """A VM's location and addresses. A change of any of them is simulated as a new guest."""
+    """A VM's host and addresses. If any of them changes, the VM is simulated by a new network namespace."""
 
     host: str
     vm: str
@@ -28,9 +30,9 @@ class Place(NamedTuple):
 
 
 class Site:
-    """A central node with ovn-northd, three hosts of which one runs a standby ovn-northd, and an external machine.
+    """A simulated cloud: a central node with ovn-northd, three hosts of which one runs a standby ovn-northd, and an external machine.
 
-    The site calls these methods of `observer`: `started(name)`, `lost_power(host)`, `configured()`, `restored()` and `plugged(place,
+    It calls these methods of `observer`: `started(name)`, `lost_power(host)`, `configured()`, `restored()` and `plugged(place,
     guest)`.
     """
 
@@ -56,7 +58,7 @@ class Site:
         self.daemons = {name: self._daemon(*name.split()) for name in DAEMONS}
         self.outside = _serving("outside", net.machines["outside"].guests["eth0"])
         self.guests = {}
-        """The guests, keyed by `Place`. A moved VM is in two places while its old host's database is unavailable."""
+        """The simulated VMs, keyed by `Place`. A moved VM exists on two hosts while its old host's database is unavailable."""
         self.pieces, self.version = [], 0
         """The configuration that the northbound database has acknowledged, and the number of transactions that built it."""
         self._monitors_all = dict.fromkeys(HOSTS, "")
@@ -170,12 +172,12 @@ class Site:
         for line in lines:
             assert not (outcome := node.shell.call(["ip", *line.split()])).status, outcome
         (guest,) = node.devices.within(vm)
-        # Avoid the TCP source ports of an earlier guest, for which peers may still have connection state.
+        # Avoid the TCP source ports that an earlier instance of this VM used, because peers may still have connection state for them.
         guest.stack.tcp.opened = int(self.net.now) * 10
         return _serving(vm, guest)
 
     def guest(self, name):
-        """The guest for a VM, which must be in only one place, or the external machine for "outside"."""
+        """The simulated VM `name`, which must exist on only one host, or the external machine for "outside"."""
         return self.outside if name == "outside" else next(guest for place, guest in self.guests.items() if place.vm == name)
 
     def send(self, probes, seconds):

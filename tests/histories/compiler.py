@@ -1,8 +1,10 @@
-"""Random histories of an active and a standby ovn-northd: `python -m tests.histories.compiler SEEDS`.
+"""Randomized tests of an active and a standby ovn-northd: `python -m tests.histories.compiler SEEDS`. Each seed gives a "history", a
+list of edits and faults.
 
-At all times: unchanged rows keep their uuid, tunnel key, address and tag; no client's change is undone; `nb_cfg` covers only committed
-changes; no rejected transaction is repeated. Whenever ovn-northd has caught up: no address or tag is assigned twice, and each drop ACL
-has its flow. After all faults end: a change takes effect, the result equals a fresh compilation, and nothing more is written.
+At all times: unchanged rows keep their uuid, tunnel key, address and tag; no client's change is undone; `nb_cfg` covers only
+committed changes; no rejected transaction is repeated. Whenever ovn-northd has caught up: no address or tag is assigned twice, and
+each drop ACL has its flow. After all faults end: a change takes effect, the result equals a fresh compilation, and nothing more is
+written.
 """
 
 from __future__ import annotations
@@ -27,7 +29,7 @@ STARTS = (("26.03", "26.03"), ("26.03", "26.03"), ("26.03", None), ("23.03", "23
 """The releases that wrote the initial northbound and southbound files (None: empty). The seed selects one pair."""
 
 PATIENCE_S = 40.0
-"""Long enough to detect a dead connection and reconnect."""
+"""The timeout for a change to take effect: long enough to detect a dead connection and reconnect."""
 
 ROLES, DATABASES = ("active", "active", "standby"), ("nb", "sb")
 PAUSES_S = (0, 0, 0.003, 0.01, 0.03, 0.3, 0.3, 2)
@@ -48,7 +50,7 @@ class History:
         self.run(1)
 
     def follow(self, seed, steps):
-        """Play steps, then heal."""
+        """Run the steps, then end all faults and check the result."""
         self.site.simulation.random.seed(seed)
         for name, *arguments in (*steps, ["finish"]):
             getattr(self, name)(*arguments)
@@ -174,7 +176,9 @@ def _accident(random):
 
 
 def draw(random):
-    """Draw the steps of a history. A few edits are favored so that they interact, and one history in three has rejected transactions."""
+    """Choose random steps. A few edits are favored so that they interact, and for one seed in three the server rejects some
+    transactions.
+    """
     steps, edits = [], [edit.__name__ for edit in (*NORTHBOUND, *SOUTHBOUND)]
     edits += 8 * random.sample(edits, 3)
     refusal_at = random.randrange(-50, 25)
@@ -197,7 +201,7 @@ def draw(random):
 
 
 def play(seed, steps):
-    """Play the steps, then heal; returns the history."""
+    """Run the steps, then end all faults and check the result. Returns the `History`."""
     start = seed % len(STARTS)
     files = [release and converted(release, name) for release, name in zip(STARTS[start], DATABASES)]
     with hurried():

@@ -1,6 +1,7 @@
 """Edits by clients, hosts and careless operators that affect ovn-northd's allocation of keys, addresses and tags.
 
-Each edit takes the site and a random generator, and returns operations. It raises `IndexError` if there is no suitable row.
+Each edit takes `site`, the simulated database servers and daemons, and a random generator, and returns OVSDB operations. It raises
+`IndexError` if there is no suitable row.
 """
 
 from __future__ import annotations
@@ -110,7 +111,7 @@ def strand_route(site, random):
 
 
 def replace_switch(site, random):
-    """Delete a switch and add one with a single port, which may get the freed tunnel key."""
+    """Delete a logical switch and add a new switch with a single port. The new switch may get the freed tunnel key."""
     old = _some(site.nb, Switch, random, lambda row: len(row.ports) < 3)
     port = Insert(Port, {"name": f"p{random.randrange(20, 99)}", "addresses": ("unknown",)}, "new")
     return [Delete(Switch, by_uuid(old.uuid)), port, Insert(Switch, {"name": old.name, "ports": (Named("new"),)})]
@@ -134,7 +135,9 @@ def forbid(site, random):
 
 
 def set_global(site, random):
-    """Set either an invalid global option, which ovn-northd counts in `external_ids`, or keys that belong to a client."""
+    """Change NB_Global: either set an invalid option, which makes ovn-northd update its problem count in `external_ids`, or set keys
+    that belong to a client.
+    """
     row = _some(site.nb, nb.NBGlobal, random)
     if random.random() < 0.4:
         return [_set(row, "options", random.choice(("max_tunid", "use_ct_inv_match")), random.choice(("", "maybe")))]
@@ -142,7 +145,7 @@ def set_global(site, random):
 
 
 def choose_own(site, random):
-    """A client writes a valid address or tag of its own choice."""
+    """A client overwrites a port's dynamic address or tag with a valid value of its own choice."""
     switch, network = _subnet(site, random)
     port = _some(site.nb, Port, random, lambda row: row.uuid in switch.ports and (row.dynamic_addresses or row.tag_request == 0))
     number = random.randrange(100, 200)

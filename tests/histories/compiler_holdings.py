@@ -20,17 +20,19 @@ def owners(site):
 
 
 def holdings(site):
-    """All current allocations, keyed by (kind, holder). For southbound rows the value is (uuid, tunnel key or UDP port)."""
+    """All values that ovn-northd has allocated, keyed by (kind, owning row or name). For southbound rows the value is (uuid, tunnel key
+    or UDP port).
+    """
     owner = owners(site)
-    found = {("datapath", owner[row.uuid]): (row.uuid, row.tunnel_key) for row in site.sb.rows(sb.DatapathBinding)}
-    found |= {("port", row.logical_port): (row.uuid, row.tunnel_key) for row in site.sb.rows(sb.PortBinding)}
-    found |= {("session", (row.logical_port, row.dst_ip)): (row.uuid, row.src_port) for row in site.sb.rows(sb.BFD)}
+    allocations = {("datapath", owner[row.uuid]): (row.uuid, row.tunnel_key) for row in site.sb.rows(sb.DatapathBinding)}
+    allocations |= {("port", row.logical_port): (row.uuid, row.tunnel_key) for row in site.sb.rows(sb.PortBinding)}
+    allocations |= {("session", (row.logical_port, row.dst_ip)): (row.uuid, row.src_port) for row in site.sb.rows(sb.BFD)}
     for row in site.nb.rows(nb.LogicalSwitchPort):
         words = (row.dynamic_addresses or "").split()
-        found |= {("address" if "." in word else "mac", row.uuid): word for word in words[:2] if "." in word or word == words[0]}
+        allocations |= {("address" if "." in word else "mac", row.uuid): word for word in words[:2] if "." in word or word == words[0]}
         if row.tag and row.parent_name and row.tag_request == 0:
-            found["tag", row.uuid] = row.tag
-    return found
+            allocations["tag", row.uuid] = row.tag
+    return allocations
 
 
 def _requested(row):
@@ -38,8 +40,9 @@ def _requested(row):
 
 
 class Grounds:
-    """`of(kind, holder, value)` returns the northbound settings that an allocation depends on, or None if it may be reassigned at
-    any time."""
+    """The northbound settings that justify keeping each of ovn-northd's allocations. `of(kind, holder, value)` returns those settings,
+    or None if ovn-northd may reassign the value at any time.
+    """
 
     def __init__(self, site):
         self._datapaths = {row.uuid: row for table in (nb.LogicalSwitch, nb.LogicalRouter) for row in site.nb.rows(table)}

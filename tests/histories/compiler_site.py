@@ -27,7 +27,7 @@ MODULES = {"nb": nb, "sb": sb}
 
 
 class ShuffledCopy(Copy):
-    """Reports the rows of each update in a random order."""
+    """A replica's storage that reports the row changes of each update in a random order."""
 
     def __init__(self, module):
         super().__init__(module.SCHEMA, tables_of(module), dict.fromkeys(tables_of(module), EVERYTHING))
@@ -51,7 +51,7 @@ def _copy_on(host, module):
 
 
 def _empty_copy(host, module, seed):
-    """An emptied `Copy`. Creating one is slow, so each process on a host reuses that of its predecessor."""
+    """Return an emptied `Copy`. Creating one is slow, so each simulated process reuses the `Copy` of the previous process on its host."""
     copy = _copy_on(host, module)
     copy.replace_all({}, form="update2")
     copy.random.seed(seed)
@@ -104,8 +104,8 @@ class Compiler:
 
 
 class Server:
-    """The server of the database `name`, initialized from the bytes `file` or empty. `on_commit` is called with each commit's changes, and
-    whether ovn-northd made it.
+    """The server of the database `name`, initialized from the bytes `file` or empty. `on_commit` is called with the database's name,
+    each commit's changes, and whether ovn-northd made the commit.
     """
 
     def __init__(self, site, name, file, on_commit):

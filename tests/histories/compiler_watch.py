@@ -15,7 +15,7 @@ COMPILERS_KEYS = ("max_tunid", "northd_internal_version", "ovn-problems", "ovn-p
 
 
 class Watch:
-    """Owns a `Site`, and checks each commit against the allocations that it has seen so far."""
+    """Checks each commit in the simulated databases (`Site`) against the keys, addresses and tags that ovn-northd has allocated so far."""
 
     def __init__(self, seed, files):
         self.site = Site(seed, files, self._committed)
@@ -24,13 +24,14 @@ class Watch:
         """The row changes that ovn-northd has committed."""
         self._wrong = []
         self._held = {}
-        """The allocations that must not change, as (value, `Grounds`) keyed by (kind, holder). An entry is dropped when its grounds change.
+        """The allocations that must not change, keyed by (kind, holder). Each is (value, result of `Grounds.of`), and is dropped when a
+        client changes those northbound settings.
         """
         self._learned = {}
         """The (switch, port) that each FDB row pointed to when ovn-northd last caught up."""
         self._landed_cfg = 0
         self._is_asked = False
-        """Whether the latest client transaction was the one that raised `nb_cfg`."""
+        """Whether the latest client transaction did nothing but raise `nb_cfg`."""
         self._watch(holdings(self.site))
 
     def _watch(self, values):
@@ -56,8 +57,8 @@ class Watch:
         now, grounds = holdings(self.site), Grounds(self.site)
         self._held = {key: held for key, held in self._held.items() if (now.get(key), grounds.of(*key, held[0])) == held}
         if not others and first.table is nb.LogicalSwitchPort and first.old and first.new:
-            # Watch a tag or address that the client chose itself. It cannot conflict, because dynamic allocation never reaches such high
-            # numbers.
+            # From now on, also check a tag or address that the client chose itself. It cannot conflict, because dynamic allocation
+            # never reaches such high numbers.
             chosen = {("tag", first.uuid): first.old.tag, ("address", first.uuid): first.old.dynamic_addresses}
             self._watch({key: now[key] for key, old in chosen.items() if key in now and str(now[key]) not in str(old)})
 
@@ -98,7 +99,9 @@ class Watch:
         self._is_asked = False
 
     def landed(self):
-        """Check the invariants that hold once `sb_cfg` has reached `nb_cfg`, and start watching the current allocations."""
+        """Check the invariants that hold once `sb_cfg` has reached `nb_cfg`, and record the current allocations as values that must not
+        change.
+        """
         self._check_complete()
         assert not held_twice(self.site), f"held twice: {held_twice(self.site)}"
         chassis = {row.uuid: row.name for row in self.site.sb.rows(sb.Chassis)}
@@ -110,7 +113,9 @@ class Watch:
         self._watch(holdings(self.site))
 
     def held_back(self):
-        """Check that rejected rows explain why `sb_cfg` has not reached `nb_cfg` in time, and that clients can see them."""
+        """Called when `sb_cfg` has not reached `nb_cfg` in time. Check that rejected rows explain this, and that ovn-northd reports
+        those rows to clients.
+        """
         site = self.site
         running = [each.machine for each in site.compilers.values() if each.process.alive and not each.process.frozen]
         lines = [line for machine in running for line in machine.left_out]

@@ -1,4 +1,4 @@
-"""Skips the histories if the modules are compiled, because compiled modules do not accept simulated loops and streams."""
+"""Skips the tests in this directory if the modules are compiled, because compiled modules do not accept simulated loops and streams."""
 
 import pytest
 

@@ -1,4 +1,6 @@
-"""The hosts of the servers' histories: servers, clients that stay connected, and `ovsdb-client`."""
+"""The simulated hosts for the randomized tests of database servers (`databases.py`): servers, clients that stay connected, and
+`ovsdb-client`.
+"""
 
 from __future__ import annotations
 
@@ -104,8 +106,8 @@ class Lost(Exception):
 
 
 class Command:
-    """One run of `ovsdb-client`. It acts as both the stream's state machine and the command's `RpcClient`; `run` advances the simulation
-    during calls.
+    """One run of `ovsdb-client`. This object is both the stream's state machine and the command's `RpcClient`. While a call waits for
+    its reply, the function `run` advances the simulation.
     """
 
     def __init__(self, wires, server, run):

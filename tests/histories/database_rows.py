@@ -1,5 +1,5 @@
-"""The small database for the server histories: two schema versions, initial rows, the clients' transactions, and comparable snapshots of
-its state.
+"""The small database for the randomized tests of database servers: two schema versions, initial rows, the clients' transactions, and
+comparable snapshots of its state.
 """
 
 from __future__ import annotations
@@ -104,7 +104,7 @@ WRITES = {
     "probe": lambda word, who: [on("Connection", "mutate", mutations=[["inactivity_probe", "+=", 1]])],
     "secret": lambda word, who: [insert("Secret", name=word)],
 }
-"""The clients' transactions, keyed by name. Each takes a unique word and the client's name."""
+"""The clients' transactions, keyed by name. Each function takes a string that is unique to the transaction, and the client's name."""
 
 WAITS = {
     "for a free chassis": on("Chassis", "wait", {"value": "free"}, columns=["name"], until="!=", rows=[]),

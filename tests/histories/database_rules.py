@@ -1,4 +1,6 @@
-"""The invariants of the database server histories. `Site` reports each event to `Rules`, which raises `AssertionError` on a violation."""
+"""The invariants for the randomized tests of database servers. `databases.Site` reports each event to `Rules`, which raises
+`AssertionError` on a violation.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +11,7 @@ from pyovn.core.machine import NEVER
 from tests.histories.database_rows import NAME, READ_ONLY_PORT, ROLE_PORT, restorable, state_of, stored
 
 AFTERMATH_S = 20
-"""For how many seconds after a fault a dropped connection is still attributed to it."""
+"""For how many seconds after a fault a dropped connection is still attributed to that fault."""
 
 DELAYS = ("stall", "freeze", "throttle", "power cut")
 """The faults that delay messages."""
@@ -17,7 +19,7 @@ DELAYS = ("stall", "freeze", "throttle", "power cut")
 
 @dataclass
 class Write:
-    """A client's transaction, which carries its word as a comment."""
+    """A client's transaction. It carries a unique string as its comment, by which its commit is recognized."""
 
     client: object
     sent_at: float
@@ -27,7 +29,9 @@ class Write:
 
 
 class Rules(logging.Handler):
-    """Records every state that the source database has had. It is also a log handler, to learn which connections the servers drop."""
+    """Checks the invariants against a record of every state that the source server's database has had. It is also a log handler, to
+    learn which connections the servers drop.
+    """
 
     def __init__(self, simulation):
         super().__init__(logging.WARNING)
@@ -61,7 +65,9 @@ class Rules(logging.Handler):
         self.had(database, is_durable=after_power_cut)
 
     def committed(self, database, committed):
-        """Check a commit at the source: its transaction ran once, was permitted, and was not long abandoned."""
+        """Check a commit at the source server: its transaction ran only once, was permitted, and did not run long after its client had
+        died.
+        """
         write = self.writes.get(committed.comment)
         if write is not None:
             assert write.position is None, "a transaction ran twice"
@@ -80,7 +86,7 @@ class Rules(logging.Handler):
         return client.port != ROLE_PORT or (is_own and (len(rows) == 2 or self._may_insert))
 
     def answered(self, word, reply):
-        """Check that a transaction's reply agrees with whether it committed, and came after its update."""
+        """Check that a transaction's reply agrees with whether it committed, and arrived after the monitor update for that commit."""
         write = self.writes[word]
         if reply.error == "canceled":
             assert write.position is None or self._had_fault(write.sent_at - AFTERMATH_S), "a commit was not acknowledged"

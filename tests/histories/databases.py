@@ -1,4 +1,5 @@
-"""Seeded histories of a database server with a relay, a backup server and clients, under faults. `database_rules.py` has the invariants.
+"""Randomized tests of a database server (the "source") with a relay, a backup server and clients, under faults. Each seed gives a
+"history", a list of steps. `database_rules.py` has the invariants.
 
     python -m tests.histories.databases 1000
 
@@ -74,7 +75,7 @@ class Site:
         self.rules.had(file.database, is_durable=True)
 
     def run(self, seconds, until=lambda: False):
-        """Advance the simulation, checking a host's copy after each iteration of its process."""
+        """Advance the simulation. After each loop iteration of a process, check that host's copy of the database."""
         return self.simulation.run(seconds, lambda: self._check() or until())
 
     def _check(self):
@@ -101,14 +102,16 @@ class Site:
             client.process.wake(self.simulation.now)
 
     def burst(self, name, count):
-        """Write `count` times, once after each iteration of the source, so that commits happen in the middle of the next step."""
+        """Make client `name` write `count` times, once after each loop iteration of the source server, so that commits happen in the
+        middle of the next step.
+        """
         self._burst = (name, count)
 
     def lock(self, name, wanted):
         self.clients[name].replica.want_lock(LOCK if wanted else None)
 
     def be_plain(self, name):
-        """Make a client stop being change-aware, so that it is not notified when databases are added or removed."""
+        """Make a client send `set_db_change_aware` with false, so that it is not notified when databases are added or removed."""
         if self.clients[name].replica.connected:
             self.clients[name].replica.forward("set_db_change_aware", [False], lambda reply: None)
 
@@ -126,7 +129,7 @@ class Site:
             self.rules.check_backup(self._read(self.backups[-1]))
 
     def copy_file(self):
-        """Take the source's file as a backup, unless a crash has torn it."""
+        """Take a copy of the source server's database file as a backup, unless a crash has left an incomplete record in it."""
         data = self.source.disk.read(FILE)
         self.backups += [] if decode(data, FILE).warning else [data]
 
@@ -210,7 +213,7 @@ class Site:
             self.rules.fault(name, "freeze", lasts=is_frozen)
 
     def _peers(self, name):
-        """The hosts that this one connects to."""
+        """The servers that the host `name` may connect to."""
         return [CLIENTS[name][0]] if name in CLIENTS else [each for each in SERVERS if each != name]
 
     def stall(self, name, is_stalled):
@@ -237,7 +240,9 @@ class Site:
     # The final checks
 
     def heal(self):
-        """End all faults, then check that all copies converge to the source and that exactly one contender holds the lock."""
+        """End all faults. Then check that all copies converge to the source's database, and that exactly one of the clients that want
+        the lock holds it.
+        """
         self._burst = (None, 0)
         for name in self.hosts:
             self.start(name)
@@ -258,7 +263,8 @@ class Site:
         wanted = self.rules.states[-1]
         lagging = [name for name, host in self.servers.items() if host.database is None or state_of(host.database.tables) != wanted]
         for name, host in self.clients.items():
-            # A client that does not probe cannot know that its server has lost power.
+            # Skip a client without inactivity probes whose server has lost power, because it cannot notice that its connection is
+            # dead.
             if host.replica.reconnect.probe_interval_s or not self.rules.had_power_cut(host.server):
                 lagging += [] if host.replica.connected and state_of(host.copy.tables) == wanted else [name]
         contenders = [host for host in self.clients.values() if host.server == "source" and host.port != ROLE_PORT and host.replica.lock]
@@ -269,7 +275,9 @@ class Site:
 
 
 def play(seed, steps):
-    """Play a history. Returns the next random number, which serves as a digest of everything that happened."""
+    """Run the steps, then end all faults and check the result. Returns the next random number, which serves as a digest of everything
+    that happened.
+    """
     site = Site(seed)
     logging.getLogger("jsonrpc").addHandler(site.rules)
     try:
@@ -323,7 +331,9 @@ MAX_LARGE_WRITES = 2
 
 
 def draw(random):
-    """Draw a history with one theme, a few other kinds of steps, a few hosts and one pace, so that its steps often interact."""
+    """Choose random steps from one entry of `THEMES` and a few other kinds, on a few hosts and with one set of pauses, so that the
+    steps often interact.
+    """
     methods, writes = random.choice(THEMES)
     methods = [*methods, *methods, *random.sample(sorted(STEPS), random.randint(1, 3))]
     writes = [*writes, *writes, *random.sample(sorted(WRITES), 2)]

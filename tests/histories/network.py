@@ -1,7 +1,7 @@
-"""Byte streams between simulated processes, with latency, limited speed, stalls and cuts.
+"""Byte streams between simulated processes, with latency, limited speed, stalls and connection resets.
 
-Only sockets are simulated: the streams, `Link`s and `Service`s above them are the daemons' own. A process listens on `ptcp:PORT`, and
-others reach it at `tcp:HOST:PORT`. Each host has a certificate with its name.
+Only sockets are simulated: the streams, `Link`s and `Service`s above them are the daemons' real code. A process listens on
+`ptcp:PORT`, and others reach it at `tcp:HOST:PORT`. Each host has a certificate with its name.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ class Wires:
         return _Network(process, "", wires=self)
 
     def link(self, process, machine, carry=None):
-        """Run a machine that opens a stream, such as a `Replica`, in a process; returns the machine."""
+        """Run a state machine that opens a stream, such as a `Replica`, in a simulated process. Returns the state machine."""
         process.add(Link(self.network_of(process), machine, carry))
         return machine
 
@@ -129,7 +129,7 @@ class _Stream(Stream):
 
 
 class _Attempt:
-    """A connection that is being opened: a socket that is readable as soon as the path works."""
+    """A connection that is being opened. It poses as a socket that becomes readable as soon as the path is not stalled."""
 
     def __init__(self, wires, stream, remote):
         self._wires, self._stream, self._remote = wires, stream, remote

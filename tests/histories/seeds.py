@@ -1,7 +1,8 @@
-"""The framework for seeded histories: steps are drawn from a seed and played, and a failing list is shrunk to a few steps.
+"""The framework for randomized tests. A "history" is a list of steps that is generated from a seed and then run. A failing list is
+shrunk to a few steps.
 
-A step is a list of JSON values. Every list of steps must be playable, because shrinking removes steps: a step that does not apply, such
-as crashing a stopped process, does nothing. A history depends only on its seed and its steps.
+A step is a list of JSON values. Every list of steps must be valid, because shrinking removes steps: a step that does not apply, such
+as crashing a stopped process, does nothing. The outcome depends only on the seed and the steps.
 """
 
 from __future__ import annotations
@@ -37,14 +38,16 @@ def _range(text):
 
 @dataclass(frozen=True)
 class Histories:
-    """`draw(random)` returns steps. `play(seed, steps)` raises if something is wrong. `module` is run by `python -m` to call `main`."""
+    """One family of randomized tests. `draw(random)` generates steps. `play(seed, steps)` runs them, and raises if an invariant is
+    violated. `module` names the module that calls `main` when it is run by `python -m`.
+    """
 
     module: str
     draw: Callable[[Random], list[list]]
     play: Callable[[int, list[list]], object]
 
     def failure(self, seed, steps):
-        """Play the steps, and return the exception that they raise, or None. An exception that a daemon caught and logged counts too."""
+        """Run the steps, and return the exception that they raise, or None. An exception that a daemon caught and logged counts too."""
         try:
             with _no_logged_exceptions():
                 self.play(seed, steps)
@@ -53,7 +56,7 @@ class Histories:
         return None
 
     def check(self, seed):
-        """Play a seed's steps. On failure, shrink them and raise `AssertionError` with the command that replays them."""
+        """Run a seed's steps. On failure, shrink them and raise `AssertionError` with the command that reproduces the failure."""
         steps = self.draw(Random(seed))
         error = self.failure(seed, steps)
         if error is not None:
@@ -112,8 +115,7 @@ def _kind(error):
 
 
 def forked(play):
-    """Call `play()` in a forked child, so that many histories can share one expensive setup. A failure in the child is raised as
-    `Broken`."""
+    """Call `play()` in a forked child, so that many seeds can share one expensive setup. A failure in the child is raised as `Broken`."""
     reader, writer = os.pipe()
     child = os.fork()
     if not child:
@@ -157,8 +159,8 @@ class _ErrorCollector(logging.Handler):
 
 @contextmanager
 def _no_logged_exceptions():
-    """Raise the first exception that was logged in the block. The handler that would end the test at once is removed, so that the failure
-    can be shrunk.
+    """Raise the first exception that was logged in the block. Meanwhile the test suite's handler on the `failure` logger is removed; it
+    would end the test at once, before the steps are shrunk.
     """
     collector, left_out = _ErrorCollector(), logging.getLogger("failure")
     handlers, left_out.handlers = left_out.handlers, []

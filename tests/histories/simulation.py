@@ -10,7 +10,9 @@ from pyovn.ovsdb.storage.database_file import World
 from pyovn.runtime.io.loop import READ_SIZE
 
 TURN_S = 0.001
-"""How long an iteration of a loop takes, so that work in many steps overlaps with other events."""
+"""The simulated duration of one event loop iteration. It is nonzero, so that work that takes many iterations overlaps with other
+events.
+"""
 
 MAX_BUSY_TURNS = 5000
 
@@ -82,7 +84,7 @@ class Process:
         self.wake_at = min(self.wake_at, max(when, self._idle_at))
 
     def iterate(self):
-        """One iteration of the loop: ready sockets, then a turn for each task."""
+        """One iteration of the event loop: handle the ready sockets, then call `turn` on each task."""
         now = self.now()
         self._idle_at, self.wake_at = now + TURN_S, NEVER
         posted, self._posted = self._posted, []

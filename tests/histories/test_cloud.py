@@ -1,4 +1,4 @@
-"""Seeded histories of a whole cloud (`cloud.py`), and their exact replay."""
+"""Randomized tests of a whole simulated cloud (`cloud.py`), and a check that a seed gives the same result every time."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def test_past_failures_stay_fixed(name):
     play(*FOUND[name])
 
 
-def test_history_passes_with_tiny_work_slices(monkeypatch):
+def test_invariants_hold_when_daemons_work_in_tiny_batches(monkeypatch):
     start()
     monkeypatch.setattr(controller, "CHANGES_A_TURN", 3)
     monkeypatch.setattr(dispatch, "MAX_STEPS", 7)

@@ -1,4 +1,4 @@
-"""Seeded histories of two ovn-northd instances (`compiler.py`), and short histories for specific faults."""
+"""Randomized tests of two ovn-northd instances (`compiler.py`), and short step lists for specific faults."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def test_seeded_history_keeps_the_invariants(seed):
     HISTORIES.check(seed)
 
 
-def test_every_recorded_release_is_a_starting_point():
+def test_databases_of_every_recorded_release_are_used_as_initial_state():
     assert {release for release, _ in STARTS} == set(VERSIONS)
 
 

@@ -1,4 +1,4 @@
-"""The histories of database servers: fixed seeds, and more of them with `PYOVN_HISTORIES`."""
+"""Randomized tests of database servers (`databases.py`) with fixed seeds. `PYOVN_HISTORIES` selects more seeds."""
 
 from __future__ import annotations
 

@@ -57,7 +57,7 @@ def test_data_sent_during_a_stall_arrives_after_it():
     assert names(replica) == ["x" * 200_000]
 
 
-def test_cut_loses_data_in_flight():
+def test_connection_reset_loses_data_in_flight():
     site = Site()
     _, replica = site.client("a")
     pending = replica.transact([Insert(nb.LogicalSwitch, {"name": "lost"})])
@@ -80,7 +80,7 @@ def test_restarted_server_keeps_its_rows(silently):
     assert (replica.epoch, replica.connected, names(replica)) == (2, True, ["kept"])
 
 
-def test_the_lock_of_a_frozen_client_passes_on():
+def test_lock_of_a_frozen_client_goes_to_the_next_client():
     site = Site()
     process, first = site.client("a", lock="the_lock")
     _, second = site.client("b", lock="the_lock")
@@ -93,7 +93,7 @@ def test_shrinking_keeps_only_the_failing_steps():
     assert shrunk(list(range(40)), lambda steps: {3, 17, 18} <= set(steps)) == [3, 17, 18]
 
 
-def test_a_logged_exception_fails_a_history_and_is_shrunk():
+def test_logged_exception_fails_the_run_and_its_steps_are_shrunk():
     def play(seed, steps):
         if [5] in steps:
             logging.getLogger("any").error("caught", exc_info=ValueError("a bug"))

@@ -47,7 +47,7 @@ INSTRUCTIONS: list[tuple[Actions, int, str]] = [
 
 
 @pytest.mark.parametrize(("actions", "version", "data"), INSTRUCTIONS)
-def test_instructions_are_decoded(actions: Actions, version: int, data: str) -> None:
+def test_instructions_encode_to_known_bytes_and_back(actions: Actions, version: int, data: str) -> None:
     assert encode_instructions(actions, version).hex() == data
     assert decode_instructions(bytes.fromhex(data), version) == actions
 

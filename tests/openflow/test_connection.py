@@ -94,7 +94,7 @@ def test_peer_without_hello_is_closed_and_retried() -> None:
     assert controller.take() == [Open("unix:br-int.mgmt")]
 
 
-def test_a_new_session_has_a_new_epoch() -> None:
+def test_reconnection_increments_the_epoch_and_drops_old_messages() -> None:
     switch, controller = session((OF15,), (OF15,))
     switch.channel.send(m.BarrierReply())
     pump(switch, controller)
@@ -132,7 +132,7 @@ def test_errors_quote_the_request() -> None:
 def test_a_message_shorter_than_its_header_ends_the_session() -> None:
     switch, _ = session((OF15,), (OF15,))
     switch.receive(None, bytes([OF15, 0, 0, 3, 0, 0, 0, 1]), 0.0)
-    assert switch.take() == [Close("message of 3 bytes")]
+    assert switch.take() == [Close("message length 3 is shorter than the OpenFlow header")]
     assert not switch.channel.connected
     assert switch.due() == NEVER
 
@@ -161,7 +161,7 @@ def test_local_channel_connects_both_ends() -> None:
     assert one.connected and other.connected and one.epoch == epoch + 1
 
 
-def test_snooper_receives_both_directions_unless_it_reads_too_slowly() -> None:
+def test_snoop_connection_gets_copies_of_both_directions_unless_it_reads_too_slowly() -> None:
     switch, controller = session((OF13,), (OF13,))
     snooper = SnoopConnection()
     snooper.receive(None, Opened("snooper"), 0.0)

@@ -35,7 +35,7 @@ def test_fast_printer_agrees_on_random_flows(match: Match, actions: Actions, num
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_fast_printer_agrees_on_recorded_flows(version: int) -> None:
+def test_fast_printer_matches_the_general_formatter_on_recorded_flows(version: int) -> None:
     sent = [decode(recorded.data)[2] for recorded in RECORDED]
     check([FlowStats(flow.match, flow.actions, priority=flow.priority, idle_s=0) for flow in sent], version, True)
 

@@ -190,9 +190,9 @@ CASES = [(message, version) for message, versions in (*SESSION, *COMMANDS, *STAT
 def check(message: Message, version: int) -> bytes:
     """Check that the message round-trips and can be printed. Returns its bytes."""
     data = encode(message, version, 77)
-    found, xid, again = decode(data)
-    assert (xid, again) == (77, message)
-    assert found == (max(message.versions) if isinstance(message, m.Hello) else version)
+    decoded_version, xid, decoded = decode(data)
+    assert (xid, decoded) == (77, message)
+    assert decoded_version == (max(message.versions) if isinstance(message, m.Hello) else version)
     assert find_form(data)[0].write(message, version, 77) == data
     assert "decode error" not in format_bytes(data, Printing(3))
     return data
@@ -253,7 +253,7 @@ REFUSED: list[tuple[Message, int]] = [
 
 
 @pytest.mark.parametrize(("message", "version"), REFUSED)
-def test_message_that_a_version_lacks_is_refused(message: Message, version: int) -> None:
+def test_encoding_fails_for_a_message_that_the_version_cannot_express(message: Message, version: int) -> None:
     with pytest.raises(OpenFlowError):
         encode(message, version, 1)
 

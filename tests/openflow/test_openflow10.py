@@ -45,7 +45,7 @@ def test_set_tun_metadata_is_encoded_like_open_vswitch() -> None:
 
 
 def received_by_switch(*messages: Message) -> list[Message]:
-    """Send messages to a switch's OpenFlow 1.0 session, and return them as the switch receives them."""
+    """Send messages to the ovs-vswitchd end of an OpenFlow 1.0 session, and return them as that session delivers them."""
     session = Connection.accepted()
     session.receive(None, Opened("peer"), 0.0)
     for message in (Hello((1,)), *messages):
@@ -62,7 +62,7 @@ def test_flow_mod_applies_to_all_tables_without_the_table_id_extension() -> None
     assert [message.table for message in named] == [0, 0, ALL_TABLES]
 
 
-def test_modify_adds_a_missing_flow() -> None:
+def test_modify_command_adds_the_flow_only_if_no_table_has_a_matching_one() -> None:
     board = make_board("p1")
     (received,) = received_by_switch(FlowMod(parse_match("ip"), command=FlowCommand.MODIFY))
     board.ask(parse_rule("table=3,ip actions=output:1"), received)
@@ -72,7 +72,7 @@ def test_modify_adds_a_missing_flow() -> None:
     assert 0 in board.switch.ofproto.bridges["br0"].tables
 
 
-def test_standard_request_gets_a_standard_reply() -> None:
+def test_flow_stats_reply_without_nicira_extensions_uses_the_fixed_match() -> None:
     flow = FlowStats(parse_match("tcp,tp_dst=80,reg0=5,nw_src=10.0.0.0/8"), parse_actions("output:1"), 3, packets=7)
     data = encode(FlowStatsReply((flow,), is_plain=True), 1, 9)
     assert data[8:10] == b"\0\1" and len(data) == 12 + 88 + 8

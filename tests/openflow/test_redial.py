@@ -1,4 +1,4 @@
-"""A session that this end closes is reopened, although no `Closed` event follows a local close."""
+"""An OpenFlow session that this end closes is reopened, although no `Closed` event follows a local close."""
 
 import pytest
 
@@ -9,12 +9,12 @@ REMOTE = "unix:br-int.mgmt"
 FAULTS = {
     "no Hello": b"",
     "no common version": bytes.fromhex("0100000800000001"),
-    "a length that cannot be": bytes.fromhex("0600000400000001"),
+    "a length shorter than the header": bytes.fromhex("0600000400000001"),
 }
 
 
 @pytest.mark.parametrize("greeting", FAULTS.values(), ids=FAULTS)
-def test_session_reconnects_without_probes(greeting):
+def test_session_reconnects_after_a_failed_handshake_even_without_inactivity_probes(greeting):
     session = Connection.dialling(REMOTE, probe_interval_s=0.0, versions=(6,))
     session.tick(0.0)
     assert session.take() == [Open(REMOTE)]

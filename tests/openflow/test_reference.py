@@ -20,7 +20,9 @@ from tests.waiting import PATIENCE_S
 
 
 def _is_private(message: Message) -> bool:
-    """Whether upstream cannot decode the sample: continuations are specific to each switch, and upstream rejects partial table features."""
+    """Whether upstream cannot decode the sample: the format of continuations is specific to each implementation, and upstream rejects
+    partial table features.
+    """
     packet = message.packet if isinstance(message, Resume) else message
     return isinstance(packet, TableFeaturesReply) or (isinstance(packet, PacketIn) and bool(packet.continuation))
 

@@ -30,8 +30,8 @@ class Inode:
 
 @dataclass(eq=False)
 class CrashStorage:
-    """A `Storage` in memory. `files` is the current directory, and `kept` its last synced state. `steps` logs the operations, and `fault`
-    is injected at step number `fault_at`.
+    """A `Storage` in memory. `files` is the directory's current contents, and `kept` its contents at the last sync. `steps` logs the
+    operations, and `fault` is injected at step number `fault_at`.
     """
 
     files: dict[str, Inode] = field(default_factory=dict)

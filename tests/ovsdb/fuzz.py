@@ -203,13 +203,13 @@ def streams() -> Callable[[Random], None]:
 
 def _frames(data: bytes, cuts: list[int]) -> list[Any] | None:
     """The messages of a stream that is fed in pieces split at `cuts`. None if it is invalid or ends within a message."""
-    framer, found = Framer(), list[Any]()
+    framer, decoded = Framer(), list[Any]()
     try:
         for start, stop in zip([0, *cuts], [*cuts, len(data)]):
-            found += map(decode, framer.feed(data[start:stop]))
+            decoded += map(decode, framer.feed(data[start:stop]))
     except ProtocolError:
         return None
-    return None if framer.pending else found
+    return None if framer.pending else decoded
 
 
 def files() -> Callable[[Random], None]:

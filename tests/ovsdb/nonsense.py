@@ -22,7 +22,7 @@ WORDS = (
     "!" * 50, "(" * 200, "ip4 || " * 40 + "ip6", "\"", "\\", "\x01", "ü☃", "a\nb", "{}", "{", "next;", "drop;", "output;", "next(",
     "ct_lb();", "put_dhcp_opts(", "reg0 = ;", "ip.ttl--; next;", "clone { output; };", "x" * 3000, "10.0.0.1/24,10.0.1.1/24", "fip4",
     "snat", "dnat", "physnet", "2001:db8::/32 10.0.0.0/8", "p1 p2", "src-ip", "dst-ip", "force_snat_ip",
-    # Strings that some Python functions accept as a number, name or address but others reject, and strings that are too long.
+    # Strings that only some Python functions accept as a number, name or address, and strings that are too long.
     "²", "٣", "+5", "1_000", "9" * 5000, "1e999", "inf", "-0", "a" * 300, "a." * 200, "." * 5, "a" * 70 + ".example", "x" * 70000,
     "::ffff:10.0.0.1", "fe80::1%eth0", "010.0.0.1", "10.0.0.1/255.0.255.0", "10.0.0.1/²", "00:00:00:00:00:٣٣", ", ".join(["10.0.0.1"] * 70),
     "00:00:00:00:00:01 fe80::1%eth0", "10.0.0.1:²", "1-²", "80:90:²",
@@ -60,18 +60,22 @@ class Nonsense:
         self._taken: set[tuple[str, str]] = set()
 
     def operations(self, count: int) -> list[dict[str, Any]]:
-        """Up to `count` inserts that refer to each other, and updates of the single-row tables, as the JSON operations of one
-        transaction."""
+        """@ made=names_by_table lonely=unsatisfiable"""
         drawn = [(self.random.choice(self.tables), f"n{number}") for number in range(count)]
         names = [(table, name) for table, name in drawn if self.schema.tables[table].max_rows is None]
-        made: dict[str, list[str]] = {}
+        names_by_table: dict[str, list[str]] = {}
         for table, name in names:
-            made.setdefault(table, []).append(name)
-        while lonely := [table for table in made if any(other not in made for other in _needed(self.schema.tables[table]))]:
-            for table in lonely:
-                del made[table]
-        updates = [self._update(table, made) for table in self.schema.tables.values() if table.max_rows is not None]
-        return [*(self._insert(self.schema.tables[table], name, made) for table, name in names if table in made), *updates]
+            names_by_table.setdefault(table, []).append(name)
+        while unsatisfiable := [
+            table for table in names_by_table if any(other not in names_by_table for other in _needed(self.schema.tables[table]))
+        ]:
+            for table in unsatisfiable:
+                del names_by_table[table]
+        updates = [self._update(table, names_by_table) for table in self.schema.tables.values() if table.max_rows is not None]
+        return [
+            *(self._insert(self.schema.tables[table], name, names_by_table) for table, name in names if table in names_by_table),
+            *updates,
+        ]
 
     def _update(self, table: TableSchema, made: dict[str, list[str]]) -> dict[str, Any]:
         """A random update of a table that allows only one row."""

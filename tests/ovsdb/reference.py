@@ -16,7 +16,7 @@ FOLDER = Path(os.environ.get("PYOVN_REFERENCE") or DEBIAN)
 
 
 def program(name: str) -> str:
-    """The path of one of the programs; skips the test without it."""
+    """The path of the upstream program `name`. Skips the test if it is not installed."""
     found = [path for folder in ("", "bin", "sbin") if (path := FOLDER / folder / name).is_file()]
     if not found:
         pytest.skip(f"needs Open vSwitch's {name} in {FOLDER}")

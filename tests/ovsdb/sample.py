@@ -1,4 +1,4 @@
-"""A small schema to try the database on: strong and weak references, indexes, constraints, an immutable and an ephemeral column."""
+"""A small schema for the database tests: strong and weak references, indexes, constraints, an immutable and an ephemeral column."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def sample_database() -> Database:
 
 
 def run(database: Database, *operations: Any) -> list[Any]:
-    """The JSON results of a transaction that may not wait."""
+    """Run a transaction that must not block in a `wait`, and return its JSON results."""
     results = transact_json(database, operations, elapsed_ms=0)
     assert results is not None
     return results

@@ -1,4 +1,4 @@
-"""`Agenda` returns due keys in order of time, and loses none."""
+"""`Agenda`, a queue of timers, returns the expired keys in order of time, and loses none."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pyovn.ovsdb.agenda import Agenda
 from pyovn.core.machine import NEVER
 
 
-def test_an_earlier_time_replaces_a_later_one() -> None:
+def test_key_that_is_scheduled_several_times_expires_at_the_earliest_time() -> None:
     agenda = Agenda()
     for due in (5.0, 3.0, 4.0):
         agenda.plan(1, due)

@@ -67,7 +67,7 @@ def test_invalid_json_atoms_are_refused(base: BaseType, json: Any, complaint: st
     assert str(refusal.value) == complaint
 
 
-def test_a_name_must_be_an_identifier() -> None:
+def test_named_uuid_must_be_an_identifier() -> None:
     with pytest.raises(OvsdbError, match="named-uuid string is not a valid <id>"):
         atom_reader(UUID)(["named-uuid", "0"], lambda name: name)
 

@@ -99,7 +99,7 @@ def test_relay_gets_all_rows_and_then_only_differences():
 
 
 @pytest.mark.parametrize("case", ["long update", "short update", "other server", "changed by the same transaction"])
-def test_replicas_get_the_rows_and_the_sender_gets_no_echo(case, monkeypatch):
+def test_replicas_get_bulk_inserts_and_the_inserting_client_reuses_its_own_values(case, monkeypatch):
     if case == "short update":
         monkeypatch.setattr(replica, "LARGE", 1 << 30)
     if case == "other server":
@@ -141,7 +141,7 @@ def test_own_rows_are_omitted_only_for_the_requesting_session_and_one_transactio
 
 @pytest.mark.parametrize("guesses", [0, 2, 1000])
 @pytest.mark.parametrize("seed", range(10))
-def test_long_messages_are_framed_wherever_they_are_cut(seed, guesses, monkeypatch):
+def test_long_messages_are_framed_wherever_the_stream_is_split(seed, guesses, monkeypatch):
     monkeypatch.setattr(jsonrpc, "WORTH_A_GUESS", 2000)
     monkeypatch.setattr(jsonrpc, "MAX_GUESSES", guesses)
     random = Random(seed)
@@ -167,7 +167,7 @@ def test_long_invalid_json_is_framed_by_its_braces():
     ([{}, {"error": "first"}, None], 1, "first"),
     ([{"error": "before"}, None, None], 0, "before"),
 ])  # fmt: skip
-def test_each_of_many_rows_has_a_result_up_to_an_error(answer, results, error):
+def test_insert_rows_gets_one_result_per_row_up_to_the_first_error(answer, results, error):
     outcome = outcome_from_json([Comment(""), InsertRows(sb.LogicalFlow, [("a", ()), ("b", ())])], answer)
     assert [result.uuid for result in outcome.results] == [None, "a", "b"][:results]
     assert (outcome.error and outcome.error.tag) == error

@@ -17,7 +17,7 @@ def test_collector_is_enabled_again_after_an_exception() -> None:
     assert gc.isenabled()
 
 
-def test_a_collector_that_was_off_stays_off() -> None:
+def test_nested_gc_paused_leaves_the_collector_disabled() -> None:
     with gc_paused():
         with gc_paused():
             pass

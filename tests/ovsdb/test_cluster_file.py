@@ -58,7 +58,7 @@ def test_election_timer_is_stored_in_the_log() -> None:
 
 
 @pytest.mark.parametrize("cluster", ["", ROW])
-def test_joining_server_stores_the_remote_addresses(cluster: str) -> None:
+def test_file_of_a_joining_server_stores_the_remote_addresses(cluster: str) -> None:
     made, storage = world()
     join_cluster(made, "j", nb.SCHEMA, "unix:y", remotes=["unix:x", "unix:z"], cluster=cluster)
     header = read_header(storage.read("j"), "j")

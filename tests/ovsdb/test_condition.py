@@ -87,7 +87,7 @@ def test_invalid_conditions_are_refused(json: Any, complaint: str) -> None:
         (NEVER, False),
     ],
 )
-def test_local_conditions_are_normalized(condition: Condition, holds: bool) -> None:
+def test_conditions_built_in_python_are_normalized_and_evaluated(condition: Condition, holds: bool) -> None:
     assert conditions.test_of(House, settle_condition(House, condition, None))(HOUSE) is holds
 
 

@@ -117,13 +117,13 @@ def test_command_line_values_are_parsed() -> None:
 
 
 def with_one_value_replaced(document: Any, value: Any) -> list[Any]:
-    """Copies of `document`, each with `value` in the place of another member at any depth."""
+    """Copies of `document`. In each copy, one member at some depth is replaced by `value`."""
     members = document.items() if isinstance(document, dict) else ()
     return [value] + [{**document, key: changed} for key, member in members for changed in with_one_value_replaced(member, value)]
 
 
 @pytest.mark.parametrize("value", [None, True, 1.5, -1, "", "x", [], [{}], {}, {"x": []}], ids=json.dumps)
-def test_a_value_of_any_type_in_any_place_is_accepted_or_reported(value: Any) -> None:
+def test_any_json_value_at_any_position_is_accepted_or_reported(value: Any) -> None:
     for document in with_one_value_replaced(COMPLEX, value):
         configuration, messages = parse(document)
         assert configuration is not None or messages

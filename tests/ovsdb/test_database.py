@@ -1,4 +1,4 @@
-"""Transactions as a whole: results, roll-back, commits told to journal and listeners, waiting."""
+"""Transactions as a whole: results, rollback, reporting commits to the journal callback and to listeners, and waiting."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pyovn.ovsdb.protocol.wire import transact_json
 from tests.ovsdb.sample import House, Room, check_integrity, contents, run, sample_database
 
 
-def test_failed_transaction_changes_nothing_and_has_null_for_the_rest() -> None:
+def test_failed_transaction_changes_nothing_and_returns_null_for_the_remaining_operations() -> None:
     database = sample_database()
     run(database, {"op": "insert", "table": "House", "row": {"name": "a"}})
     before = contents(database)
@@ -32,7 +32,7 @@ def test_failed_transaction_changes_nothing_and_has_null_for_the_rest() -> None:
     check_integrity(database)
 
 
-def test_commit_error_is_an_extra_result() -> None:
+def test_error_at_commit_is_appended_as_an_extra_result() -> None:
     database = sample_database()
     mill = {"op": "insert", "table": "House", "row": {"name": "mill"}}
     results = run(database, mill, mill)
@@ -71,7 +71,7 @@ def test_a_journal_that_fails_undoes_the_transaction() -> None:
     assert not database.tables["House"].rows
 
 
-def test_nested_commits_are_reported_in_order() -> None:
+def test_commits_made_by_a_listener_are_reported_to_all_listeners_in_order() -> None:
     database = sample_database()
     first: list[str] = []
     second: list[str] = []
@@ -109,7 +109,7 @@ def test_wait_times_out_with_details(timeout_ms: int | None, elapsed_ms: float, 
         assert (outcome.error.tag, outcome.error.details) == ("timed out", details)
 
 
-def test_assert_checks_the_lock_owner() -> None:
+def test_assert_operation_fails_unless_the_client_holds_the_lock() -> None:
     database = sample_database()
     outcome = database.transact([Assert("l")])
     assert outcome is not None and outcome.error is not None
@@ -118,7 +118,7 @@ def test_assert_checks_the_lock_owner() -> None:
     assert held is not None and held.error is None
 
 
-def test_apply_refuses_integrity_violations() -> None:
+def test_rows_applied_from_a_file_or_server_must_keep_referential_integrity() -> None:
     database = sample_database()
     data = database.tables["House"]
     with pytest.raises(OvsdbError, match="references nonexistent row"):
@@ -126,7 +126,7 @@ def test_apply_refuses_integrity_violations() -> None:
     assert not data.rows
 
 
-def test_names_may_be_used_before_their_row_is_inserted() -> None:
+def test_named_uuid_may_be_used_before_its_row_is_inserted() -> None:
     database = sample_database()
     outcome = database.transact([Insert(House, {"name": "a", "rooms": (Named("r"),)}), Insert(Room, {"number": 1}, uuid_name="r")])
     assert outcome is not None and outcome.error is None

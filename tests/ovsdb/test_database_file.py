@@ -44,7 +44,7 @@ def kept(database: Database) -> dict[str, Any]:
     return held
 
 
-def test_records_have_the_expected_contents() -> None:
+def test_file_records_hold_differences_and_omit_ephemeral_and_empty_commits() -> None:
     world, storage = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE, {"op": "comment", "comment": "build"})
