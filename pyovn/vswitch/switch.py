@@ -1,7 +1,7 @@
-"""The switch as a `Machine`, configured by a database and controlled by OpenFlow sessions.
+"""The core of ovs-vswitchd as a state machine without I/O (`Machine`), configured by a database and controlled by OpenFlow sessions.
 
-`receive` takes an interface's name with a frame (bytes, or `OffloadedFrame`), an upcall (`DpPacket`) or a device event. It takes None with
-a datagram, a tunnel's upcall, or a packet that the kernel refused to send.
+`Switch.receive` takes an interface's name with a frame (bytes, or `OffloadedFrame`), an upcall (`DpPacket`) or a device event. The
+name is None for a tunnel datagram, a tunnel's upcall, or a packet that the kernel refused to send.
 """
 
 from __future__ import annotations
@@ -57,15 +57,15 @@ from pyovn.vswitch.tables.lifetimes import expire_rules
 COUNTERS_INTERVAL_S = 5.0
 """The interval at which changed interface counters are written to the database."""
 REPORT_PAUSE_S = 0.5
-"""The time between reports to the database while many ports are being configured, and after a refused one."""
+"""The time between status updates to the database while many ports are being configured, and after a failed transaction."""
 EXPIRY_PAUSE_S = 0.5
-"""The minimum time between two revalidator rounds that expiring flows request."""
+"""The minimum time between two revalidator rounds that are requested to check flow timeouts."""
 
 _PACKETS = bytes, bytearray, DpPacket, OffloadedFrame, Outgoing, Datagram, Unsent
 
 
 class Switch:
-    """The switch of one host, as a state machine."""
+    """All bridges of one ovs-vswitchd, as a state machine."""
 
     def __init__(self, store: Store) -> None:
         self.store = store
@@ -78,9 +78,9 @@ class Switch:
         self.has_output = False
         """Whether there is output for a controller or the database; reset by the caller that delivers it."""
         self.leads = False
-        """Whether this switch holds the database's lock and the host's devices, and so applies the configuration."""
+        """Whether this ovs-vswitchd holds the database's lock and the host's devices, and so applies the configuration."""
         self.may_lead = True
-        """False while the switch that had the lock before still uses the host's devices."""
+        """False while the ovs-vswitchd that had the database's lock before still uses the host's devices."""
         self.packet_ins = 0
         """The number of packet-ins that received packets have caused."""
         self._pending: Pending | None = None
@@ -133,7 +133,9 @@ class Switch:
             return 1
 
     def _lose_packet(self, port: str | None, error: Exception) -> None:
-        """Log an exception raised while processing a packet, and count that packet as an error. The switch keeps running."""
+        """Log an exception raised while processing a packet, and count that packet as a receive error, so that one packet cannot stop
+        ovs-vswitchd.
+        """
         self.userspace.trail = None
         log_skipped(f"a packet from {port or 'a tunnel'}", error)
         if port in self.ofproto.by_device:
@@ -159,7 +161,7 @@ class Switch:
         elif isinstance(data, DeviceChanged):
             interfaces.changed(self.applied, interface, data)
         else:
-            raise AssertionError(f"{data!r} is not for a switch")
+            raise AssertionError(f"{data!r} is neither a packet nor a device event")
 
     def tick(self, now: float) -> None:
         """Apply database changes, serve sessions, and run timers."""
@@ -188,7 +190,9 @@ class Switch:
         bonds.tick(self.ofproto.bonds, self._bond_changed, partial(send_own, self.ofproto, now), now)
 
     def _follow_database(self, now: float) -> None:
-        """Apply configuration changes. While another switch has the lock, run no bridges. A lost database connection changes nothing."""
+        """Apply configuration changes. While another ovs-vswitchd has the database's lock, run no bridges. A lost database connection
+        changes nothing.
+        """
         if not self.store.synced:
             return
         applied = self.applied
@@ -216,8 +220,9 @@ class Switch:
             collectors.configure(self.ofproto, self.store, self.applied.now)
 
     def use_datapath(self, datapath: Datapath) -> None:
-        """Switch to another provider, which has already opened the ports' devices. Flows are kept, but megaflows and connections
-        are not."""
+        """Change to another datapath, whose provider has already opened the ports' devices. OpenFlow flows are kept, but megaflows and
+        connections are not.
+        """
         ofproto = self.ofproto
         revalidator.forget_points(ofproto)
         revalidator.revalidate(ofproto)
@@ -322,7 +327,9 @@ class Switch:
         return bool(self._news or self.applied.unreported or self.ofproto.liveness.news)
 
     def _report_due(self) -> float:
-        """The time of the next report to the database. None is made during a transaction, because the local replica is outdated then."""
+        """The time of the next status update to the database. No update is due while a transaction is pending, because the local
+        replica is outdated then.
+        """
         if not (self._has_report and self.leads and self.store.connected) or (self._pending is not None and not self._pending.done):
             return NEVER
         return self._pause_ends if self._is_refused or self.applied.steps else 0.0
@@ -340,7 +347,7 @@ class Switch:
                 self._news = True
                 applied.unreported |= {name: None for state in applied.bridges.values() for name in state.ports}
         interfaces.fit_mtu(applied)
-        # Wait for pending device changes, so that `cur_cfg` does not announce a configuration that the devices lack.
+        # Wait for pending device changes, so that `cur_cfg` does not advance before the devices have the configuration.
         if now < self._report_due() or any(type(effect) is SetDevice for effect in self.ofproto.effects):
             return
         applied.unreported |= self.ofproto.liveness.news

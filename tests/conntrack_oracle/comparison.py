@@ -1,4 +1,4 @@
-"""Runs a script on an oracle and on other trackers, and compares them after each packet."""
+"""Runs a script of packets on a reference connection tracker (the oracle) and on other trackers, and compares them after each packet."""
 
 from __future__ import annotations
 
@@ -82,10 +82,10 @@ def _play(tracker: Tracker, script: Script) -> Iterator[Seen]:
 
 
 def difference(script: Script, oracle: Tracker, others: Sequence[Tracker]) -> tuple[Tracker, int, str] | None:
-    """Find a tracker that differs from the oracle. Returns it with the step number and both results, or None.
+    """Find a tracker that differs from the oracle. Returns that tracker with the step number and both results, or None.
 
-    A difference counts only if it is reproducible. A random port may happen to be in use, and if the machine stalls for two seconds, UDP
-    connections become streams.
+    A difference counts only if it is reproducible, because there are two causes of chance: a random NAT port may already be in use,
+    and a two-second stall of the machine turns UDP connections into streams.
     """
     mismatch = None
     for _ in range(_ATTEMPTS):

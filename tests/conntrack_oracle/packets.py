@@ -1,4 +1,4 @@
-"""The IP packets of a script's steps, and a form of packets in which two trackers' results can be compared."""
+"""Builds the IP packets of a script's steps, and parses packets into a form in which two trackers' results can be compared."""
 
 from __future__ import annotations
 

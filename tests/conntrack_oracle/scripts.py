@@ -1,4 +1,4 @@
-"""Seeded conversations between clients inside and servers outside, with the faults of real networks and endpoints."""
+"""Seeded random conversations between clients inside and servers outside a NAT, with the faults of real networks and endpoints."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pyovn.packet.flow import ICMP, ICMPV6, TCP, UDP
 from pyovn.vswitch.datapath.ebpf.program.stages import ACK, FIN, RST, SYN, URG
 
 CLIENTS, BACKEND, VIPS, REMOTES, GATEWAY, ROUTER = (1, 2), 10, (20, 21), (30, 31), 99, 200
-"""The last bytes of addresses. Connections to VIPS are translated to BACKEND, and those to REMOTES come from GATEWAY."""
+"""The last bytes of the hosts' addresses. Connections to VIPS get DNAT to BACKEND, and connections to REMOTES get SNAT to GATEWAY."""
 CLIENT_PORTS, SERVER_PORTS = (5060, 40000), (80, 443)
 PIPELINES = 4
 """The number of pipelines, which differ in how often a packet passes `ct`; see `trackers.flows`."""
@@ -82,7 +82,7 @@ def _talk(dice: random.Random, ends: Ends) -> list[Step]:
         return [Step(ends, bool(turn) and dice.random() < 0.5, size=dice.randrange(60)) for turn in range(dice.randrange(1, 7))]
     steps: list[Step] = []
     for _ in range(dice.choice([1, 1, 2, 3])):
-        # The tuple is used again, also if the last connection was never closed.
+        # Reuse the tuple, even if the previous connection was never closed.
         some = _Connection(dice, ends).steps
         steps += some if dice.random() < 0.7 else some[: dice.randrange(1, len(some) + 1)]
     return steps

@@ -1,5 +1,7 @@
-"""Connection trackers between a network inside, which has two links, and one outside. Each forwards all packets, also invalid ones, and
-writes the low five bits of `ct_state` into them."""
+"""The connection trackers under comparison. Each sits between an inside network, which has two links, and an outside network.
+
+Each tracker forwards all packets, including invalid ones, and writes the low five bits of `ct_state` into them.
+"""
 
 from __future__ import annotations
 
@@ -75,7 +77,7 @@ def flows(*, is_module: bool = False) -> Iterator[str]:
             yield f"table=1,priority=3,{kind},dl_src={first}:00:00:00:00:00,ct_state=+trk+inv actions=resubmit(,2)"
         bit = "NXM_OF_IP_SRC[20]" if kind == "ip" else "NXM_NX_IPV6_SRC[20]"
         yield f"{kind},dl_src=06:00:00:00:00:00 actions=load:1->{bit},ct(zone=1,table=3)"
-        # Without `ct_clear`, the module would keep the state of the first pass.
+        # Add `ct_clear` for the kernel module, which would otherwise keep the state of the first pass.
         yield f"table=3,{kind} actions={'ct_clear,' * is_module}load:0->{bit},mod_dl_src:00:00:00:00:00:00,resubmit(,1)"
     for port, target in ((1, 3), (2, 3), (3, 1)):
         yield f"table=2,in_port={port} actions=move:NXM_NX_CT_STATE[0..7]->NXM_OF_ETH_SRC[0..7],output:{target}"
@@ -173,8 +175,9 @@ class _Host(Tracker):
 
 
 class _LinuxTable(_Host):
-    """The connections of a namespace, by ctnetlink. A dump would walk the table of the whole machine, so the tuple of each packet that has
-    been sent is looked up."""
+    """Reads the connections of a namespace through ctnetlink. It looks up the tuple of each sent packet, because a dump would walk the
+    table of the whole machine.
+    """
 
     _NEW, _GET, _DELETE, _NESTED = 0x100, 0x101, 0x102, 0x8000
 
@@ -190,7 +193,7 @@ class _LinuxTable(_Host):
 
     def forward(self, is_from_outside: bool, packets: list[bytes]) -> Arrival:
         family, protocol, src, dst, sport, dport = parsed(packets).ends
-        # Only an echo request begins a connection.
+        # Look up ICMP by the type of an echo request, because only a request begins a connection.
         dport = {ICMP: 8, ICMPV6: 128}.get(protocol, dport)
         self._keys.add(Key(self._zone, family, protocol, NETWORK[family] + src, NETWORK[family] + dst, sport, dport))
         return super().forward(is_from_outside, packets)
@@ -255,7 +258,9 @@ class Router(_LinuxTable):
         return frame[15] >> 2 if frame[14] >> 4 == 4 else int.from_bytes(frame[14:16]) >> 6
 
     def connections(self) -> list[interface.Connection]:
-        """The connections. As a side effect, make established ones liberal, as the openvswitch module does after each packet."""
+        """The connections. As a side effect, turn off the TCP window check of established connections, as the openvswitch module does
+        after each packet.
+        """
         found = super().connections()
         flags = b"".join(attribute(direction, struct.pack("BB", self._LIBERAL, self._LIBERAL)) for direction in (4, 5))
         liberal = attribute(ctnetlink._PROTOINFO | self._NESTED, attribute(ctnetlink._PROTOINFO_TCP | self._NESTED, flags))
@@ -289,7 +294,7 @@ class _Switch(_Host):
 
 
 class Module(_Switch, _LinuxTable):
-    """The switch on the openvswitch kernel module."""
+    """ovs-vswitchd on the openvswitch kernel module."""
 
     name = "module"
 
@@ -299,7 +304,7 @@ class Module(_Switch, _LinuxTable):
 
 
 class EbpfDatapath(_Switch):
-    """The switch on the eBPF datapath. Its connections are read and aged directly in the kernel's maps."""
+    """ovs-vswitchd on the eBPF datapath. Its connections are read and aged directly in the kernel's maps."""
 
     name = "eBPF"
 
@@ -317,7 +322,8 @@ class EbpfDatapath(_Switch):
 
     def begin(self, script: Script) -> None:
         super().begin(script)
-        # Expired connections count until a sweep finds them, and must not fill the table.
+        # Expire all connections. Flush them only if the table is half full, because expired connections count until a sweep finds
+        # them.
         self.pause(10**6)
         if self._used.value > _SLOTS // 2:
             self._command("dpctl/flush-conntrack")

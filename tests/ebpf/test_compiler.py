@@ -1,4 +1,4 @@
-"""Random programs give the same results in the kernel and under CPython. `PYOVN_SEEDS` is their number."""
+"""Random eBPF programs give the same results in the kernel and under CPython. `PYOVN_SEEDS` sets the number of programs."""
 
 import os
 import random

@@ -1,4 +1,4 @@
-"""A test harness for a switch with in-memory ports: flows are given as text, and frames are sent and received by port name."""
+"""A test harness for a `Switch` with in-memory ports: flows are given as text, and frames are sent and received by port name."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def bridge_operations(name: str, ports: Iterable[PortSpec], **columns: object) -
 
 @dataclass
 class Board:
-    """A switch under test, with its database, its OpenFlow sessions and a simulated clock."""
+    """A `Switch` under test, with its database, its OpenFlow sessions and a simulated clock."""
 
     store: Local
     switch: Switch
@@ -119,7 +119,7 @@ class Board:
 
 
 def make_board(*ports: str | PortSpec, fail_mode: str | None = "secure") -> Board:
-    """A board with one bridge br0; ports given by name are in-memory ones, numbered from 1 in this order."""
+    """A `Board` with one bridge br0. A port that is given only by name is a dummy port. Ports are numbered from 1 in this order."""
     store = new_database()
     board = Board(store, Switch(Local(store.database)))
     specs: Sequence[PortSpec] = [(port, "dummy", {}) if isinstance(port, str) else port for port in ports]

@@ -58,7 +58,7 @@ class Fabric:
             if not (frames := [(effect.interface, effect.frame) for effect in effects if isinstance(effect, Transmit)]):
                 return
             self._deliver(frames)
-        raise AssertionError("the protocols do not come to rest")
+        raise AssertionError("the bridges keep sending frames although no time passes")
 
     def _deliver(self, frames):
         on_the_way = deque(frames)

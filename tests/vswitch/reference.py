@@ -32,11 +32,11 @@ class Reference:
         return done.stdout
 
     def appctl(self, *arguments: str) -> str:
-        """Run an ovs-appctl command on the switch, and return its output."""
+        """Run an ovs-appctl command on upstream's ovs-vswitchd, and return its output."""
         return self.run("ovs-appctl", "-t", f"{self.folder}/ovs-vswitchd.ctl", *arguments)
 
     def start(self) -> None:
-        """Start a database and a switch."""
+        """Start ovsdb-server and ovs-vswitchd."""
         write(self.folder / "schemas")
         self.run("ovsdb-tool", "create", f"{self.folder}/conf.db", f"{self.folder}/schemas/vswitch.ovsschema")
         daemon = ("--detach", "--no-chdir")
@@ -79,7 +79,8 @@ class Reference:
         before = dict.fromkeys(PORTS, 0)
         for number, frame in arrivals:
             self.appctl("netdev-dummy/receive", f"p{self.rounds}-{number}", frame.hex())
-            # The switch forwards the frame in its next main loop iteration, so it is done when a second command returns.
+            # Wait with a second command: ovs-vswitchd forwards the frame in its next main loop iteration, so it is done when that
+            # command returns.
             self.appctl("revalidator/wait")
             frames = {port: read_pcap(file) for port, file in captures.items()}
             sent.append(sorted((port, out) for port in PORTS for out in frames[port][before[port] :]))
@@ -105,7 +106,9 @@ def read_pcap(file: Path) -> list[bytes]:
 
 
 def reference(folder: Path) -> Iterator[Reference]:
-    """Start upstream's switch, yield it, and stop it afterwards. The test is skipped if Open vSwitch is not installed."""
+    """Start upstream's daemons, yield them as a `Reference`, and stop them afterwards. The test is skipped if Open vSwitch is not
+    installed.
+    """
     peer = Reference(folder)
     try:
         peer.start()

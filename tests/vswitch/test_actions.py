@@ -10,7 +10,7 @@ from pyovn.vswitch.xlate import actions
 from pyovn.vswitch.xlate.pipeline import PERFORM
 
 
-def test_every_action_that_can_be_received_is_performed() -> None:
+def test_every_openflow_action_has_an_implementation() -> None:
     assert actions.__name__
     # `nat` needs no implementation of its own, because it appears only inside `ct`.
     assert {kind.__name__ for kind in ENCODERS.keys() - PERFORM.keys()} <= {Nat.__name__}

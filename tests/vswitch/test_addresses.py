@@ -1,4 +1,4 @@
-"""MAC addresses, datapath ids and other values that the switch derives from its ports. The expected addresses are Open vSwitch's."""
+"""MAC addresses, datapath ids and other values that ovs-vswitchd derives from its ports. The expected addresses are Open vSwitch's."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ LOW, HIGH, OTHER = "3c:ec:ef:00:00:01", "3c:ec:ef:00:00:02", "02:00:00:00:00:07"
 
 
 class Host(Board):
-    """A `Board` whose devices keep their MAC addresses. `changes` lists the addresses that the switch has set."""
+    """A `Board` whose devices keep their MAC addresses. `changes` lists the addresses that ovs-vswitchd has set."""
 
     def __init__(self, **cards):
         store = new_database()
@@ -56,12 +56,12 @@ class Host(Board):
         return format_mac(default_mac(self.row(db.Bridge, "br0").uuid))
 
 
-def test_default_address_comes_from_the_uuid():
+def test_default_bridge_mac_is_derived_from_the_uuid():
     assert format_mac(default_mac("11223345-5566-4788-99aa-bbccddeeff00")) == "46:33:22:11:88:47"
 
 
 @pytest.mark.parametrize("ignored", [OTHER, "00:23:20:80:00:01", "00:e0:2b:00:00:04"])
-def test_bridge_takes_the_lowest_universal_address(ignored):
+def test_bridge_takes_the_lowest_vendor_assigned_mac_of_its_ports(ignored):
     host = Host(a=HIGH, b=LOW, c=ignored)
     assert (host.mac(), host.changes) == (LOW, [("br0", LOW)])
     for name, expected in (("b", HIGH), ("a", host.default)):
@@ -70,7 +70,7 @@ def test_bridge_takes_the_lowest_universal_address(ignored):
         assert host.mac() == expected
 
 
-def test_restart_never_changes_the_address():
+def test_restart_does_not_change_the_bridge_mac():
     host = Host(**{f"a{n}": OTHER for n in range(10)}, z=LOW)
     host.switch, host.changes = Switch(Local(host.store.database)), []
     host.settle()
@@ -78,7 +78,7 @@ def test_restart_never_changes_the_address():
 
 
 @pytest.mark.parametrize(("hwaddr", "expected"), [(OTHER, OTHER), ("01:00:00:00:00:01", LOW), ("00:00:00:00:00:00", LOW), ("none", LOW)])
-def test_hwaddr_takes_effect_later(hwaddr, expected):
+def test_valid_hwaddr_changes_the_mac_of_an_existing_bridge(hwaddr, expected):
     host = Host(a=LOW)
     host.set(db.Bridge, "br0", other_config={"hwaddr": hwaddr})
     assert host.mac() == expected
@@ -86,7 +86,7 @@ def test_hwaddr_takes_effect_later(hwaddr, expected):
     assert host.mac() == LOW
 
 
-def test_bond_offers_the_address_of_its_first_member_or_its_mac_column():
+def test_bridge_takes_the_mac_of_the_first_bond_member_or_of_the_port_mac_column():
     host = Host(a=HIGH, b=LOW)
     host.transact(Mutate(db.Bridge, EVERY, [Mutation("ports", "delete", (host.row(db.Port, "b").uuid,))]))
     bond = {"name": "b", "interfaces": (Named("b"), host.row(db.Interface, "a").uuid)}
@@ -107,7 +107,7 @@ def test_bridge_does_not_take_the_address_of_a_mirror_output():
     assert host.mac() == HIGH
 
 
-def test_fake_bridge_chooses_among_ports_with_its_tag():
+def test_fake_bridge_takes_its_mac_from_the_ports_with_its_vlan_tag():
     host = Host(a=LOW, b=HIGH)
     host.set(db.Port, "in0", fake_bridge=True, tag=5)
     assert host.mac("in0") == host.default
@@ -115,7 +115,7 @@ def test_fake_bridge_chooses_among_ports_with_its_tag():
     assert (host.mac(), host.mac("in0")) == (LOW, HIGH)
 
 
-def test_mac_column_is_only_for_other_internal_ports():
+def test_interface_mac_column_applies_only_to_internal_ports_other_than_the_bridge_port():
     host = Host(a=LOW)
     host.transact(Update(db.Interface, EVERY, {"mac": OTHER}))
     assert (host.mac(), host.mac("a"), host.mac("in0")) == (LOW, LOW, OTHER)
@@ -146,7 +146,7 @@ def test_mtu_changed_by_hand_is_corrected():
         assert host.switch.take() == [SetDevice(name, mtu=1500, may_fail=True)] * is_corrected
 
 
-def test_queues_follow_mtu_and_link():
+def test_queues_are_reconfigured_when_the_mtu_changes_or_the_link_comes_up():
     host = Host(a=LOW)
     host.transact(Insert(db.QoS, {"type": "linux-htb"}, "q"), Update(db.Port, EVERY, {"qos": Named("q")}))
     for mtu, link_up, is_shaped in ((9000, True, True), (9000, False, False), (9000, True, True)):

@@ -210,7 +210,7 @@ def test_paused_packet_resumes_where_it_stopped() -> None:
     assert [(e.interface, e.frame[:6].hex()) for e in board.switch.take()] == [("p2", "000000000009")]  # type: ignore[union-attr]
 
 
-def test_unknown_continuation_is_refused() -> None:
+def test_resume_with_an_unknown_continuation_is_refused() -> None:
     board = make_board("p1")
     assert board.ask(Resume(PacketIn(FRAME, continuation=bytes(8)))) == [Error(35, 0, b"", 0x2320)]
 
@@ -251,7 +251,7 @@ def test_packet_out_creates_no_megaflow() -> None:
     assert board.switch.ofproto.hits == board.switch.ofproto.misses == 0
 
 
-def test_packet_outs_are_sent_in_slices_and_in_order() -> None:
+def test_packet_outs_are_sent_in_order_and_in_batches() -> None:
     board = make_board("p1", "p2")
     channel = board.channel()
     for number in range(3 * MAX_PACKETS):
@@ -304,7 +304,7 @@ def test_deleting_a_group_deletes_the_flows_that_refer_to_it() -> None:
     assert len(rules(board)) == 1 and board.send("p1", FRAME) == []
 
 
-def test_tunnel_options_become_fields() -> None:
+def test_tun_metadata_field_is_sent_as_a_geneve_option() -> None:
     board = make_board("p1", "p2", ("g1", "geneve", {"remote_ip": "192.0.2.2", "key": "flow"}))
     board.ask(TlvTableMod(TlvCommand.ADD, (TlvMapping(0x102, 0x80, 4, 0),)))
     number = board.numbers()["g1"]
@@ -314,7 +314,7 @@ def test_tunnel_options_become_fields() -> None:
     assert datagram.payload[:16].hex() == "0240655800000500" + "0102800100010002" and datagram.remote == 0xC0000202
 
 
-def test_master_role_is_exclusive() -> None:
+def test_stale_role_request_and_flow_mod_from_a_secondary_controller_are_refused() -> None:
     board = make_board("p1", "p2")
     other = board.switch.open_channel("br0")
     assert board.ask(RoleRequest(Role.MASTER, 5)) == [RoleReply(Role.MASTER, 5)]
@@ -325,7 +325,7 @@ def test_master_role_is_exclusive() -> None:
     assert [message for _, message in other.take()] == [Error(11, 0), RoleReply(Role.SLAVE, 6), Error(1, 10)]
 
 
-def test_a_zone_is_flushed() -> None:
+def test_ct_flush_zone_deletes_only_the_connections_of_that_zone() -> None:
     board = make_board("p1", "p2")
     board.ask(FlowMod(actions=(Ct(commit=True, zone=5), Ct(commit=True, zone=6))))
     board.send("p1", FRAME)

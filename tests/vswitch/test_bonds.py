@@ -37,7 +37,7 @@ def frame(src: int, dst: int = BROADCAST, payload: bytes = bytes(46)) -> bytes:
 
 
 def link(board: Board, member: str, up: bool) -> list[tuple[str, bytes]]:
-    """Set a member's link up or down, and return the frames that the switch sends as a result."""
+    """Set a member's link up or down, and return the frames that the bridge sends as a result."""
     board.switch.receive(member, DeviceChanged(5, 1500, 7, True, up), board.now)
     return transmitted(board)
 
@@ -60,7 +60,7 @@ MODES = ["active-backup", "balance-slb", "balance-tcp"]
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_a_bond_is_one_port(mode: str) -> None:
+def test_bond_sends_and_accepts_a_broadcast_on_only_one_member(mode: str) -> None:
     board = bonded(bond_mode=mode)
     sent = ports(board.send("p1", frame(GUEST)))
     assert len(sent & set(MEMBERS)) == 1 and "p2" in sent
@@ -73,14 +73,14 @@ def test_a_bond_is_one_port(mode: str) -> None:
 
 @pytest.mark.parametrize("mode", MODES)
 def test_reflected_floods_are_dropped(mode: str) -> None:
-    """The upstream switch floods a frame back to every member except the one that it came from."""
+    """The physical switch floods a frame back to every member except the member that sent it."""
     board = bonded(bond_mode=mode)
     for guest in range(GUEST, GUEST + 20):
         sent = board.send("p1", frame(guest))
         (way,) = ports(sent) & set(MEMBERS)
         for member in set(MEMBERS) - {way}:
             assert board.send(member, frame(guest)) == []
-    # The reflected frames must not have moved the guests' MAC addresses to the bond.
+    # The reflected frames must not have moved the VMs' MAC addresses to the bond.
     assert ports(board.send("p2", frame(OUTSIDE, GUEST))) == {"p1"}
 
 
@@ -99,10 +99,10 @@ def test_failover_sends_learning_packets_on_another_member(mode: str) -> None:
     board = bonded(bond_mode=mode)
     board.send("p1", frame(GUEST + 1)[:12] + b"\x81\0\0\5" + frame(GUEST + 1)[12:])
     (first_member,) = ports(board.send("p1", frame(GUEST))) & set(MEMBERS)
-    announcements = link(board, first_member, False)
-    assert {(out[5:14].hex()) for _, out in announcements} == {"ff0200000000118035", "ff0200000000128100"}
+    rarps = link(board, first_member, False)
+    assert {(out[5:14].hex()) for _, out in rarps} == {"ff0200000000118035", "ff0200000000128100"}
     (new_member,) = ports(board.send("p1", frame(GUEST))) & set(MEMBERS)
-    assert new_member != first_member and (new_member, GUEST) in {(port, int.from_bytes(out[6:12], "big")) for port, out in announcements}
+    assert new_member != first_member and (new_member, GUEST) in {(port, int.from_bytes(out[6:12], "big")) for port, out in rarps}
     for member in set(MEMBERS) - {first_member}:
         link(board, member, False)
     assert ports(board.send("p1", frame(GUEST))) == {"p2"}
@@ -139,9 +139,7 @@ def test_updelay_ends_when_the_last_enabled_member_fails() -> None:
 
 
 def test_moved_vm_is_relearned_and_reflected_garps_are_ignored() -> None:
-    """A gratuitous ARP that arrives on the bond just after the guest sent it is a reflection. One that arrives later means that the VM has
-    moved.
-    """
+    """A gratuitous ARP that arrives on the bond just after the VM sent it is a reflection. A later one means that the VM has moved."""
 
     def announce(guest: int) -> bytes:
         body = bytes.fromhex("0001080006040002") + guest.to_bytes(6, "big") + bytes((10, 0, 0, 1)) + bytes(6) + bytes((10, 0, 0, 1))
@@ -183,7 +181,7 @@ member m3: enabled
 """
 
 
-def test_bond_commands_work() -> None:
+def test_bond_commands_show_and_change_member_states_and_refuse_bad_arguments() -> None:
     board = bonded(other_config={"bond-primary": "m2"})
     (row,) = (row for row in board.store.rows(db.Port).values() if row.name == "bond0")
     assert ask(board, "bond/show") == ask(board, "bond/show", "bond0") == SHOWN.format(mac=row.bond_active_slave)
@@ -214,7 +212,7 @@ def test_bond_migrate_moves_a_hash() -> None:
         assert ports(board.send("p1", frame(GUEST, OUTSIDE))) == {"p2", member}
 
 
-def test_bond_with_one_member_is_a_normal_port() -> None:
+def test_bond_with_one_member_behaves_like_an_ordinary_port() -> None:
     board = bonded()
     interfaces = {row.name: row.uuid for row in board.store.rows(db.Interface).values()}
     board.transact(Update(db.Port, [Condition("name", "==", "bond0")], {"interfaces": (interfaces["m3"],)}))

@@ -1,4 +1,4 @@
-"""The switch applies the database's bridges and ports, and writes back port numbers, errors and datapath ids."""
+"""ovs-vswitchd applies the database's bridges and ports, and writes back port numbers, errors and datapath ids."""
 
 from __future__ import annotations
 
@@ -150,7 +150,7 @@ def datapath_id(board: Board) -> str | None:
     return next(iter(board.store.rows(db.Bridge).values())).datapath_id
 
 
-def test_lowest_universal_mac_gives_the_datapath_id() -> None:
+def test_datapath_id_is_the_lowest_vendor_assigned_mac() -> None:
     board = make_board("p1", "p2")
     made_up = datapath_id(board)
     assert made_up is not None and int(made_up, 16) >> 40 & 3 == 2
@@ -248,7 +248,7 @@ def test_mtu_error_clears_when_the_request_is_removed():
     assert interface(board, "p1").error is None
 
 
-def test_internal_ports_have_the_lowest_mtu_of_the_others():
+def test_internal_ports_follow_the_lowest_mtu_of_the_other_ports():
     board = make_board(("br0", "internal", {}), "p1", ("i1", "internal", {}))
     mtus = {}
 
@@ -265,7 +265,7 @@ def test_internal_ports_have_the_lowest_mtu_of_the_others():
     ):  # fmt: skip
         board.transact(Update(db.Interface, named(name), {"mtu_request": asked}))
         assert carry_out() == {"br0": br0, "i1": i1}
-    # The switch does not revert a lower MTU that an administrator has set.
+    # ovs-vswitchd does not revert a lower MTU that an administrator has set.
     board.switch.receive("br0", DeviceChanged(2, 1250, 7, True, True), 0.0)
     assert board.settle() == []
     port = next(row for row in board.store.rows(db.Port).values() if row.name == "p1")

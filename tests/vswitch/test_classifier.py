@@ -29,7 +29,7 @@ def table(*rules: Rule) -> Classifier:
 
 
 def find(made: Classifier, packet: str) -> tuple[Rule | None, dict[int, int]]:
-    """Look up a packet given as a match. Returns the flow, and the bits read by slot."""
+    """Look up a packet given as a match. Returns the flow, and the bits that were read, keyed by field index."""
     flow = empty_flow()
     for at, value, _ in parse_match(packet).terms:
         flow[at] = value
@@ -77,7 +77,7 @@ def test_staged_lookup_reads_no_fields_after_a_failed_stage() -> None:
     assert wildcards[slot.TP_DST] == 0xFFFF
 
 
-def test_pipeline_state_is_not_read_from_the_packet() -> None:
+def test_lookup_does_not_report_registers_or_in_port_as_read_bits() -> None:
     assert find(table(rule("reg0=5,in_port=1,pkt_mark=3", 1)), "reg0=5,in_port=1")[1] == {slot.PKT_MARK: 0xFFFFFFFF}
 
 
@@ -101,7 +101,7 @@ def test_only_the_deciding_prefix_of_an_address_is_read(addresses: list[str], pa
     assert find(made, f"{head}={packet}")[1][at] == (1 << width) - (1 << width - length)
 
 
-def test_flows_of_other_networks_are_not_probed() -> None:
+def test_lookup_skips_subtables_that_have_only_flows_for_other_metadata() -> None:
     made = table(*(rule(f"ip,metadata={network},ip_dst=10.0.0.0/{network}", 1) for network in range(8, 33)), rule("arp", 2))
     flow = empty_flow()
     flow[slot.METADATA] = 9
@@ -166,18 +166,18 @@ def matches(draw: st.DrawFn) -> Match:
 @given(st.lists(st.tuples(matches(), st.integers(0, 3)), max_size=12), st.lists(st.integers(0, 3), min_size=4, max_size=4), st.data())
 def test_lookup_equals_a_linear_scan(entries: list[tuple[Match, int]], values: list[int], data: st.DataObject) -> None:
     unique = {(match, priority): Rule(0, match, priority, ()) for match, priority in entries}
-    made = table(*unique.values())
+    flow_table = table(*unique.values())
     for gone in data.draw(st.lists(st.sampled_from(sorted(unique, key=repr)), unique=True)) if unique else []:
-        classifier.remove(made, unique.pop(gone))
+        classifier.remove(flow_table, unique.pop(gone))
     flow = empty_flow()
     for at, value in zip(SLOTS, values):
         flow[at] = value
-    found, read = look_up(made, flow)
+    found, read = look_up(flow_table, flow)
     best = max((r.priority for r in unique.values() if r.match.matches(flow)), default=None)
     assert (found.priority if found else None) == best and (found is None or found.match.matches(flow))
     # A packet that agrees in all bits that were read must get the same result.
     other = flow.copy()
     for at in SLOTS[1:]:
         other[at] = flow[at] & read.get(at, 0) | data.draw(st.integers(0, 3)) & ~read.get(at, 0)
-    again, _ = look_up(made, other)
+    again, _ = look_up(flow_table, other)
     assert (again.priority if again else None) == best

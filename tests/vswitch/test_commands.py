@@ -31,7 +31,7 @@ def board() -> Board:
     return made
 
 
-def test_connections_are_shown(board: Board) -> None:
+def test_dump_conntrack_and_ct_stats_show_print_the_connections(board: Board) -> None:
     ends = "orig=(src=10.0.0.1,dst=10.0.0.2,sport=1000,dport=80),reply=(src=10.0.0.2,dst=10.0.0.1,sport=80,dport=1000)"
     assert f"tcp,{ends},zone=5,mark=7,protoinfo=(state=SYN_SENT)" in ask(board, "dpctl/dump-conntrack")
     board.now += 4.5
@@ -94,7 +94,7 @@ def test_invalid_arguments_get_an_error_and_change_nothing(board: Board, name: s
     assert ask(board, "dpctl/ct-get-nconns") == ["3"]
 
 
-def test_zones_have_limits(board: Board) -> None:
+def test_zone_limit_blocks_new_connections_until_it_is_deleted(board: Board) -> None:
     ask(board, "dpctl/ct-set-limits", "default=10", "zone=5,limit=3", "zone=1,limit=15")
     assert ask(board, "dpctl/ct-get-limits") == ["default limit=10", "zone=1,limit=15,count=0", "zone=5,limit=3,count=3"]
     board.send("p1", udp("10.0.0.1", "10.0.0.2", 1001, 53))
@@ -121,7 +121,7 @@ def test_database_sets_timeouts_and_zone_limits(board: Board) -> None:
     assert ask(board, "dpctl/ct-get-limits") == ["default limit=0"]
 
 
-def test_static_mac_addresses_stay(board: Board) -> None:
+def test_static_mac_addresses_survive_aging_and_flush(board: Board) -> None:
     ask(board, "fdb/add", "br0", "p2", "0", "02:00:00:00:00:04")
     assert "    2     0  02:00:00:00:00:04  static" in ask(board, "fdb/show", "br0")
     assert [name for name, _ in board.send("p1", udp("10.0.0.1", "10.0.0.2", 1, 1))] == ["p2"]
@@ -132,7 +132,7 @@ def test_static_mac_addresses_stay(board: Board) -> None:
     assert "  Total number of learned MAC entries     : 1" in ask(board, "fdb/stats-show", "br0")
 
 
-def test_a_tagged_packets_flow_is_shown(board: Board) -> None:
+def test_dump_flows_prints_the_vlan_tag_of_a_megaflow(board: Board) -> None:
     frame = udp("10.0.0.1", "10.0.0.2", 1000, 53)
     board.send("p1", frame[:12] + b"\x81\x00\x00\x07" + frame[12:])
     known = "recirc_id(0),in_port(1),eth(src=00:00:00:00:00:02,dst=00:00:00:00:00:04),eth_type(0x8100),vlan(vid=7,pcp=0),"
@@ -143,7 +143,7 @@ def test_fdb_show_supports_json(board: Board) -> None:
     assert ANSWERS["fdb/show"].answer(board.switch, ["br0"], 7.0).value == [{"port": 1, "vlan": 0, "mac": "00:00:00:00:00:02", "age": 7}]
 
 
-def test_counters_for_exporters_are_updated() -> None:
+def test_coverage_counters_count_reconfigurations_openflow_messages_and_translations() -> None:
     names = ("bridge_reconfigure", "ofproto_recv_openflow", "xlate_actions")
     before = [counter(name).count for name in names]
     board = make_board("p1", "p2")

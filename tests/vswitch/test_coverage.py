@@ -88,7 +88,7 @@ def test_mac_learning_events_are_counted():
         wait(board, 400)
 
 
-def test_only_timeouts_count_as_expiry():
+def test_expiry_counter_counts_only_flows_that_time_out():
     board = make_board("p1")
     board.add("ip,hard_timeout=5 actions=drop", "arp actions=drop")
     with counting(ofproto_dpif_expired=1):
@@ -105,7 +105,7 @@ PMD_COMMANDS = {
 
 
 @pytest.mark.parametrize(("line", "output"), PMD_COMMANDS.items())
-def test_commands_for_pmd_threads_list_none(line, output):
+def test_pmd_commands_print_no_threads_and_need_a_datapath(line, output):
     board, words = make_board("p1"), f"dpif-netdev/{line}".split()
     assert ask(board, *words) == output
     board.transact(Update(db.OpenvSwitch, EVERY, {"bridges": ()}))

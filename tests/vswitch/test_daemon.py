@@ -1,4 +1,4 @@
-"""Runs real daemons on two hosts in network namespaces, with guests on standalone bridges and a tunnel between the hosts."""
+"""Runs real daemons on two hosts in network namespaces, with simulated VMs on standalone bridges and a tunnel between the hosts."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def our(module: str) -> list[str]:
 
 
 class Lab:
-    """Network namespaces for hosts, each with a database and a switch, and for their guests."""
+    """Network namespaces for hosts, each with an ovsdb-server and an ovs-vswitchd, and for their simulated VMs."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -54,7 +54,7 @@ class Lab:
         self.run("ip", "link", "set", "lo", "up", host=name)
 
     def start(self, host: str) -> None:
-        """Start a host's database and switch."""
+        """Start a host's ovsdb-server and ovs-vswitchd."""
         folder = self.folder / host
         folder.mkdir()
         self.program("ovsdb_tool", "create", f"{folder}/conf.db", f"{self.folder}/schemas/vswitch.ovsschema", host=host)
@@ -79,7 +79,7 @@ class Lab:
         return self.program("ovs_vsctl", f"--timeout={PATIENCE_S}", *words, host=host)
 
     def machine(self, host: str, name: str, address: str) -> None:
-        """Create a guest in its own namespace, attached to the host's br0 through an internal port."""
+        """Create a simulated VM in its own namespace, attached to the host's br0 through an internal port."""
         self.namespace(name)
         self.vsctl(host, "add-port", "br0", name, "--", "set", "interface", name, "type=internal")
         self.run("ip", "link", "set", name, "netns", f"{self.name}-{name}", host=host)
@@ -92,7 +92,7 @@ class Lab:
         self.run("ip", "ntable", "change", "name", "arp_cache", "dev", device, "mcast_probes", str(PATIENCE_S), host=name)
 
     def ping(self, name: str, address: str) -> str:
-        """Ping three times from a guest. Each ping must be answered."""
+        """Ping three times from a simulated VM. Each ping must be answered."""
         return self.run("sh", PINGS, "3", "-i", "0.2", address, host=name)
 
     def stop(self) -> None:
@@ -114,7 +114,7 @@ def lab(tmp_path: Path) -> Iterator[Lab]:
         made.stop()
 
 
-def test_two_daemons_connect_their_hosts(lab: Lab) -> None:
+def test_vms_reach_each_other_on_one_bridge_and_through_geneve_gre_and_erspan(lab: Lab) -> None:
     for host in HOSTS:
         lab.namespace(host)
     ends = [word for host in HOSTS for word in ("wire", "netns", f"{lab.name}-{host}")]

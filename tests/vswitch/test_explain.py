@@ -43,7 +43,7 @@ def test_trace_shows_every_lookup(board: Board) -> None:
     assert text.splitlines()[-1] == "Datapath actions: ct(commit,zone=5),set(ipv4(ttl=63)),2"
 
 
-def test_ct_next_sets_the_conntrack_result(board: Board) -> None:
+def test_ct_next_option_sets_the_conntrack_state_in_a_trace(board: Board) -> None:
     text = ask(board, "ofproto/trace", "br0", "in_port=2,udp", "--ct-next=trk,est")
     assert " 1. ct_state=+est+trk,ip, priority 32768" in text and text.splitlines()[-1] == "Datapath actions: drop"
 
@@ -88,7 +88,7 @@ def test_dump_commands_show_the_switch_state(board: Board) -> None:
 KEY = "in_port(1),eth(src=02:00:00:00:00:02,dst=02:00:00:00:00:04),eth_type(0x0800),ipv4(src=10.0.0.1,proto=17,ttl=64),udp(src=1,dst=2)"
 
 
-def test_a_flow_of_the_datapath_is_traced(board: Board) -> None:
+def test_trace_accepts_a_flow_key_in_datapath_syntax(board: Board) -> None:
     """The expected output is that of Open vSwitch 3.7."""
     board.ask(
         parse_rule("table=0,priority=9,in_port=1,udp actions=dec_ttl,set_field:1.2.3.4->ip_src,output:2,mod_vlan_vid:7,output:2"),
@@ -102,7 +102,7 @@ def test_a_flow_of_the_datapath_is_traced(board: Board) -> None:
     assert ask(board, "ofproto/trace", "br0", "in_port=2").splitlines()[-1] == "Datapath actions: set(eth(dst=02:00:00:00:00:09)),1"
 
 
-def test_bridges_learn_from_a_packet_that_is_traced(board: Board) -> None:
+def test_trace_learns_the_source_mac_only_with_the_generate_option(board: Board) -> None:
     board.ask(parse_rule("table=0,priority=9,in_port=1 actions=NORMAL"))
     ask(board, "ofproto/trace", "br0", "in_port=1,dl_src=02:00:00:00:00:02")
     assert len(ask(board, "fdb/show", "br0").splitlines()) == 1
@@ -117,5 +117,5 @@ def test_traced_megaflow_matches_ecn_for_tunnels_and_omits_an_absent_vlan_tag() 
     assert lines[-2] == "Megaflow: recirc_id=0,eth,ip,in_port=2,nw_ecn=0,nw_frag=no"
 
 
-def test_sessions_ports_and_flows_are_counted(board: Board) -> None:
+def test_memory_show_counts_sessions_ports_and_flows(board: Board) -> None:
     assert ask(board, "memory/show") == "ofconns:1 ports:2 rules:5"

@@ -69,10 +69,10 @@ def test_megaflow_of_one_packet_does_not_capture_another(seed: int) -> None:
 
 
 LIES = {
-    "a length of none": with_length(ipv4(17, SECRET), 0),
-    "less than a header": with_length(ipv4(17, SECRET), 19),
-    "more than there is": with_length(ipv4(17, SECRET), 29),
-    "a header that is not whole": ipv4(17, SECRET)[:14] + b"\x44" + ipv4(17, SECRET)[15:],
+    "a total length of zero": with_length(ipv4(17, SECRET), 0),
+    "a total length below the header size": with_length(ipv4(17, SECRET), 19),
+    "a total length beyond the frame": with_length(ipv4(17, SECRET), 29),
+    "a header length below the minimum": ipv4(17, SECRET)[:14] + b"\x44" + ipv4(17, SECRET)[15:],
     "a header longer than the packet": ipv4(17, SECRET)[:14] + b"\x4f" + ipv4(17, SECRET)[15:],
     "no room for ports": with_length(ipv4(17, SECRET), 22),
     "a fragment": ipv4(17, SECRET, fragment=3),

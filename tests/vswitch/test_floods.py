@@ -1,4 +1,4 @@
-"""The pipeline's limits end loops, but not floods; copies of a packet need no clones where changes can be undone."""
+"""The pipeline's limits stop loops, but not floods. Copies of a packet need no datapath `clone` if their changes can be undone."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ def restart_with_wait(board):
     board.other_effects = board.settle()
 
 
-def test_setting_has_an_effect_only_from_the_start():
+def test_flow_restore_wait_has_an_effect_only_if_it_is_set_at_startup():
     board = make_board("p1", "p2", fail_mode=None)
     set_wait(board, "true")
     assert board.send("p1", FRAME) == [("p2", FRAME)]
@@ -38,7 +38,7 @@ def test_setting_has_an_effect_only_from_the_start():
         assert board.send("p1", FRAME) == [("p2", FRAME)]
 
 
-def test_controllers_and_link_protocols_wait_and_flows_stay():
+def test_flow_restore_wait_delays_controllers_and_lacp_and_keeps_the_restored_flows():
     board = make_board("p1", "p2", "p3", fail_mode=None)
     board.transact(Insert(db.Controller, {"target": "unix:c"}, "c"), Update(db.Bridge, EVERY, {"controller": (Named("c"),)}))
     board.set(db.Port, "p3", lacp="active")
@@ -52,7 +52,7 @@ def test_controllers_and_link_protocols_wait_and_flows_stay():
     assert board.send("p1", FRAME) == [("p1", FRAME)]
 
 
-def test_inherited_flows_stay_exactly_as_long_as_the_wait():
+def test_datapath_flows_of_the_previous_process_stay_until_flow_restore_wait_is_cleared():
     board = make_board("p1")
     restart_with_wait(board)
     takeover = Takeover(board.switch.ofproto, 0.0, tuple)
@@ -63,7 +63,7 @@ def test_inherited_flows_stay_exactly_as_long_as_the_wait():
     assert takeover.turn(0.0)
 
 
-def test_flows_that_arrive_before_the_configuration_is_reported_end_the_wait():
+def test_first_openflow_flow_ends_the_takeover_wait_even_before_the_ports_are_configured():
     board = make_board("p1")
     board.transact(*bridge_operations("unused", [], fail_mode="secure"))
     board.transact(*bridge_operations("standalone", [], fail_mode=None))
@@ -75,7 +75,7 @@ def test_flows_that_arrive_before_the_configuration_is_reported_end_the_wait():
     assert takeover.turn(0.0)
 
 
-def test_barriers_wait_for_inherited_flows_but_not_for_long():
+def test_barrier_waits_a_limited_time_for_the_replacement_of_inherited_datapath_flows():
     board = make_board("p1")
     endless = repeat(InheritedFlow(7, (), -100.0, list))
     takeover = Takeover(board.switch.ofproto, 0.0, lambda: endless)

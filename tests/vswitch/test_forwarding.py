@@ -1,4 +1,6 @@
-"""Table-driven forwarding tests: flows and input frames, with the expected output, also compared with upstream's switch."""
+"""Table-driven forwarding tests: flows and input frames, with the expected output. The results are also compared with upstream's
+ovs-vswitchd.
+"""
 
 from __future__ import annotations
 
@@ -83,8 +85,8 @@ def to(frame: bytes, dst: int = 4, src: int = 2) -> bytes:
 
 CASES = {
     "output": Case("in_port=1 actions=output:2", [(1, OUT), (2, OUT)], [[(2, OUT)], []]),
-    "not back": Case("actions=output:1,output:2", [(1, OUT)], [[(2, OUT)]]),
-    "back when told": Case("actions=in_port", [(1, OUT)], [[(1, OUT)]]),
+    "no output to the input port": Case("actions=output:1,output:2", [(1, OUT)], [[(2, OUT)]]),
+    "output to in_port": Case("actions=in_port", [(1, OUT)], [[(1, OUT)]]),
     "priorities": Case("priority=1,actions=output:2\npriority=2,udp,actions=output:3", [(1, OUT), (1, SYN)], [[(3, OUT)], [(2, SYN)]]),
     "set fields": Case(
         "ip actions=mod_dl_dst:00:00:00:00:00:09,output:2,mod_dl_src:00:00:00:00:00:08,output:3",
@@ -108,8 +110,12 @@ CASES = {
         "actions=check_pkt_larger(200)->NXM_NX_REG0[0],resubmit(,1)\ntable=1,reg0=1,actions=output:2\ntable=1,reg0=0,actions=output:3",
         [(1, OUT), (1, LONG)], [[(3, OUT)], [(2, LONG)]],
     ),
-    "nested lists go on": Case("actions=resubmit(,1),output:3\ntable=1,actions=output:2", [(1, OUT)], [[(2, OUT), (3, OUT)]]),
-    "another port": Case("in_port=1 actions=resubmit(2,1)\ntable=1,in_port=2,actions=output:1,output:3", [(1, OUT)], [[(3, OUT)]]),
+    "actions continue after a resubmit": Case(
+        "actions=resubmit(,1),output:3\ntable=1,actions=output:2", [(1, OUT)], [[(2, OUT), (3, OUT)]],
+    ),
+    "resubmit with another input port": Case(
+        "in_port=1 actions=resubmit(2,1)\ntable=1,in_port=2,actions=output:1,output:3", [(1, OUT)], [[(3, OUT)]],
+    ),
     "learn": Case(
         "actions=learn(table=1,priority=5,NXM_OF_ETH_DST[]=NXM_OF_ETH_SRC[],output:NXM_OF_IN_PORT[]),resubmit(,1)\n"
         "table=1,priority=1,actions=output:3",

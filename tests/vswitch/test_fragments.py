@@ -91,7 +91,7 @@ def count(board: Board) -> int:
         [fragment6(0, 64, behind=(DESTINATION,)), fragment6(64, None, behind=(DESTINATION,))],
     ],
 )  # fmt: skip
-def test_fragments_leave_when_the_last_has_arrived(arrivals: list[bytes]) -> None:
+def test_fragments_are_forwarded_once_the_datagram_is_complete(arrivals: list[bytes]) -> None:
     board = stateful()
     for frame in arrivals[:-1]:
         assert board.send("p1", frame) == []
@@ -126,7 +126,7 @@ def test_invalid_fragment_is_dropped() -> None:
     assert len(board.send("p1", SECOND) + board.send("p1", LAST)) == 3
 
 
-def test_later_tables_see_the_whole_packet() -> None:
+def test_tables_after_ct_see_the_reassembled_packet() -> None:
     """After `ct`, the packet no longer matches as a fragment, and its TCP header, which spanned two fragments, is parsed."""
     segment = samples.tcp(4, 1, 2, (1000, 80), SYN, size=60)
     board = stateful("ip,nw_frag=yes actions=ct(table=0,zone=5)", "tcp,nw_frag=no,tp_dst=80,ct_state=+new actions=output:2")
@@ -135,7 +135,7 @@ def test_later_tables_see_the_whole_packet() -> None:
     assert joined(board.send("p1", parts[1])) == ("p2", whole(parts))
 
 
-def test_all_fragments_are_translated() -> None:
+def test_nat_translates_all_fragments() -> None:
     """As in a load balancer, NAT depends on the destination port, which only the first fragment has."""
     board = stateful(
         "ip,ct_state=-trk actions=ct(table=1,zone=5)",
@@ -148,7 +148,7 @@ def test_all_fragments_are_translated() -> None:
     assert len(sent) == 2 and joined(sent) == ("p2", udp(A, B, 1000, 54, bytes(range(200))))
 
 
-def test_a_second_translation_in_the_zone_changes_nothing() -> None:
+def test_second_nat_in_the_same_zone_does_not_change_the_fragments() -> None:
     """A router's load balancer with forced SNAT requests two translations in one zone."""
     board = stateful(
         f"ip,ct_state=-trk actions=ct(commit,table=1,zone=5,nat(dst={B}:54))",

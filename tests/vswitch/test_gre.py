@@ -17,7 +17,7 @@ from tests.vswitch.board import address, make_board, udp
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
 HEADERS = [
-    # type and options, key, the header: flags, protocol, then what they promise
+    # Each case: the type, the options, the key, and the expected header (flags and protocol, then the optional fields).
     ("gre", {}, 0, "00006558"),
     ("gre", {"key": "456"}, 0x1C8, "20006558" + "000001c8"),
     ("gre", {"key": "flow", "seq": "true"}, 0xFFFFFFFF, "30006558" + "ffffffff" + "00000007"),
@@ -60,7 +60,7 @@ def test_arbitrary_bytes_are_decoded_or_rejected(payload: bytes) -> None:
 
 
 @pytest.mark.parametrize("payload", ["", "000065", "40006558", "00000800" + "45", "80006558" + "00010000" + "00", "100088be" + "00000001"])
-def test_packet_without_a_frame_is_refused(payload: str) -> None:
+def test_truncated_corrupt_or_non_ethernet_gre_packet_is_refused(payload: str) -> None:
     with pytest.raises(Malformed):
         decode(bytes.fromhex(payload))
 

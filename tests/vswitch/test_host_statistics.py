@@ -10,14 +10,14 @@ from pyovn.vswitch.host.netdev_status import INTERVAL_S, Survey
 from tests.vswitch.board import make_board
 
 
-def test_memory_is_total_used_cached_and_swap(tmp_path):
+def test_memory_statistic_lists_total_used_cached_and_swap(tmp_path):
     file = tmp_path / "meminfo"
     assert "memory" not in host_statistics(file)
     file.write_text("MemTotal: 100 kB\nMemFree: 30 kB\nBuffers: 1 kB\nCached: 4 kB\nSwapTotal: 9 kB\nSwapFree: 7 kB\nHugePages_Free: 0\n")
     assert host_statistics(file)["memory"] == "100,70,5,9,2"
 
 
-def test_the_column_is_filled_only_while_the_setting_is_true():
+def test_statistics_column_is_filled_only_while_enable_statistics_is_true():
     board = make_board()
 
     def statistics(config):

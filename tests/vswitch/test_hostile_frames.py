@@ -83,7 +83,7 @@ def test_runt_frames_count_as_receive_errors():
 
 @pytest.mark.parametrize(("long", "size"), [(0, 1), (0, 7), (1, 1), (1, 20)])
 def test_tiny_segment_size_is_refused(long, size):
-    """Each tiny segment would cost as much as a whole packet, so one frame could stall the switch."""
+    """Each tiny segment would cost as much as a whole packet, so one frame could stall ovs-vswitchd."""
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
     offload = Offload(34, 16, TCP_V4, size) if long == 0 else Offload(34, 6, UDP_SEGMENTS, size)

@@ -1,4 +1,4 @@
-"""A hostile or broken controller gets error replies, and the switch keeps running."""
+"""A hostile or broken controller gets error replies, and ovs-vswitchd keeps running."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ def test_truncated_frame_is_forwarded_or_dropped() -> None:
             board.switch.take()
 
 
-def test_truncated_geneve_headers_are_handled() -> None:
+def test_truncated_or_corrupt_geneve_headers_do_not_crash_the_switch() -> None:
     board = make_board("p1", ("g1", "geneve", {"remote_ip": "flow", "key": "flow"}))
     datagram = encode_geneve(5, [(0x102, 0x80, bytes(4)), (0x103, 1, bytes(8))], FRAMES[0])
     lies = [datagram[:at] + bytes([value]) + datagram[at + 1 :] for at in (0, 11) for value in range(256)]

@@ -1,4 +1,4 @@
-"""The kernel module's flow keys are read and masked by their cached shapes."""
+"""The kernel module's flow keys are parsed and masked through a cache of their attribute layouts (`KeyShape`)."""
 
 import random
 import sys
@@ -35,7 +35,7 @@ def masked(key, bits, *, is_first_pass=True):
     return mask.attributes, mask.apply(key)
 
 
-def test_keys_of_one_length_are_read_by_their_own_attributes():
+def test_keys_of_equal_length_with_different_attributes_are_parsed_correctly():
     chance = random.Random(1)
     for _ in range(200):
         port, source, target_port, remote = (chance.randrange(1, 1 << 16) for _ in range(4))
@@ -55,7 +55,7 @@ def test_keys_of_one_length_are_read_by_their_own_attributes():
         ((0,), 1, (0, 0, 0x8100, 0)),
     ],
 )
-def test_tags_are_read_up_to_the_limit(tags, limit, expected):
+def test_vlan_tags_are_parsed_up_to_the_vlan_limit(tags, limit, expected):
     flow = parse_key(key_of(tags=tags), limit).flow
     assert (flow[slot.VLAN_TCI], flow[slot.VLAN_TCI1], flow[slot.ETH_TYPE], flow[slot.TP_DST]) == expected
 
@@ -69,13 +69,13 @@ def test_masked_keys_differ_only_in_matched_bits(tags):
     assert masked(key_of(source=0x101, port=4, tags=tags), bits) != first
 
 
-def test_tunnel_is_matched_only_in_the_first_pass():
+def test_tunnel_is_matched_only_before_recirculation():
     plain, data, control = (key_of(tunnel=tunnel) for tunnel in (None, tunnel_of(5, Tunnel.CSUM), tunnel_of(5, Tunnel.OAM)))
     assert masked(data, {}) != masked(control, {})
     assert masked(data, {}, is_first_pass=False) == masked(plain, {}, is_first_pass=False)
 
 
-def test_cache_of_shapes_is_bounded():
+def test_cache_of_key_layouts_is_bounded():
     keys = [attribute(100 + number, b"") + key_of(port=number) for number in range(3 * key_shapes.MAX_SHAPES)]
     assert [parse_key(key, 1).in_port for key in keys] == list(range(len(keys)))
     assert len(key_shapes._shapes[len(keys[0]), 1]) == key_shapes.MAX_SHAPES

@@ -133,7 +133,7 @@ def test_links_to_another_system_or_looped_back_are_disabled():
 
 
 @pytest.mark.parametrize(("near", "far"), [("active", None), ("passive", "passive")])
-def test_without_a_partner_a_bond_carries_nothing_unless_it_may_fall_back(near, far):
+def test_bond_without_an_lacp_partner_forwards_only_with_lacp_fallback_ab(near, far):
     fabric = two_bridges(far, near=near)
     fabric.wait(2)
     assert (enabled(fabric), fabric.send("x", BROADCAST), fabric.send("y", BROADCAST)) == ([], [], [])

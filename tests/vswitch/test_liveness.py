@@ -103,7 +103,7 @@ def test_bfd_detects_a_cut_within_three_seconds_and_recovers() -> None:
     assert pair.status(0)["flap_count"] == "3"
 
 
-def test_without_monitors_the_status_is_empty_and_nothing_is_sent() -> None:
+def test_disabling_bfd_empties_bfd_status_and_stops_its_packets() -> None:
     pair = Pair()
     pair.run(5)
     for board in pair.ends:
@@ -164,7 +164,7 @@ def test_bfd_accepts_only_packets_from_a_direct_neighbor(ttl: int, state: str) -
 
 
 @pytest.mark.parametrize("cut_at", range(14, len(control())))
-def test_truncated_bfd_frames_are_harmless(cut_at: int) -> None:
+def test_truncated_bfd_frames_raise_no_exception(cut_at: int) -> None:
     board = make_board("p1")
     configure(board, {"enable": "true"}, "p1")
     board.switch.receive("p1", control()[:cut_at], 1.0)

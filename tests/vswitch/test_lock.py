@@ -1,4 +1,4 @@
-"""Of two switches on one database, only the one that holds the lock runs the bridges."""
+"""Of two ovs-vswitchd instances on one database, only the holder of the OVSDB lock runs the bridges."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.vswitch.board import Board, bridge_operations, new_database
 LOCK = "ovs_vswitchd"
 
 
-def test_bridges_pass_to_the_daemon_with_the_lock() -> None:
+def test_bridges_move_to_the_vswitchd_that_takes_the_database_lock() -> None:
     database, locks = new_database().database, Locks()
     first, second = (Board(store, Switch(store)) for store in (Local(database, locks, LOCK), Local(database, locks, LOCK)))
     first.transact(*bridge_operations("br0", [("p1", "dummy", {})]))

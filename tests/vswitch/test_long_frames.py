@@ -45,7 +45,7 @@ def test_gso_frames_pass_conntrack_and_nat_unsegmented():
     assert effect.offload == OFFLOAD and parse_flow(effect.frame)[slot.NW_SRC] == 0xC0000201
 
 
-def test_tunnels_carry_segments():
+def test_gso_frame_is_segmented_before_tunnel_encapsulation():
     board, effects = effects_of("actions=output:{tun}")
     # One effect holds all datagrams, for the kernel to segment. All but the last have the same size.
     (datagrams,) = (effect for effect in effects if isinstance(effect, Udp))
@@ -55,7 +55,7 @@ def test_tunnels_carry_segments():
     assert (port.tx_packets, port.tx_bytes) == (len(SEGMENTS), sum(map(len, SEGMENTS)))
 
 
-def test_controllers_get_segments():
+def test_gso_frame_is_sent_to_controllers_as_segments():
     board, _ = effects_of("actions=CONTROLLER:65535")
     assert [message.data for message in board.ask() if isinstance(message, PacketIn)] == SEGMENTS
 

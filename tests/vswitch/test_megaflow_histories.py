@@ -1,8 +1,8 @@
 """After any history of flow changes, each packet that matches a cached megaflow gets the actions of a fresh translation.
 
-The tables resemble OVN's: networks by `metadata`, ports in registers, address sets, routes, conjunctions, rewriting and a second bridge.
-The fresh translation is the plain one of traces, without generated code or prepared actions, and
- each of its look-ups is checked against a scan of the whole table.
+The tables resemble OVN's: networks by `metadata`, ports in registers, address sets, routes, conjunctions, rewriting and a second
+bridge. The fresh translation is the one that traces use, without generated code or prepared actions. Each of its lookups is checked
+against a scan of the whole table.
 """
 
 from __future__ import annotations

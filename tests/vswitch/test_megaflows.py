@@ -1,4 +1,4 @@
-"""Megaflow dumps, and pasting their lines into other commands of this switch and of upstream's."""
+"""Megaflow dumps, and pasting their lines into other commands of pyovn and of Open vSwitch."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ def test_tunnel_megaflow_traces_to_its_port_and_option() -> None:
     assert ask(board, "ofproto/list-tunnels")[1] == "port 1: t6 (geneve: ::->0.0.0.6, key=flow, legacy_l2, dp port=1)"
 
 
-def test_a_trace_indents_a_look_up_that_other_actions_follow(board: Board) -> None:
+def test_trace_indents_a_lookup_if_more_actions_follow_it(board: Board) -> None:
     lines = ask(board, "ofproto/trace", "br0", "in_port=1,udp,tp_dst=53,nw_ttl=9")
     assert lines[-9:-4] == ["    resubmit(,2)", "     2. ip, priority 32768", "            dec_ttl", "            output:2", "    output:3"]
 
@@ -93,7 +93,7 @@ def test_a_trace_shows_nat_and_conjunctions(board: Board) -> None:
     assert {" Modified flow: nw_src=0.0.0.0,tp_src=0,nw_dst=1.1.1.1,tp_dst=80", "     -> conj. tcp", "Datapath actions: 2"} <= set(lines)
 
 
-def test_a_dump_follows_the_tables_and_leaves_out_idle_megaflows(board: Board) -> None:
+def test_dump_flows_shows_updated_actions_and_omits_idle_megaflows(board: Board) -> None:
     board.add("in_port=3,mpls,mpls_label=1 actions=pop_mpls:0x800,2")
     (line,) = ask(board, "dpctl/dump-flows", "filter=in_port=p3")
     assert line.endswith("packets:1, bytes:51, used:0.000s, actions:pop_mpls(eth_type=0x800),2")
@@ -116,7 +116,7 @@ def test_without_wildcards_every_field_is_matched(board: Board) -> None:
     assert "ipv4(src=10.0.0.1,dst=10.0.0.2,proto=17,tos=0,ttl=64,frag=no),udp(src=1,dst=53)" in ask(board, "dpctl/dump-flows")[0]
 
 
-def test_actions_are_normalized() -> None:
+def test_normalize_actions_gives_equivalent_action_lists_the_same_text() -> None:
     lists = ("2,a,push_vlan(vid=1,pcp=0),4", "push_vlan(vid=1,pcp=0),4,pop_vlan,3,2")
     forms = [normalize_actions("in_port(1)", text, {"a": 3}) for text in lists]
     assert forms == ["input flow: in_port(1)\nno vlan: no mpls: 2,3\nvlan(vid=1,pcp=0): no mpls: 4\n"] * 2

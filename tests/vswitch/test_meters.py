@@ -40,7 +40,7 @@ def test_meter_passes_its_rate(case: tuple[int, tuple[Band, ...], int, int, int,
     assert meter.packets == rate * seconds and sum(bucket.packets for bucket in meter.buckets) == meter.packets - passed
 
 
-def test_kernel_module_gets_only_drop_bands_and_their_counters_return_to_them() -> None:
+def test_kernel_meter_gets_only_the_drop_bands_and_its_counters_go_to_those_bands() -> None:
     rates = []
 
     def request(family: int, command: int, body: bytes) -> bytes:

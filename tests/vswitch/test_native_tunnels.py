@@ -1,4 +1,6 @@
-"""With the switch's own underlay (native tunneling), datapath actions show outer headers as in Open vSwitch 3.7."""
+"""With native tunneling, where ovs-vswitchd builds the outer packets itself, datapath actions show outer headers as in Open vSwitch
+3.7.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +51,7 @@ def test_tunnel_packet_is_not_sent_without_a_neighbor_entry(board: Board) -> Non
     assert actions(board, "output:{t5}") == "drop"
 
 
-def test_tunnel_packet_ends_at_the_bridge_with_its_address(board: Board) -> None:
+def test_tunnel_packet_is_decapsulated_only_if_it_is_for_the_bridge_address(board: Board) -> None:
     for target in ("192.168.0.1", "192.168.0.7"):
         board.send("up9", udp("192.168.0.2", target, 1000, 6081, encode_geneve(3, [], udp("10.0.0.1", "10.0.0.2", 1, 2))))
     dump = ask(board, "dpctl/dump-flows", "--names").splitlines()

@@ -34,7 +34,7 @@ def test_a_flood_neither_delays_nor_displaces_another_guests_packet_in(board, po
     assert (ports["p1"].port.rx_dropped, ports["p2"].port.rx_dropped) == (2001 - MAX_PACKET_INS, 0)
 
 
-def test_packet_ins_wait_for_a_backlog_of_requests(board):
+def test_packet_ins_are_held_while_many_requests_of_the_controller_are_queued(board):
     for _ in range(100):
         board.channel().send(of.PacketOut(FLOOD, ()))
     board.switch.tick(board.now)

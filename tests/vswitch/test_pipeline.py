@@ -118,7 +118,7 @@ def test_a_mirror_gets_a_packet_again_after_it_has_changed(board: Board) -> None
     assert [frame for port, frame in board.send("p1", FRAME) if port == "p3"] == [FRAME, ROUTED]
 
 
-def test_patch_ports_count_and_carry_bfd(board: Board) -> None:
+def test_patch_ports_count_packets_and_carry_bfd(board: Board) -> None:
     board.add("actions=4")
     board.send("p1", FRAME)
     assert board.ask(of.PortStatsRequest(4))[0].ports[0].tx_bytes == len(FRAME)

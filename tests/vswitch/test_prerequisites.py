@@ -41,7 +41,7 @@ def test_an_action_does_not_change_the_header_of_another_protocol(action: str, f
         ("actions=learn(tun_metadata0[1..32]=reg0)", Fault.OFPBAC_BAD_SET_LEN),
     ],
 )
-def test_a_flow_stays_within_the_mapped_tunnel_options(flow: str, fault: Fault) -> None:
+def test_flow_that_uses_unmapped_tun_metadata_bits_is_refused(flow: str, fault: Fault) -> None:
     board = make_board("p1")
     board.ask(of.TlvTableMod(of.TlvCommand.ADD, (of.TlvMapping(0x102, 0x80, 4, 0),)))
     board.add("tun_metadata0=5 actions=set_field:0xffffffff->tun_metadata0,move:tun_metadata0[0..31]->reg0")

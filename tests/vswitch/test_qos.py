@@ -62,7 +62,7 @@ def shaped(port: str, kind: str = "linux-htb", **queue: object) -> list[Operatio
     ]
 
 
-def test_a_device_is_given_the_queues_of_its_port() -> None:
+def test_port_qos_configures_the_device_queues_and_reports_errors() -> None:
     board = make_board("p1", "p2")
     board.other_effects.clear()
     config = {"min-rate": "200000", "max-rate": "300000", "burst": "3000000", "priority": "2"}
@@ -77,7 +77,7 @@ def test_a_device_is_given_the_queues_of_its_port() -> None:
     assert board.other_effects[1:] == [ShapeDevice("p2", None)]
 
 
-def test_packets_of_a_queue_are_marked() -> None:
+def test_ip_packets_get_the_dscp_of_their_queue() -> None:
     board = make_board("p1", "p2")
     board.transact(*shaped("p2", dscp=46))
     rules = "udp,actions=set_queue:1,output:2,pop_queue,output:2", "priority=1,actions=set_queue:1,output:2"
@@ -105,7 +105,7 @@ def test_policing_drops_excess_packets() -> None:
         assert arrived == pytest.approx(passed, abs=1)
 
 
-def test_default_burst_size_is_used() -> None:
+def test_policing_uses_the_default_burst_size_if_none_is_set() -> None:
     kbits, packets = police(Policing(1000, 0, 2, 0), 0.0)
     assert (kbits.buckets[0].capacity, packets.buckets[0].capacity) == (8000, 16_000)
     assert police(Policing(), 0.0) == ()

@@ -44,7 +44,7 @@ def test_change_revalidates_only_dependent_megaflows():
     assert other in megaflows(board)
 
 
-def test_a_change_does_not_wait_for_a_wide_flood_to_be_translated_again():
+def test_flow_change_deletes_a_large_flood_megaflow_instead_of_translating_it():
     board = make_board("p1", "p2", "p3")
     board.add(f"in_port=1 actions={'resubmit(,1),' * MAX_RULES}2", "in_port=2 actions=resubmit(,1),1", "table=1 actions=drop")
     for port in ("p1", "p2"):
@@ -54,7 +54,7 @@ def test_a_change_does_not_wait_for_a_wide_flood_to_be_translated_again():
     assert len(board.send("p1", FRAME)) == MAX_RULES + 1
 
 
-def test_a_change_does_not_wait_for_a_single_dropped_packet_to_be_translated_again():
+def test_flow_change_deletes_a_megaflow_that_has_dropped_only_one_packet():
     board = make_board("p1", "p2", "p3")
     board.add("in_port=1 actions=resubmit(,1)", "in_port=2 actions=resubmit(,1)")
     for port in ("p1", "p2", "p2"):
@@ -108,7 +108,7 @@ def test_a_select_group_needs_few_megaflows():
 
 
 @pytest.mark.parametrize("weights", [(1, 1), (1, 1, 1), (100,) * 7, (1, 2, 3), (1, 100), (1,) * 64])
-def test_hashes_are_shared_by_weight_and_their_masks_decide(weights):
+def test_dp_hash_values_are_divided_by_weight_and_the_returned_mask_determines_the_bucket(weights):
     chosen = [choose(weights, value) for value in range(1 << 14)]
     assert all(choose(weights, value & mask) == (bucket, mask) for value, (bucket, mask) in enumerate(chosen))
     shares = Counter(bucket for bucket, _ in chosen)
@@ -121,7 +121,7 @@ def test_pkt_mark_and_written_tunnel_fields_outlast_a_recirculation():
     assert board.send("p1", FRAME) == [("p2", FRAME)]
 
 
-def test_many_device_events_translate_a_flood_once():
+def test_many_link_changes_revalidate_a_flood_megaflow_only_once():
     board = make_board("p1", "p2")
     board.add("actions=normal")
     board.send("p1", FRAME)
@@ -281,7 +281,7 @@ def test_the_flow_limit_falls_after_slow_rounds_and_rises_again(monkeypatch):
     assert [limit_after_a_round(0) for _ in range(20)][-1] == 200_000
 
 
-def test_megaflows_do_not_promise_more_learned_flows_than_the_limit():
+def test_megaflows_of_a_learn_action_respect_its_flow_limit():
     board = make_board("p1", "p2")
     board.add("udp actions=learn(table=2,limit=3,result_dst=reg0[0],eth_type=0x800,ip_src),resubmit(,1)", "table=1,reg0=1 actions=2")
     for host in (*range(10), *range(10)):
@@ -311,7 +311,7 @@ def test_counters_are_exact_with_many_megaflows():
     assert [flow.packets for flow in reply.flows] == [2 * FEW_MEGAFLOWS + 5]
 
 
-def test_mac_learning_on_one_port_does_not_check_every_megaflow():
+def test_cost_of_checking_a_megaflow_does_not_grow_with_the_flows_learned_on_one_port():
     def work(flows):
         board = make_board("p1", "p2")
         board.add(
@@ -328,7 +328,7 @@ def test_mac_learning_on_one_port_does_not_check_every_megaflow():
     assert work(200) == work(2)
 
 
-def test_a_table_counts_a_miss_together_with_its_lookup():
+def test_table_miss_and_lookup_counters_are_updated_together():
     board = make_board("p1", "p2")
     board.add("actions=resubmit(,1),2")
     for board.now in range(3):

@@ -141,7 +141,7 @@ def test_a_miss_continues_in_the_next_table_and_is_counted(board: Board) -> None
     assert [(table.lookups, table.matched) for table in board.ask(of.TableStatsRequest())[0].tables[:2]] == [(3, 0), (3, 3)]
 
 
-def test_groups_count_by_bucket_and_other_controllers_see_them(board: Board) -> None:
+def test_group_counts_packets_per_bucket_and_group_mod_is_forwarded_to_other_controllers(board: Board) -> None:
     controller = listener(board, of.SetAsync(of.AsyncConfig(request_forward=(3, 0))))
     buckets = (of.Bucket(parse_actions("9"), watch_port=9), of.Bucket(parse_actions("2"), watch_port=2))
     group = of.GroupMod(of.GroupCommand.ADD, 1, of.GroupType.FAST_FAILOVER, buckets)
@@ -212,7 +212,7 @@ def test_invalid_queue_requests_get_errors(board: Board) -> None:
     assert board.ask(of.QueueConfigRequest(9), of.QueueStatsRequest(1, 5)) == faults
 
 
-def test_a_requested_number_is_taken_from_a_port_that_did_not_request_it(board: Board) -> None:
+def test_ofport_request_takes_the_number_from_a_port_that_did_not_request_it(board: Board) -> None:
     controller = listener(board, version=OF10)
     board.set(db.Interface, "p2", ofport_request=1)
     assert board.numbers() == {"p2": 1, "p1": 3}
@@ -222,7 +222,7 @@ def test_a_requested_number_is_taken_from_a_port_that_did_not_request_it(board: 
     assert board.numbers() == {"p2": 1, "p1": 3}
 
 
-def test_the_log_sums_up_flow_commands(board: Board, caplog: pytest.LogCaptureFixture) -> None:
+def test_flow_mods_of_a_session_are_summarized_in_one_log_line(board: Board, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level("INFO", "connmgr")
     board.ask(parse_rule("ip actions="), parse_rule("arp actions="), of.FlowMod(command=of.FlowCommand.DELETE))
     board.now += 10

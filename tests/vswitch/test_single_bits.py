@@ -29,7 +29,7 @@ LONGEST = 100
 """Bits are flipped only within this many leading bytes of a frame."""
 
 CARRIED = (*range(slot.TUN_ID, slot.CT_TP_DST + 1), slot.TUN_METADATA0)
-"""The slots of the packet's metadata: its tunnel and conntrack fields."""
+"""The indexes in `PacketFields` of the packet's metadata: its tunnel and conntrack fields."""
 
 READ = [field for field in ALL_FIELDS if not is_pipeline(field.slot)]
 SLOTS = sorted({field.slot + part for field in READ for part in range(field.parts)})
@@ -123,7 +123,9 @@ RESULT = attrgetter("actions", "learning", "rules")
 
 
 def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, carried: PacketFields) -> int:
-    """Check that each neighbor that matches the packet's megaflow translates to the same result. Return how many matched."""
+    """Flip single bits of the packet. Check that each variant that still matches the packet's megaflow translates to the same result,
+    and return how many matched.
+    """
     flow, count = arriving(point, frame, carried), 0
     megaflow, xlate = translate(ofproto, point, flow)
     read = [(at, mask & WIDTHS[at]) for at, mask in enumerate(xlate.wildcards) if mask & WIDTHS[at]]

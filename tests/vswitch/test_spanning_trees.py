@@ -100,7 +100,7 @@ def test_flows_cannot_use_a_blocked_port(protocol):
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_patch_ports_take_part_but_bonds_and_disabled_ports_do_not(protocol):
+def test_spanning_tree_includes_patch_ports_but_not_bonds_or_disabled_ports(protocol):
     fabric = Fabric()
     for name, far in ("AB", "BA"):
         patches = [(f"{name}{n}", "patch", {"peer": f"{far}{n}"}) for n in (1, 2)]
@@ -116,7 +116,7 @@ def test_patch_ports_take_part_but_bonds_and_disabled_ports_do_not(protocol):
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_priorities_and_costs_move_the_tree(protocol):
+def test_bridge_priority_and_path_cost_change_which_port_is_blocked(protocol):
     fabric = ring(protocol)
     fabric.board.set(db.Bridge, "C", other_config={f"{protocol}-priority": "4096"})
     fabric.wait(55)
@@ -174,7 +174,7 @@ def test_disabling_the_protocol_clears_its_state(protocol):
         fabric.ask(f"{protocol}/show", "A")
 
 
-def test_counters_reach_the_database_without_a_new_configuration():
+def test_bpdu_counters_are_written_to_the_database_without_a_reconfiguration():
     fabric = ring("stp")
     fabric.send("a", bpdu.build(Bpdu(bpdu.CONFIGURATION), 2)[:30])
     fabric.wait(6)
@@ -226,7 +226,9 @@ def their_bridge(mixed, name, protocol, *ports):
 
 @pytest.mark.parametrize(("ours", "other"), [("stp", "stp"), ("rstp", "rstp"), ("rstp", "stp"), ("stp", "rstp")])
 def test_ring_with_open_vswitch_blocks_one_port(theirs, ours, other):
-    """A and C run on pyovn, and B on upstream's switch. First C blocks a port, then B (at the worst priority), then neither."""
+    """A and C run on pyovn, and B on upstream's ovs-vswitchd. First C blocks a port; then B does, after it gets the worst priority;
+    after a cable is cut, only that cable's port is blocked.
+    """
     fabric = Fabric()
     fabric.join(("ca", "ac"))
     add_bridge(fabric, "A", ours, "ab", "ac", **QUICK)
@@ -251,7 +253,7 @@ def test_ring_with_open_vswitch_blocks_one_port(theirs, ours, other):
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_commands_and_columns_are_those_of_open_vswitch(theirs, protocol):
+def test_show_command_and_status_columns_match_open_vswitch(theirs, protocol):
     fabric = Fabric()
     add_bridge(fabric, "A", protocol, "a1", **QUICK)
     fabric.board.transact(Update(db.Port, EVERY, {"other_config": {f"{protocol}-path-cost": "4"}}))

@@ -21,7 +21,8 @@ OVN_OPTION = (0x0102, 0x80, bytes.fromhex("00010002"))
 
 def test_geneve_datagram_with_the_ovn_option_is_decoded() -> None:
     payload = encode_geneve(5, [OVN_OPTION], FRAME)
-    # Length 2 words, critical; Ethernet; VNI 5; class, type, length 1 word; ports.
+    # Expected bytes: 2 words of options, the critical flag, Ethernet, VNI 5; then the option's class, type, length (1 word) and
+    # logical ports.
     assert payload[:16].hex() == "0240655800000500" + "0102800100010002"
     assert decode_geneve(payload) == Decapsulated(5, FRAME, (OVN_OPTION,))
 

@@ -124,7 +124,7 @@ def test_dump_never_shows_a_partial_commit(board, delay):
     assert len(actions) == len(PORTS) and len(set(actions)) == 1
 
 
-def test_paused_packets_and_those_of_other_sessions_go_on_during_a_commit(board):
+def test_resumed_packets_and_packet_outs_of_other_sessions_are_sent_during_a_commit(board):
     board.ask(of.SetConfig(miss_send_len=0xFFFF), parse_rule("udp,udp_dst=67 actions=controller(pause),output:3"))
     commit(board, *TO_C)
     until_committing(board)
@@ -137,7 +137,7 @@ def test_paused_packets_and_those_of_other_sessions_go_on_during_a_commit(board)
     assert exits(board) == "b"
 
 
-def test_flows_are_learned_during_a_commit_unless_it_changes_them(board):
+def test_learn_action_adds_flows_during_a_commit_unless_the_commit_changes_the_same_flow(board):
     learn = "learn(table=1,eth_type=0x800,ip_proto=17,udp_dst,output:in_port)"
     board.add(f"priority=40000,udp,in_port=3 actions={learn}")
     commit(board, parse_rule("table=1,udp,udp_dst=1 actions=drop"), *TO_C)
@@ -156,7 +156,7 @@ def test_requests_of_a_disconnected_peer_run_before_those_of_a_new_peer(board):
     assert {flow.actions for flow in dumped(board.ask(of.FlowStatsRequest()))} == {(Output(3),)}
 
 
-def test_timeouts_and_the_database_wait_for_a_commit(board):
+def test_flow_timeouts_and_database_changes_wait_for_a_bundle_commit(board):
     board.add("priority=0,hard_timeout=1 actions=drop")
     commit(board, parse_rule("priority=0 actions=drop"), *TO_C)
     until_committing(board)
@@ -174,7 +174,7 @@ def random_command(random):
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_a_bundle_equals_its_commands_one_by_one(board, seed):
+def test_bundle_gives_the_same_tables_as_its_commands_sent_one_by_one(board, seed):
     random, other = Random(seed), make_board("a", "b", "c")
     other.add(*flows("output:2"))
     for _ in range(3):
@@ -212,7 +212,7 @@ def test_many_devices_are_opened_and_closed_a_few_at_a_time():
     assert sum(closed) == 150 and max(closed) <= 3
 
 
-def test_a_bond_of_many_members_begins_with_the_one_that_was_active():
+def test_large_bond_starts_with_the_member_in_bond_active_slave():
     board, names = make_board(), "vwxyz"
     members, last = tuple(map(Named, names)), f"02:00:00:00:00:{ord('z'):02x}"
     bond = Insert(db.Port, {"name": "bond", "interfaces": members, "bond_active_slave": last}, "p")
@@ -258,7 +258,7 @@ def test_cost_of_adding_a_port_is_independent_of_the_port_count():
     assert calls(300) < 1.2 * calls(30)
 
 
-def test_a_bfd_session_that_is_due_does_not_run_the_others():
+def test_cost_of_one_bfd_timer_is_independent_of_the_session_count():
     def calls(tunnels):
         board = make_board(*((f"t{number}", "geneve", {"remote_ip": f"192.0.2.{number + 1}"}) for number in range(tunnels)))
         for row in list(board.store.rows(db.Interface).values()):

@@ -34,7 +34,7 @@ def test_unsupported_setting_is_reported_once_in_the_database_and_the_log(featur
     assert [port for port, _ in board.send("p1", udp("10.0.0.1", "10.0.0.2", 1, 2))] == ["br0"]
 
 
-def test_error_clears_with_its_cause() -> None:
+def test_interface_error_is_cleared_when_the_unsupported_type_is_removed() -> None:
     board = make_board(("p1", "dpdk", {}))
     assert "DPDK is not supported" in str(error(board, "p1"))
     board.set(db.Interface, "p1", type="dummy")

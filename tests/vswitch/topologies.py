@@ -22,7 +22,7 @@ class Lan:
     """A network of numbered bridges. Cable N joins the ports `Na` and `Nb`, and delivers frames in order."""
 
     def __init__(self, bridges, cables):
-        """`bridges` has (class, settings), `cables` (bridge, bridge, cost, delay)."""
+        """`bridges` lists (class, settings) pairs. `cables` lists (bridge, bridge, path cost, delay) tuples."""
         self.now, self.cables, self.down = 0.0, cables, set()
         self.trees = [kind(settings, -number / len(bridges)) for number, (kind, settings) in enumerate(bridges)]
         self._frames, self._order, self._states = [], count(), {}

@@ -1,4 +1,4 @@
-"""The pipeline's state between two passes: registers, stack, action set and the remaining actions."""
+"""The state of the OpenFlow pipeline that is saved across a recirculation: registers, stack, action set and the remaining actions."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from pyovn.vswitch.model.bridge import Bridge
 
 
 def is_tunnel(at: int) -> bool:
-    """Whether the slot is a tunnel field."""
+    """Whether the field with this index in `PacketFields` is a tunnel field."""
     return slot.TUN_ID <= at < slot.CT_STATE or at >= slot.TUN_METADATA0
 
 
 def is_header(at: int) -> bool:
-    """Whether the slot is part of the frame."""
+    """Whether the field with this index in `PacketFields` is a header field of the frame."""
     return slot.ETH_SRC <= at < slot.REG0
 
 
 class Todo(NamedTuple):
-    """The actions that remain to be executed of one flow, with that flow's table and cookie."""
+    """The remaining actions of one OpenFlow flow, with that flow's table and cookie."""
 
     actions: Actions
     table: int = 0
@@ -39,7 +39,7 @@ class FrozenState(NamedTuple):
 
     bridge: str
     head: tuple[int, ...]
-    """The slots below PIPELINE_END."""
+    """The packet's fields below index `PIPELINE_END`, such as the input port and `metadata`."""
     registers: tuple[int, ...]
     todo: tuple[Todo, ...]
     """The remaining action lists, as a stack: the last one runs first."""
@@ -52,7 +52,9 @@ class FrozenState(NamedTuple):
     mirrored: frozenset[str] = frozenset()
     """The uuids of the mirrors that have already received the packet."""
     tunnel: tuple[tuple[int, int, int], ...] = ()
-    """The tunnel fields that flows have written, as (slot, value, mask). The datapath keeps those that the packet came with."""
+    """The tunnel fields that flows have written, as (field index, value, mask). The datapath itself keeps the tunnel fields that the
+    packet arrived with.
+    """
     hashed: bool = False
     """Whether `dp_hash` has been computed for the select group that comes next."""
     is_new: bool = False

@@ -33,17 +33,17 @@ MIN_SILENCE_S = 2.0
 
 LOOK_INTERVAL_S = 0.1
 MAX_SESSIONS = 100
-"""The maximum number of sessions that run in one event loop iteration."""
+"""The maximum number of BFD sessions that run in one event loop iteration."""
 
 
 @dataclass(slots=True, eq=False)
 class Liveness:
-    """The BFD sessions of a switch, keyed by port."""
+    """The BFD sessions of all bridges, keyed by port."""
 
     monitors: dict[BridgePort, Monitor] = field(default_factory=dict)
     ports: dict[Monitor, BridgePort] = field(default_factory=dict)
     looking: set[Monitor] = field(default_factory=set)
-    """The sessions that poll their port's counters, for `forwarding_if_rx` or `decay_min_rx`."""
+    """The BFD sessions that poll their port's counters, for `forwarding_if_rx` or `decay_min_rx`."""
     queue: list[tuple[float, str, int, Monitor]] = field(default_factory=list)
     """A heap of the sessions' deadlines. Only the entry that equals a session's `Monitor.at` is valid."""
     news: dict[str, None] = field(default_factory=dict)
@@ -55,7 +55,7 @@ class Liveness:
         return self.queue[0][0] if self.queue else NEVER
 
     def looks_for_data(self, now: float) -> bool:
-        """Whether a session is about to read its port's counters."""
+        """Whether a BFD session is about to read its port's counters, to see whether data has arrived."""
         return now >= self.at and any(now >= _next_look(monitor) for monitor in self.looking)
 
 
@@ -107,7 +107,7 @@ def _terms(monitor: Monitor) -> Terms:
 
 
 def receive_frame(liveness: Liveness, monitor: Monitor, frame: bytes, tunnel_key: int, now: float) -> bool:
-    """Receive a frame on a port with a session; returns whether it belongs to the session."""
+    """Handle a frame that arrives on a port with a BFD session. Returns whether the frame was a BFD packet for that session."""
     config = monitor.config
     if frame[12:14] != b"\x08\0" or frame[23:24] != b"\x11":
         return False
@@ -149,7 +149,7 @@ def tick(liveness: Liveness, send: Callable[[BridgePort, bytes, bool], None], no
 
 
 def _next_look(monitor: Monitor) -> float:
-    """When received data is checked next; never if no setting needs it."""
+    """The time of the next check whether the port has received data; `NEVER` if no BFD setting needs this."""
     return monitor.looked_at + LOOK_INTERVAL_S if monitor.config.data_is_life or monitor.config.decay_min_rx_us else NEVER
 
 

@@ -12,10 +12,14 @@ IDLE_S = 300.0
 """Seconds after which an idle address is removed (IEEE 802.1D 7.9.2)."""
 
 MAX_ADDRESSES = 8192
-"""The default table size. When it is full, the port with the most addresses loses its oldest, so that no port crowds out others."""
+"""The default table size. When the table is full, the port with the most addresses loses its oldest address, so that no port crowds out
+others.
+"""
 
 HOLD_S = 5.0
-"""For this long after a gratuitous ARP, an address is not relearned on a bond, because the upstream switch may reflect the packet."""
+"""For this many seconds after a gratuitous ARP, an address is not relearned on a bond, because the physical switch may reflect the
+packet.
+"""
 
 LEARNED, EXPIRED, EVICTED = counter("mac_learning_learned"), counter("mac_learning_expired"), counter("mac_learning_evicted")
 MOVED, NOT_MOVED = counter("mac_learning_moved"), counter("mac_learning_static_none_move")
@@ -130,7 +134,7 @@ def _make_room(table: MacTable) -> tuple[Key, ...]:
 
 
 def expire(table: MacTable, now: float) -> list[Key]:
-    """Remove idle addresses and expired holds; returns the addresses."""
+    """Remove idle addresses and expired gratuitous ARP locks. Returns the affected addresses."""
     idle = []
     for key, learned in table.learned.items():
         if learned.is_static:

@@ -57,7 +57,7 @@ def make(meter_id: int, flags: int, bands: tuple[Band, ...], now: float) -> Mete
 
 
 def admits(meter: MeterState, length: int, now: float) -> bool:
-    """Whether a packet of `length` bytes may pass; counts it in any case."""
+    """Whether a packet of `length` bytes may pass the meter. The meter's counters include the packet either way."""
     meter.packets += 1
     meter.bytes += length
     elapsed = max(0.0, now - meter.filled)

@@ -1,4 +1,4 @@
-"""The switch above its datapath: bridges with their ports and tables, and the points at which packets enter them."""
+"""The state of ovs-vswitchd above its datapath: the bridges with their ports and flow tables, and the recirculation points."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ MAX_ID = (1 << 23) - 1
 
 @dataclass(slots=True, eq=False)
 class IngressPort:
-    """A port, with the point at which its received packets enter the tables."""
+    """A port, with the pipeline state in which its received packets enter the flow tables."""
 
     bridge: Bridge
     port: BridgePort
@@ -56,16 +56,16 @@ class Rounds:
     duration_s: float = 0.0
     interval_s: float = 1.0
     new_megaflows: list[Megaflow] | None = None
-    """While a round looks for unused ids: the megaflows that have been added since its last slice."""
+    """While a round looks for unused recirculation ids: the megaflows that have been added since its last step."""
     sweep: Iterator[Megaflow] | None = None
-    """The megaflows that the present sweep has not visited yet."""
+    """The megaflows that the current revalidation after a change has not visited yet."""
     sweep_version: int = 0
     sweep_began: float = 0.0
     max_idle_s: float = 10.0
     flow_limit: int = 200_000
     """The configured `other_config:flow-limit`."""
     bearable: int = 1 << 32
-    """The highest number of megaflows that the rounds can keep up with."""
+    """The highest number of megaflows that the revalidator can keep up with."""
     most: int = 0
     average: int = 0
     """The moving average of the number of megaflows after each round. `most` is the maximum."""
@@ -93,7 +93,9 @@ class Ofproto:
     changes: Changes[Megaflow] = field(default_factory=Changes)
     """All megaflows, with their dependencies."""
     is_taking_over: Callable[[], bool] = bool
-    """Whether the datapath still has flows of a previous process, which the tables may contradict, and is about to delete them."""
+    """Returns whether the datapath still has flows of a previous process that are about to be deleted. These may contradict the
+    OpenFlow tables.
+    """
     segments: SegmentCache = field(default_factory=SegmentCache)
     rounds: Rounds = field(default_factory=Rounds)
     unsettled: list[Megaflow] = field(default_factory=list)
@@ -104,7 +106,7 @@ class Ofproto:
     packet_out_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
     userspace_actions: dict[Userspace, Userspace] = field(default_factory=dict)
     by_id: dict[int, RecircPoint | Userspace] = field(default_factory=dict)
-    """The meaning of each recirculation id and userdata value, oldest first."""
+    """The recirculation point or `Userspace` action for each recirculation id and userdata value, oldest first."""
     last_ids: list[int] = field(default_factory=lambda: [0, 0])
     """The last recirculation id and the last userdata value that were assigned."""
     ingress_ports: dict[str, IngressPort] = field(default_factory=dict)
@@ -113,7 +115,7 @@ class Ofproto:
     """The ports that are network devices, by name."""
     patches: dict[str, tuple[Bridge, BridgePort]] = field(default_factory=dict)
     tunnels: dict[int, list[IngressPort]] = field(default_factory=dict)
-    """The tunnel ports, keyed by remote address. The key 0 holds those that accept any address."""
+    """The tunnel ports, keyed by remote address. The key 0 holds the ports that accept any remote address."""
     dp_ports: DatapathPorts = field(default_factory=DatapathPorts)
     effects: list[object] = field(default_factory=list)
     packet_ins: list[object] = field(default_factory=list)
@@ -123,13 +125,13 @@ class Ofproto:
     """The IPFIX exporters, keyed by bridge and collector set."""
     observers: Observers = field(default_factory=Observers)
     chance: int = 0
-    """The state of the random number generator for samples that the daemon takes itself."""
+    """The state of the random number generator for samples that ovs-vswitchd takes itself."""
     epoch_s: float = 0.0
-    """The wall-clock time, in seconds since 1970, at which the switch's clock was 0."""
+    """The wall-clock time, in seconds since 1970, at which the event loop's clock was 0."""
     hits: int = 0
     misses: int = 0
     lost: int = 0
-    """The number of packets that were dropped on their way from the kernel to the switch."""
+    """The number of packets that were dropped on their way from the kernel to the slow path."""
     awaits_flows: bool | None = None
     """Whether `flow-restore-wait` has been true since the start; None until the database is read."""
     has_awaited_flows: bool = False
@@ -190,7 +192,7 @@ def tunnels_from(ofproto: Ofproto, remote: int) -> list[IngressPort]:
 
 
 def count_lost(ofproto: Ofproto, port: str | None, packets: int) -> None:
-    """Count packets that did not reach the switch, also for their port if that is known."""
+    """Count packets that were lost before they reached the slow path, also in their port's `rx_dropped` if the port is known."""
     ofproto.lost += packets
     if port in ofproto.ingress_ports:
         ofproto.ingress_ports[port].port.rx_dropped += packets
@@ -199,7 +201,8 @@ def count_lost(ofproto: Ofproto, port: str | None, packets: int) -> None:
 def add_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
     """Add a port to a bridge and to the datapath. Raises `DatapathError` if the datapath refuses it."""
     state = fresh_state(bridge, port.number, FROM_THE_START, tunnelled=port.kind.is_tunnel)
-    # A packet can arrive with conntrack state only from an internal port of the kernel module, which shares Linux's connection tracking.
+    # Keep the conntrack state of received packets only for an internal port of the kernel module, which shares Linux's connection
+    # tracking with the host.
     state = state._replace(from_host=port.kind is Kind.INTERNAL and not ofproto.datapath.follows_tracker)
     ingress = ofproto.ingress_ports[port.name] = IngressPort(bridge, port, RecircPoint(state, 0, port))
     try:
@@ -241,7 +244,7 @@ def _invalidate_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None
     if port.kind is Kind.PATCH:
         invalidate(ofproto.changes, PATCHES)
     if port.tunnel is not None:
-        # The new port may take over packets that another tunnel port has received so far.
+        # Delete the megaflows of the other tunnel ports, because this port may take over packets that they have received so far.
         remote = port.tunnel.remote
         for other in tunnels_from(ofproto, remote) if remote else (ingress for some in ofproto.tunnels.values() for ingress in some):
             invalidate(ofproto.changes, received_by(other.port), removes=True)
@@ -249,16 +252,16 @@ def _invalidate_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None
 
 
 def received_by(port: BridgePort) -> Dependency:
-    """The dependency of a first-pass megaflow on its input port."""
+    """The dependency key for the input port of a megaflow that applies before any recirculation."""
     return port
 
 
 def sent_by(port: BridgePort) -> Dependency:
-    """The dependency of an output action on the existence of its port."""
+    """The dependency key for the existence of a port that a megaflow outputs to."""
     return (port,)
 
 
 PATCHES = ("", "patches")
-"""The dependency on the peers of patch ports."""
+"""The dependency key for the peers of patch ports."""
 TUNNELS = ("", "tunnels")
-"""The dependency on the set of tunnel ports."""
+"""The dependency key for the set of tunnel ports."""

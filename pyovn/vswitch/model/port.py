@@ -169,7 +169,7 @@ class BridgePort:
     """The DSCP value for IP packets by queue."""
     queues: tuple[int, ...] = (0,)
     announced: PortDesc | None = None
-    """The description that was last sent to controllers."""
+    """The port description that was last sent to controllers."""
     sequence: int = 0
     """The last GRE sequence number sent, if the tunnel uses them."""
     monitor: Monitor | None = None

@@ -1,4 +1,4 @@
-"""Weighted rendezvous hashing: when one of several paths is added or removed, only its own packets move."""
+"""Weighted rendezvous hashing: when one of several paths is added or removed, only the packets of that path move."""
 
 from __future__ import annotations
 

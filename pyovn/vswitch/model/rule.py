@@ -36,7 +36,9 @@ class Tally:
 
 
 class LearnedFlows(NamedTuple):
-    """The learned flows with one table and cookie. They are deleted with the last `learn(delete_learned)` action that creates them."""
+    """The learned flows with one table and cookie. They are deleted when the last `learn(delete_learned)` action for this table and
+    cookie is removed.
+    """
 
     table: int
     cookie: int
@@ -59,7 +61,7 @@ IN_EFFECT, GONE = Visibility(is_visible=True, stays=True), Visibility(is_visible
 
 @dataclass(slots=True, eq=False)
 class Rule:
-    """An OpenFlow flow. Times are seconds on the switch's clock; timeouts are in seconds, with 0 for none."""
+    """An OpenFlow flow. Times are seconds on the event loop's clock; timeouts are in seconds, with 0 for none."""
 
     table: int
     match: Match

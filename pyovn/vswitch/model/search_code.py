@@ -1,7 +1,8 @@
-"""Generates the code that searches a list of subtables, for partitions with many look-ups.
+"""Generates the code that searches a list of subtables, for table partitions with many lookups.
 
-It does the same as `classifier.lookup` and `Subtable.probe`, with the loops over subtables, stages and terms written out. That takes
-less than half of the time. The text depends only on masks and priorities, so logical datapaths with similar flows share it.
+The generated code does the same as `classifier.lookup` and `Subtable.probe`, with the loops over subtables, stages and terms
+unrolled. It takes less than half of the time. The source text depends only on masks and priorities, so logical datapaths with
+similar flows share it.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ def search_function(subtables: Sequence[Subtable], with_conjunctions: Callable[.
     # `exec` is safe here, because the source contains only this module's own text and numbers.
     exec(_code(tuple((subtable.stages, subtable.max_priority) for subtable in subtables)), names)
     search = names.pop("search")
-    # Python specializes code for its globals, so each function needs its own copy.
+    # Copy the code object, because CPython specializes it for one set of globals.
     search.__code__ = search.__code__.replace()
     return search
 

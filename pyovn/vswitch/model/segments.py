@@ -1,10 +1,10 @@
-"""A cache of *segments*: runs of look-ups in consecutive tables, whose flows only load registers and go on.
+"""A cache of *segments*: runs of lookups in consecutive tables, whose flows only load registers and resubmit to the next table.
 
-Most of the hundred look-ups of an OVN packet depend only on registers, the connection's state, the protocol and the MAC destination.
-Packets that agree in these have the same segment, although their IP addresses and ports give each a megaflow of its own. So a
-translation replaces several look-ups by one. `xlate/shortcuts.py` records and replays segments.
+Most of the hundred lookups of an OVN packet depend only on registers, the connection's state, the protocol and the MAC destination.
+Packets that agree in these fields have the same segment, even if their IP addresses and ports give them different megaflows. So a
+translation replaces several lookups by one. `xlate/shortcuts.py` records and replays segments.
 
-A segment stays within one value of `metadata`. It is forgotten as soon as a flow for that value changes in one of its tables.
+A segment stays within one value of `metadata`. It is dropped as soon as a flow for that value changes in one of its tables.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ MAX_SEGMENTS = 20_000
 
 @dataclass(slots=True, eq=False)
 class Segments:
-    """The segments that begin in one partition."""
+    """The cached runs of lookups that begin in one table partition."""
 
     partition: Partition
     read: dict[int, int] = field(default_factory=dict)
-    """All bits that any of the segments depends on, by slot."""
+    """All bits that any of the segments depends on, keyed by index in `PacketFields`."""
     key_of: Callable[[PacketFields], Any] = field(default_factory=lambda: extractor(()))
     known: dict[Any, Any] = field(default_factory=dict)
     """The segments, keyed by the values of the bits in `read`."""

@@ -22,19 +22,21 @@ from pyovn.vswitch.model.rule import Rule
 
 Key: TypeAlias = tuple[int, ...]
 Shape: TypeAlias = tuple[Key, Key]
-"""The slots of a match, and their masks."""
+"""The field indexes of a match, and their masks."""
 
 _LAYER2 = range(slot.CT_STATE, slot.NW_SRC)
 _LAYER3 = frozenset((*range(slot.NW_SRC, slot.TP_SRC), slot.ND_TARGET))
 _LAYER4 = frozenset(range(slot.TP_SRC, slot.REG0)) - _LAYER3
 
 _PREFIX_STEPS = {slot.NW_DST: 1, slot.IPV6_DST: 1, slot.NW_SRC: 1, slot.IPV6_SRC: 1, slot.TP_DST: 4, slot.TP_SRC: 4}
-"""The slots whose prefixes are tracked, in the order of the checks, each with the number of bits by which a prefix grows. Ports have
-few prefix lengths, because each combination with the lengths of the addresses is one more mask in the datapath."""
+"""The fields whose prefixes are tracked, in the order of the checks, each with the number of bits by which a prefix grows.
+
+L4 ports get few prefix lengths, because each combination with the prefix lengths of the addresses is one more mask in the datapath.
+"""
 
 
 class Prefixes:
-    """The values that a subtable's flows have in one slot."""
+    """The values that a subtable's flows match in one field, kept sorted for prefix lookups."""
 
     __slots__ = ("_mask", "_sorted", "_step", "counts")
 
@@ -67,7 +69,7 @@ class Prefixes:
 
 
 class Stage(NamedTuple):
-    """One step of a probe."""
+    """One stage of a subtable lookup, such as the layer 3 fields."""
 
     terms: Terms
     tracked: Terms
@@ -152,7 +154,9 @@ def _descending(rule: Rule) -> int:
 
 @lru_cache(maxsize=4096)
 def _layout_of(shape: Shape) -> tuple[tuple[Stage, ...], Callable[[Key], Key], dict[int, int]]:
-    """The stages for a shape, a function that reorders a match's values by stage, and each slot's index in that order."""
+    """The lookup stages for a set of masks, a function that reorders a match's values by stage, and each field's position in that
+    order.
+    """
     by_stage: tuple[dict[int, int], ...] = ({}, {}, {}, {})
     for at, mask in zip(*shape):
         by_stage[1 if at in _LAYER2 else 2 if at in _LAYER3 else 3 if at in _LAYER4 else 0][at] = mask

@@ -1,7 +1,7 @@
-"""The underlay of dummy devices: addresses, routes and neighbors without a kernel.
+"""The underlay network for dummy devices: addresses, routes and neighbors, without a kernel.
 
-A datagram becomes a frame that enters the bridge of the output device. A frame that leaves by such a device is processed by its owner,
-which learns neighbors, answers ARP and ND, and receives tunnel packets.
+A tunnel datagram becomes a frame that enters the bridge of the route's output device. When a bridge sends a frame to a device with
+an address, this module acts as the host's IP stack: it learns neighbors, answers ARP and ND, and receives tunnel packets.
 """
 
 from __future__ import annotations
@@ -138,7 +138,9 @@ def send(underlay: Underlay, datagram: Udp, now: float) -> tuple[str, bytes] | N
 
 
 def receive_frame(underlay: Underlay, device: str, frame: bytes, now: float) -> Datagram | bytes | None:
-    """Process a frame that a device received: returns a tunnel's datagram, a reply, or nothing."""
+    """Process a frame that a bridge has sent to a device. Returns the tunnel datagram in the frame, an ARP or ND reply to send, or
+    None.
+    """
     if not has_address(underlay, device):
         return None
     try:

@@ -17,7 +17,9 @@ VERSION, TEMPLATE_SET, FIRST_TEMPLATE = 10, 2, 256
 ACTIVE_TIMEOUT, FORCED_END, LACK_OF_RESOURCES = 2, 4, 5
 """Values of flowEndReason."""
 MAX_DOMAINS = 1 << 16
-"""The maximum number of observation domains, which flows can take from any field. Beyond it, all sequence numbers restart."""
+"""The maximum number of observation domains. It is needed because flows can take the domain id from any field. Beyond it, all sequence
+numbers restart.
+"""
 
 Element: TypeAlias = tuple[int, int]
 """An information element's number and length."""
@@ -65,7 +67,7 @@ class Domain:
 
 
 class Exporter:
-    """The IPFIX exporter of a collector set. `epoch_s` is the wall-clock time at which the switch's clock was 0."""
+    """The IPFIX exporter of a collector set. `epoch_s` is the wall-clock time at which the event loop's clock was 0."""
 
     def __init__(self, settings: Settings, epoch_s: float) -> None:
         self.settings, self._epoch_s = settings, epoch_s

@@ -1,8 +1,9 @@
 """The clients of `pyovn observe`, and the sampled packets that wait for them.
 
-Meters in the datapath bound the cost. Each port has one for drops and one for new connections, so a flood hides only events of its own kind
-and port. Behind a tunnel, each logical port has its own meters. Many senders may share a port, such as an uplink or a router's, so drops
-first pass a meter for their source address. The port's meter then allows more, but leaves half of the host's rate to the other ports.
+Meters in the datapath bound the cost. Each port has one meter for drops and one for new connections, so a flood hides only events of
+its own kind and port. Behind a tunnel, each logical port has its own meters. Many senders may share a port, such as a physical NIC
+or a router port, so drops first pass a meter for their source address. The port's meter then allows a higher rate, but leaves half
+of the host's rate to the other ports.
 """
 
 from __future__ import annotations
@@ -19,15 +20,16 @@ from pyovn.vswitch.model.meters import MeterState
 PORT_RATE, SHARED_RATE, HOST_RATE = 50, 100, 200
 """The limits in samples per second: for one sender, for all source addresses on a port, and for the host."""
 BURST_EVERY_S = 0.5
-"""A port's meter is refilled in bursts, because waking the daemon costs several times as much as a sample. The host's meter fills steadily,
-so that quiet ports find tokens between the bursts."""
+"""The refill interval of a sender's meter. It is refilled in bursts, because waking ovs-vswitchd costs several times as much as a
+sample. The host's meter fills steadily, so that quiet ports find tokens between the bursts.
+"""
 MAX_OBSERVERS, MAX_WAITING = 16, 2000
 MAX_METERS = 1000
 """The maximum number of meters. Beyond it, new senders share their port's meter."""
 LEASE_S = 10.0
 """An observer that has not read its events for this long is removed."""
 OBSERVED = ("", "observed")
-"""The dependency of megaflows that were translated while an observer was active."""
+"""The dependency key of megaflows that were translated while an observer was active."""
 
 
 @dataclass(slots=True)
@@ -43,14 +45,16 @@ class Observer:
 
 @dataclass(slots=True)
 class Observers:
-    """All observers of the switch, and their meters."""
+    """All clients of `pyovn observe` on this ovs-vswitchd, and their meters."""
 
     by_name: dict[str, Observer] = field(default_factory=dict)
     has_zone_limits: bool = False
     _meters: dict[tuple[object, ...], MeterState] = field(default_factory=dict)
 
     def limits(self, port: str, sender: tuple[int, ...] = (), source: int | None = None, *, is_drop: bool) -> tuple[Meter, ...]:
-        """The actions that keep samples within their rates. `sender` is a logical port behind a tunnel, and `source` part of an address."""
+        """The meter actions that keep samples within their rates. `sender` identifies a logical port behind a tunnel, and `source` is a
+        part of the packet's source address.
+        """
         own: tuple[object, ...] = (port, is_drop, sender, source)
         if own not in self._meters and len(self._meters) >= MAX_METERS:
             own, source = (port, is_drop, (), None), None
@@ -76,7 +80,7 @@ class Observers:
                 observer.overflow += 1
 
     def forget(self, name: str, changes: Changes[Any]) -> None:
-        """Remove an observer. With the last one, sampling is removed from the megaflows."""
+        """Remove an observer. After the last observer, sampling is removed from the megaflows."""
         self.by_name.pop(name, None)
         if not self.by_name:
             self._meters.clear()

@@ -47,7 +47,7 @@ def _apply(call: Call, transaction: Transaction, message: Any) -> Iterable[None]
     if isinstance(message, FlowMod):
         version = call.session.channel.version
         if version < OF12:
-            # The match determines which protocol's field an action such as `mod_tp_src` writes.
+            # Resolve the actions against the match, which determines the protocol whose field an action such as `mod_tp_src` writes.
             message = replace(message, actions=check_actions(message.match, message.actions, version, message.table))
         for option in options_of(message.match, message.actions):
             check_option(call.bridge.tlv, *option)
@@ -72,7 +72,7 @@ def _complete(call: Call, message: Any) -> None:
     elif isinstance(message, of.PacketOut):
         send_packet(call, message)
     elif isinstance(message, of.PortMod):
-        # The port's device may have been deleted during a long commit.
+        # Check again that the port exists: its device may have been deleted during a long commit.
         if message.number in call.bridge.ports:
             _configure_port(call, call.bridge.ports[message.number], message)
     else:
@@ -92,10 +92,10 @@ def _control(call: Call, message: of.BundleControl) -> Steps:
     call.refuse_secondary()
     number, kind = message.bundle_id, message.kind
     if kind % 2:
-        raise OpenFlowError(Fault.OFPBFC_BAD_TYPE, "a reply is not for a switch")
+        raise OpenFlowError(Fault.OFPBFC_BAD_TYPE, "the bundle control type is a reply, but a switch accepts only requests")
     bundle = call.session.bundles.pop(number, None)
     if (bundle is None) != (kind is of.BundleKind.OPEN_REQUEST):
-        raise OpenFlowError(Fault.OFPBFC_BAD_ID, f"bundle {number} {'exists' if bundle else 'does not exist'}")
+        raise OpenFlowError(Fault.OFPBFC_BAD_ID, f"bundle {number} {'is already open' if bundle else 'does not exist'}")
     if bundle is None:
         call.session.bundles[number] = OpenBundle(message.flags, call.xid, call.now)
     elif kind is of.BundleKind.CLOSE_REQUEST:

@@ -1,4 +1,4 @@
-"""The switch's end of OpenFlow sessions. It serves them in rotation, and passes each request to its handler."""
+"""The ovs-vswitchd side of OpenFlow sessions. Serves the sessions in rotation, and passes each request to its handler."""
 
 from __future__ import annotations
 
@@ -79,7 +79,9 @@ def _attend(agent: Agent, session: Session, now: float) -> bool:
 
 
 def _may_overtake(agent: Agent, session: Session, kind: type[object]) -> bool:
-    """Whether a message may overtake a long or blocked request. Packets may, unless the request could change their path."""
+    """Whether a message may overtake a long or blocked request. Packet-outs and resumed packets may, unless the request could change
+    their path.
+    """
     if kind is of.Resume:
         return bool(agent.request or session.is_blocked)
     return kind is of.PacketOut and session.is_blocked is not None and all(type(each) in READ_COUNTERS for _, each in session.waiting)
@@ -123,7 +125,9 @@ def _has_outdated_megaflows(ofproto: Ofproto, session: Session) -> bool:
 
 
 def _advance(steps: Steps) -> int:
-    """Run one iteration's steps. Returns their number, which is less than `MAX_STEPS` if the request is complete."""
+    """Run a request for one event loop iteration. Returns the number of steps, which is less than `MAX_STEPS` if the request is
+    complete.
+    """
     return len(list(islice(steps, MAX_STEPS)))
 
 
@@ -132,7 +136,7 @@ def _handle(call: Call, message: Message) -> Steps:
     before = changes.version
     try:
         if type(message) not in HANDLERS:
-            raise OpenFlowError(Fault.OFPBRC_BAD_TYPE, f"{type(message).__name__} is not for a switch")
+            raise OpenFlowError(Fault.OFPBRC_BAD_TYPE, f"{type(message).__name__} is not a request that a switch handles")
         reply = HANDLERS[type(message)](call, message)
         if isinstance(reply, Message):
             call.reply(reply)

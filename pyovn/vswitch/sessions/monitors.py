@@ -36,7 +36,7 @@ def _request(call: Call, message: of.FlowMonitorRequest) -> Steps:
         if monitor.command is not of.MonitorCommand.ADD:
             _remove(monitors, monitor.monitor_id)
         if monitor.monitor_id in monitors:
-            raise OpenFlowError(Fault.OFPMOFC_MONITOR_EXISTS, f"monitor {monitor.monitor_id} exists")
+            raise OpenFlowError(Fault.OFPMOFC_MONITOR_EXISTS, f"monitor {monitor.monitor_id} already exists")
         if monitor.command is not of.MonitorCommand.DELETE:
             monitors[monitor.monitor_id] = monitor
             yield from _find_initial(call, monitor, initial)
@@ -90,7 +90,9 @@ def report(session: Session, changes: Sequence[FlowChange], own_xid: int | None)
 
 
 def _hold(held: dict[Hashable, of.FlowUpdate], update: of.FlowUpdate) -> list[of.FlowUpdate]:
-    """Keep an update until the monitors resume. The deletion of a flow that the controller knows is returned instead, to be sent now."""
+    """Keep a flow update until the paused monitors resume. If it deletes a flow that the controller already knows, return it instead,
+    to be sent now.
+    """
     flow = update.table, update.priority, update.match
     before = held.pop(flow, None)
     if update.event is of.FlowEvent.DELETED:

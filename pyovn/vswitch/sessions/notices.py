@@ -63,7 +63,8 @@ def follow_listeners(agent: Agent) -> None:
 def send_packet_ins(agent: Agent, port: str | None = None) -> None:
     """Send the pending packet-ins of a port to their sessions.
 
-    Those for a controller that is behind wait in a fair queue. If it overflows, the drop is charged to the port with the most entries.
+    Packet-ins for a controller that is behind wait in a fair queue. If that queue overflows, the drop is charged to the port with
+    the most entries.
     """
     punts, agent.ofproto.packet_ins = agent.ofproto.packet_ins, []
     for punt in punts:

@@ -24,19 +24,19 @@ def _change(call: Call, message: of.TlvTableMod) -> None:
             table.pop(mapping.index, None)
     removed = bridge.tlv.keys() - table.keys()
     if removed and any(index in removed for rule in every_rule(bridge) for index, _ in options_of(rule.match, rule.actions)):
-        raise OpenFlowError(Fault.NXTTMFC_INVALID_TLV_DEL, "a flow uses the option")
+        raise OpenFlowError(Fault.NXTTMFC_INVALID_TLV_DEL, "the Geneve option cannot be unmapped, because a flow uses it")
     bridge.tlv = dict(sorted(table.items()))
     invalidate_all(call.ofproto.changes, removes=True)
 
 
 def _add(table: dict[int, of.TlvMapping], new: of.TlvMapping) -> None:
     if new.index in table:
-        raise OpenFlowError(Fault.NXTTMFC_ALREADY_MAPPED, f"tun_metadata{new.index} has an option")
+        raise OpenFlowError(Fault.NXTTMFC_ALREADY_MAPPED, f"tun_metadata{new.index} is already mapped to a Geneve option")
     if any((old.option_class, old.option_type) == (new.option_class, new.option_type) for old in table.values()):
-        raise OpenFlowError(Fault.NXTTMFC_DUP_ENTRY, "the option has a field")
+        raise OpenFlowError(Fault.NXTTMFC_DUP_ENTRY, "the Geneve option is already mapped to a tun_metadata field")
     table[new.index] = new
     if sum(mapping.length for mapping in table.values()) > MAX_BYTES:
-        raise OpenFlowError(Fault.NXTTMFC_TABLE_FULL, f"the options have more than {MAX_BYTES} bytes")
+        raise OpenFlowError(Fault.NXTTMFC_TABLE_FULL, f"the mapped Geneve options would exceed {MAX_BYTES} bytes")
 
 
 HANDLERS: Handlers = {

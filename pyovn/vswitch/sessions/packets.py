@@ -19,7 +19,7 @@ from pyovn.vswitch.xlate.packet_ins import resumed, state_with
 PACKET_OUTS = counter("ofproto_packet_out")
 
 STEPS_OF_A_SLICE = 150
-"""A slice of a conntrack flush takes about as long as this many flow changes."""
+"""The cost of one batch of a conntrack flush, in steps of a request: it takes about as long as this many flow changes."""
 
 
 def check_packet(transaction: Transaction, message: of.PacketOut) -> None:

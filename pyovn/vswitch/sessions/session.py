@@ -1,4 +1,4 @@
-"""The switch's OpenFlow sessions with their settings, and the requests that arrive in them."""
+"""The OpenFlow sessions of ovs-vswitchd with their settings, and the requests that arrive in them."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class Session:
     waiting: deque[tuple[int, Message]] = field(default_factory=deque)
     """Received messages that have not been processed yet."""
     resumed: deque[tuple[int, Message]] = field(default_factory=deque)
-    """Packet-out and resume messages that arrived during a long request. Like packets from ports, they do not wait for it."""
+    """Packet-out and resume messages that arrived during a long request. Like packets from ports, they do not wait for that request."""
     packet_ins: FairQueue[tuple[str | None, Punt, int]] = field(default_factory=lambda: FairQueue(MAX_PACKET_INS))
     """Packet-ins that are held while the peer is behind, each with its port and reason."""
     is_slow: Callable[[], bool] = bool
@@ -91,7 +91,7 @@ class Session:
 
 @dataclass(slots=True, eq=False)
 class Agent:
-    """The switch's OpenFlow endpoint: the sessions of all bridges, and the long request in progress."""
+    """The OpenFlow endpoint of ovs-vswitchd: the sessions of all bridges, and the long request in progress."""
 
     ofproto: Ofproto
     sessions: list[Session] = field(default_factory=list)
@@ -100,7 +100,9 @@ class Agent:
     bundle_idle_s: float = 10.0
     now: float = 0.0
     request: tuple[Session, Steps] | None = None
-    """The session and remaining steps of a request that spans event loop iterations. Until it ends, only packets use the tables."""
+    """The session and remaining steps of a request that spans event loop iterations. Until it ends, other requests wait, but packets
+    are still processed.
+    """
     ended: list[Session] = field(default_factory=list)
     """Closed sessions that still have unprocessed messages. These are processed before all other requests."""
 

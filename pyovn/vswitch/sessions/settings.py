@@ -14,7 +14,7 @@ from pyovn.vswitch.sessions.notices import flush_packet_ins
 from pyovn.vswitch.sessions.session import Call, Handlers, Session
 
 VERSION = "3.7.0"
-"""The Open vSwitch version that the switch reports in its description."""
+"""The Open vSwitch version that bridges report in their OpenFlow description."""
 
 _INVALID_TTL = 1 << of.PacketInReason.INVALID_TTL
 _FRAGMENT_BITS = 0b11
@@ -52,7 +52,9 @@ def _set_config(call: Call, message: of.SetConfig) -> None:
     try:
         fragments = FragmentMode(message.flags & _FRAGMENT_BITS)
     except ValueError:
-        raise OpenFlowError(Fault.OFPSCFC_BAD_FLAGS, "only connection tracking reassembles fragments") from None
+        raise OpenFlowError(
+            Fault.OFPSCFC_BAD_FLAGS, "the fragment mode reassemble is not supported: only connection tracking reassembles fragments"
+        ) from None
     if fragments is not call.bridge.fragments and session.role is not of.Role.SLAVE:
         call.bridge.fragments = fragments
         invalidate_all(call.ofproto.changes)
@@ -65,7 +67,7 @@ def _set_config(call: Call, message: of.SetConfig) -> None:
 def _role(call: Call, message: of.RoleRequest) -> Message:
     generation = call.agent.generation_ids.get(call.bridge.name)
     if message.role in (of.Role.MASTER, of.Role.SLAVE) and message.generation_id is not None:
-        # The difference wraps at 64 bits (OpenFlow 1.3.5, 6.3.6).
+        # Compare the ids modulo 2**64 (OpenFlow 1.3.5, 6.3.6).
         if generation is not None and (message.generation_id - generation) & 1 << 63:
             raise OpenFlowError(Fault.OFPRRFC_STALE, "stale generation id")
         generation = call.agent.generation_ids[call.bridge.name] = message.generation_id

@@ -24,7 +24,7 @@ from pyovn.vswitch.tables.transaction import Steps
 QUEUE_REQUESTS, METERS_READ = counter("ofproto_queue_req"), counter("dpif_meter_get")
 
 AT_ONCE = 100
-"""The number of flows per message, which must not exceed 64 KiB."""
+"""The number of flows per reply message, chosen so that a message stays below 64 KiB."""
 
 NOT_COUNTED = (1 << 64) - 1
 
@@ -87,7 +87,7 @@ def _port_stats(call: Call, message: of.PortStatsRequest) -> Message:
 
 
 def _counters(call: Call, port: BridgePort) -> of.PortStats:
-    """A port's counters. A port without a kernel device reports no losses until the switch itself drops one of its packets."""
+    """A port's counters. For a port without a kernel device, the drop and error counters are reported as unknown while they are zero."""
     none = 0 if port.kind.is_device and call.ofproto.underlay is None else NOT_COUNTED
     return of.PortStats(
         port.number, port.rx_packets, port.tx_packets, port.rx_bytes, port.tx_bytes, port.rx_dropped or none, port.tx_dropped or none,

@@ -74,9 +74,9 @@ def _features(call: Call, message: of.TableFeaturesRequest) -> Message | None:
         if number >= TABLES:
             raise OpenFlowError(Fault.OFPTFFC_BAD_TABLE, f"table {number} is out of range")
         if table.settings.name not in ("", features.name):
-            raise OpenFlowError(Fault.OFPTFFC_EPERM, f"the database names table {number}")
+            raise OpenFlowError(Fault.OFPTFFC_EPERM, f"table {number} cannot be renamed, because the database sets its name")
         if features.max_entries != _size(table):
-            raise OpenFlowError(Fault.OFPTFFC_BAD_MAX_ENT, f"the database sets the size of table {number}")
+            raise OpenFlowError(Fault.OFPTFFC_BAD_MAX_ENT, f"table {number} cannot be resized, because only the database sets its size")
     for number, features in wanted.items():
         table = table_of(call.bridge, number)
         table.given_name = "" if table.settings.name else features.name

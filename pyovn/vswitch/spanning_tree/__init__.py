@@ -2,7 +2,7 @@
 
 Bridges exchange *priority vectors* in BPDUs: the root bridge, the cost of the path to it, and the sender. Each bridge forwards on its best
 path to the root (the *root port*) and on the links where its own vector is the best (*designated ports*), and on no others. STP lets a port
-forward after a delay that allows a change to reach all bridges. RSTP uses a handshake: a designated port *proposes*, and the other bridge
+forward after a delay that allows a change to reach all bridges. RSTP uses a handshake: a designated port *proposes*, and the neighbor
 *agrees* once it has blocked those of its own ports that could close a loop.
 
 - `tree.py` has the common interface: `SpanningTree`, settings, states, roles and effects.
@@ -12,7 +12,7 @@ forward after a delay that allows a change to reach all bridges. RSTP uses a han
   topology changes.
 
 Names are those of the standards. A state machine is a function that makes one transition if it can, and returns whether it did. The Port
-State Transition machine is omitted, because the switch updates its datapath before it sends the BPDUs from `take`.
+State Transition machine is omitted, because ovs-vswitchd updates its datapath before it sends the BPDUs from `take`.
 
 `config/spanning_trees.py` connects this to the database and the ports. Translation sees only `BridgePort.stp_state`.
 """

@@ -98,8 +98,9 @@ def _receive(bridge: RstpBridge, port: RstpPort, message: Bpdu) -> None:
 def _is_agreement(port: RstpPort, message: Bpdu) -> bool:
     """Whether to accept a BPDU as an agreement. This is stricter than the standard.
 
-    An agreement that names another root answers an earlier proposal, and one that may have crossed this port's own agreement would let
-    both ends forward. Ignoring them is safe, because the next proposal gets a new agreement.
+    Two kinds of agreement are ignored. One that names another root answers an earlier proposal. One that may have crossed this
+    port's own agreement on the link would let both ends forward. Ignoring them is safe, because the next proposal gets a new
+    agreement.
     """
     return bool(message.flags & bpdu.AGREEMENT) and message.priority.root == port.port_priority.root and not port.agree_while
 

@@ -65,7 +65,7 @@ def _root_port(bridge: RstpBridge, port: RstpPort) -> bool:
 
 
 def _re_rooted(bridge: RstpBridge, port: RstpPort) -> bool:
-    """Whether no recent root port may still forward."""
+    """The standard's reRooted: whether no other port that was recently the root port may still be forwarding."""
     return not any(other.rr_while for other in bridge.ports.values() if other is not port)
 
 

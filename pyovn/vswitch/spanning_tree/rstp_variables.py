@@ -10,7 +10,9 @@ from pyovn.vswitch.spanning_tree.tree import BridgeSettings, Flush, PortSettings
 
 MIGRATE_TIME = 3
 MAX_SETBACKS, SETBACK_TIME = 2, 4
-"""The number of worsenings of the root path that are tolerated, and the seconds without one that reset the count."""
+"""How often the path to the root may become worse before the bridge assumes a count to infinity, and the seconds without such a change
+that reset the count.
+"""
 
 
 class InfoIs(Enum):
@@ -141,7 +143,7 @@ class RstpBridge:
 
     @property
     def is_counting(self) -> bool:
-        """Whether the bridge may be counting to infinity: a root that is gone is still announced around a cycle, with a rising cost.
+        """Whether the bridge may be counting to infinity: BPDUs for a root that is gone still circulate in a cycle, with a rising cost.
 
         Agreements can then be outdated when they arrive, and under the standard's rules alone all ports of the cycle can end up
         forwarding. As an addition to the standard, such a bridge blocks its designated ports, except edge ports, until the path has

@@ -148,7 +148,9 @@ class Stp:
         port.port_priority, port.originated = self._offer(port), NEVER
 
     def _update(self) -> None:
-        """Configuration Update and Port State Selection, and what follows if the bridge becomes the root or ceases to be it."""
+        """The procedures Configuration Update and Port State Selection, and the timer changes for a bridge that becomes the root or
+        stops being the root.
+        """
         was_root = self.root_port is None
         self._root_selection()
         for port in self.ports.values():

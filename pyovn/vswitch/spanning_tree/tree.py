@@ -55,7 +55,7 @@ class PortSettings(NamedTuple):
     auto_edge: bool = True
     point_to_point: bool = True
     mcheck: bool = False
-    """When it becomes true, the port tries RSTP again."""
+    """When this setting changes to true, the port tries RSTP again."""
 
 
 class Send(NamedTuple):
@@ -76,7 +76,7 @@ class TreePort(Protocol):
 
     settings: PortSettings
     port_priority: PriorityVector
-    """The best priority vector on its link."""
+    """The best priority vector on the port's link."""
 
     @property
     def state(self) -> State: ...
@@ -104,7 +104,7 @@ class SpanningTree(Protocol):
         """Apply new settings, and add or remove ports."""
 
     def change_topology(self, now: float) -> None:
-        """Act as if a port had begun to forward."""
+        """Trigger a topology change, as if a port had begun to forward."""
 
     def receive(self, port: str, data: Bpdu, now: float) -> None: ...
 

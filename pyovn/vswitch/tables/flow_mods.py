@@ -51,11 +51,11 @@ def check_table(command: FlowMod) -> None:
     if command.table == TABLES:
         raise OpenFlowError(Fault.OFPBRC_EPERM, f"table {TABLES} is reserved for the switch")
     if command.table == ALL_TABLES and command.command is FlowCommand.ADD:
-        raise OpenFlowError(Fault.OFPFMFC_BAD_TABLE_ID, "a flow is added to one table")
+        raise OpenFlowError(Fault.OFPFMFC_BAD_TABLE_ID, "a flow cannot be added to all tables; name one table")
     last = command.actions[-1] if command.actions else None
     # goto_table may only lead to later tables, which guarantees that the pipeline terminates (OpenFlow 1.5.1, 5.5).
     if isinstance(last, GotoTable) and (last.table >= TABLES or last.table <= command.table != ALL_TABLES):
-        raise OpenFlowError(Fault.OFPBIC_BAD_TABLE_ID, f"table {command.table} goes on to table {last.table}, which is not later")
+        raise OpenFlowError(Fault.OFPBIC_BAD_TABLE_ID, f"goto_table:{last.table} must name an existing table after table {command.table}")
 
 
 def checked_uses(transaction: Transaction, actions: Actions) -> tuple[Use, ...]:
@@ -72,7 +72,7 @@ def checked_uses(transaction: Transaction, actions: Actions) -> tuple[Use, ...]:
 def _refuse_overlap(transaction: Transaction, command: FlowMod) -> Steps:
     for rule in select(transaction.bridge, Match(), command.table):
         if rule and rule.priority == command.priority and transaction.has(rule) and classifier.overlap(rule.match, command.match):
-            raise OpenFlowError(Fault.OFPFMFC_OVERLAP, "another flow of that priority overlaps")
+            raise OpenFlowError(Fault.OFPFMFC_OVERLAP, "the flow overlaps another flow with the same priority")
         yield
 
 
@@ -85,7 +85,7 @@ def _add(transaction: Transaction, command: FlowMod) -> None:
     )  # fmt: skip
     old = next(filter(transaction.has, classifier.find(table, command.match, command.priority)), None)
     if old is not None:
-        # A flow that replaces another keeps its counters (OpenFlow 1.3.5, 6.4).
+        # Pass on the counters: a flow that replaces another inherits them (OpenFlow 1.3.5, 6.4).
         rule.used = old.used
         transaction.remove(old, None if flags & _RESET_COUNTS else rule)
     elif table.settings.limit is not None and transaction.count(command.table) >= table.settings.limit:
@@ -99,7 +99,9 @@ def _evict(transaction: Transaction, table: int) -> None:
     credit_all(transaction.ofproto)
     rule = to_evict(transaction.bridge.tables[table], transaction.has)
     if rule is None:
-        raise OpenFlowError(Fault.OFPFMFC_TABLE_FULL, f"the table has {transaction.count(table)} flows")
+        raise OpenFlowError(
+            Fault.OFPFMFC_TABLE_FULL, f"table {table} is full with {transaction.count(table)} flows, and none can be evicted"
+        )
     take_out(transaction, rule, RemovedReason.EVICTION)
 
 
@@ -158,10 +160,13 @@ def _matching_flows(transaction: Transaction, command: FlowMod) -> Iterator[Rule
 def select(
     bridge: Bridge, match: Match, table: int, *, priority: int | None = None, cookie: tuple[int, int] = (0, 0)
 ) -> Iterator[Rule | None]:
-    """The flows of one table or of all, visible or not. With a priority, only those with exactly this match, and otherwise all that are at
-    least as specific. Yields None for each other flow that it examines, so that the caller can pause."""
+    """The flows of one table or of all tables, visible or not.
+
+    With `priority`, only flows with exactly this match and priority are selected; otherwise all flows that are at least as specific.
+    Yields None for each examined flow that is not selected, so that the caller can pause.
+    """
     if priority is None and _ETHERNET in match.terms:
-        # A match on any header implies the Ethernet packet type.
+        # Also select flows that match on any header field, because such a match implies the Ethernet packet type.
         for rule in select(bridge, Match(tuple(term for term in match.terms if term != _ETHERNET)), table, cookie=cookie):
             yield rule if rule and any(term == _ETHERNET or is_header(term[0]) for term in rule.match.terms) else None
         return

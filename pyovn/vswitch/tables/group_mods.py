@@ -27,7 +27,7 @@ def group_mod(transaction: Transaction, command: GroupMod) -> Steps:
         raise OpenFlowError(Fault.OFPGMFC_INVALID_GROUP, f"group {command.group_id} is out of range")
     old = transaction.group(command.group_id)
     if kind is GroupCommand.ADD and old is not None:
-        raise OpenFlowError(Fault.OFPGMFC_GROUP_EXISTS, f"group {command.group_id} exists")
+        raise OpenFlowError(Fault.OFPGMFC_GROUP_EXISTS, f"group {command.group_id} already exists")
     if old is None and kind not in (GroupCommand.ADD, GroupCommand.ADD_OR_MODIFY):
         raise OpenFlowError(Fault.OFPGMFC_UNKNOWN_GROUP, f"group {command.group_id} does not exist")
     if kind in (GroupCommand.INSERT_BUCKET, GroupCommand.REMOVE_BUCKET):
@@ -38,7 +38,7 @@ def group_mod(transaction: Transaction, command: GroupMod) -> Steps:
         config = replace(old.config, buckets=_numbered(buckets))
     else:
         if command.type is GroupType.INDIRECT and len(command.buckets) != 1:
-            raise OpenFlowError(Fault.OFPGMFC_INVALID_GROUP, "an indirect group has one bucket")
+            raise OpenFlowError(Fault.OFPGMFC_INVALID_GROUP, "an indirect group must have exactly one bucket")
         config = replace(command, command=GroupCommand.ADD, buckets=_numbered(command.buckets))
     new = GroupEntry(config, transaction.now)
     if old is not None:
@@ -51,7 +51,7 @@ def _numbered(buckets: tuple[Bucket, ...]) -> tuple[Bucket, ...]:
     """Give each bucket without an id its position as id. Raises `OpenFlowError` if two ids are equal."""
     numbered = tuple(replace(b, bucket_id=at) if b.bucket_id is None else b for at, b in enumerate(buckets))
     if len({bucket.bucket_id for bucket in numbered}) != len(numbered):
-        raise OpenFlowError(Fault.OFPGMFC_BUCKET_EXISTS, "two buckets have one number")
+        raise OpenFlowError(Fault.OFPGMFC_BUCKET_EXISTS, "two buckets have the same id")
     return numbered
 
 
@@ -97,7 +97,7 @@ def meter_mod(transaction: Transaction, command: MeterMod) -> Steps:
     if not 0 < command.meter_id <= 0xFFFF0000 and command.meter_id != meters.CONTROLLER_METER:
         raise OpenFlowError(Fault.OFPMMFC_INVALID_METER, f"meter {command.meter_id} is out of range")
     if command.command is MeterCommand.ADD and known:
-        raise OpenFlowError(Fault.OFPMMFC_METER_EXISTS, f"meter {command.meter_id} exists")
+        raise OpenFlowError(Fault.OFPMMFC_METER_EXISTS, f"meter {command.meter_id} already exists")
     if command.command is MeterCommand.MODIFY and not known:
         raise OpenFlowError(Fault.OFPMMFC_UNKNOWN_METER, f"meter {command.meter_id} does not exist")
     transaction.meters[command.meter_id] = meters.make(command.meter_id, command.flags, command.bands, transaction.now)

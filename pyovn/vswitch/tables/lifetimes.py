@@ -20,7 +20,9 @@ EXPIRED = counter("ofproto_dpif_expired")
 
 
 def learn_rule(ofproto: Ofproto, bridge: Bridge, command: FlowMod, *, limit: int, now: float) -> None:
-    """Add or refresh a learned flow, if its limit and that of its table allow it, and no transaction is changing that flow."""
+    """Add or refresh a learned flow, unless the `learn` action's limit or the table's limit is reached, or a transaction is changing
+    that flow.
+    """
     alike = _alike(bridge, command)
     old = next((rule for rule in alike if rule.visibility.is_visible), None)
     if old is not None and old.actions == command.actions and old.cookie == command.cookie:
@@ -31,7 +33,7 @@ def learn_rule(ofproto: Ofproto, bridge: Bridge, command: FlowMod, *, limit: int
 
 
 def may_learn(bridge: Bridge, command: FlowMod, limit: int) -> bool:
-    """Whether the flow replaces another, or its table has fewer than `limit` flows with its cookie."""
+    """Whether a flow may be learned: it replaces an existing flow, or its table has fewer than `limit` flows with its cookie."""
     if not limit or is_learned(bridge, command):
         return True
     return sum(rule.table == command.table and rule.visibility.is_visible for rule in bridge.by_cookie.get(command.cookie, ())) < limit

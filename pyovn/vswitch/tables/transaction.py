@@ -1,7 +1,8 @@
 """Changes to a bridge's flows, groups and meters that packets see all at once, or never.
 
-A transaction may take many event loop iterations. New flows are in their tables from the start but invisible, and removed ones stay
-visible. Each kind shares one `Visibility`, which the commit flips. The invisible flows are then removed.
+A transaction may take many event loop iterations. New flows are in their tables from the start but invisible, and removed flows stay
+visible. The new flows share one `Visibility` object and the removed flows another, and the commit flips both. The flows that are
+then invisible are deleted.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ def finish(steps: Iterable[None]) -> None:
 
 
 class Transaction:
-    """One atomic change to a bridge. While it is paused, other code may change only the flows that it has not touched."""
+    """One atomic change to a bridge. While the transaction is paused, other code may change only the flows that it has not touched."""
 
     def __init__(self, ofproto: Ofproto, bridge: Bridge, now: float) -> None:
         self.ofproto, self.bridge, self.now = ofproto, bridge, now
@@ -69,7 +70,7 @@ class Transaction:
     # Adding and removing flows
 
     def add(self, rule: Rule) -> None:
-        """Add a flow; one with equal match and priority must have been removed before."""
+        """Add a flow. An existing flow with the same match and priority must have been removed before."""
         bridge, rule.visibility = self.bridge, self._coming
         classifier.insert(table_of(bridge, rule.table), rule)
         bridge.by_cookie.setdefault(rule.cookie, {})[rule] = None

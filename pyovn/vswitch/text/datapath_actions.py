@@ -51,12 +51,12 @@ _AROUND_FRAMES = {
     Shape.STRIP_MPLS: "pop_eth,pop_mpls(eth_type=0x6558)",
 }
 _IRREVERSIBLE = (Ct, CtClear, Meter, CheckPktLen)
-"""The actions that cannot be undone, so that a copy of the packet that has them is printed as `clone(…)`."""
+"""The actions that cannot be undone. A `Clone` that contains one of them must be printed as `clone(…)` and not inline."""
 
 
 @dataclass(slots=True)
 class Words:
-    """The context for formatting datapath actions: the switch, and whether ports are printed by name or by number."""
+    """The context for formatting datapath actions: the bridges, and whether ports are printed by name or by number."""
 
     ofproto: Ofproto
     names: bool = False
@@ -73,7 +73,7 @@ class Words:
         return {number: port.name for number, port in self.ofproto.bridges[bridge].ports.items()} if self.names else None
 
     def meter(self, meter: MeterState) -> int:
-        """The number of a meter among those of all bridges."""
+        """The datapath's number of a meter: its position among the meters of all bridges."""
         every = (other for bridge in self.ofproto.bridges.values() for other in bridge.meters.values())
         return next((number for number, other in enumerate(every) if other is meter), 0)
 
@@ -171,7 +171,7 @@ class _Writer:
 
 
 def _outer(old: list[int], new: list[int]) -> tuple[list[int], list[int]]:
-    """Two stacks without the inner entries that they have in common."""
+    """Two stacks of VLAN tags or MPLS labels, without the inner entries that they have in common."""
     while old and new and old[-1] == new[-1]:
         del old[-1], new[-1]
     return old, new

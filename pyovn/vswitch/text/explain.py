@@ -1,6 +1,6 @@
-"""Explains a packet's path in the format of `ofproto/trace`: each look-up with the flow that it hits, and each action.
+"""Explains a packet's path in the format of `ofproto/trace`: each lookup with the flow that it hits, and each action.
 
-It has no side effects. Connections are assumed to be new, unless the caller says otherwise.
+A trace has no side effects. Connections are assumed to be new, unless the caller says otherwise.
 """
 
 from __future__ import annotations

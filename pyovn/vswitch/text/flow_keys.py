@@ -21,7 +21,7 @@ class Form(NamedTuple):
 
 
 class Part(NamedTuple):
-    """One value of a key: its name, and its bits in a slot."""
+    """One value of a flow key attribute, such as `src` of `ipv4(…)`: its name, and its bits in the packet field `at`."""
 
     name: str
     at: int
@@ -118,7 +118,7 @@ _IGNORED = frozenset(("packet_type", "ufid", "pmd", "key32", "nd_ext"))
 
 
 class FlowKey(NamedTuple):
-    """A parsed flow key: values and masks by slot. Values keep the bits outside their masks."""
+    """A parsed flow key: values and masks, keyed by index in `PacketFields`. Values keep the bits outside their masks."""
 
     values: dict[int, int]
     masks: dict[int, int]
@@ -134,7 +134,9 @@ class FlowKey(NamedTuple):
 
 
 def parse_flow_key(text: str, ports: Mapping[str, int] | None = None) -> FlowKey:
-    """Parse a flow key, or a whole line of `dpctl/dump-flows`; ValueError names the part that is wrong. `ports`: port numbers by name."""
+    """Parse a flow key, or a whole line of `dpctl/dump-flows`. `ports` maps port names to numbers. Raises `ValueError`, naming the
+    invalid part.
+    """
     parsed = FlowKey({}, {}, [])
     _read(re.split(r",\s*(?:packets|actions):", text)[0], parsed, ports or {})
     return parsed

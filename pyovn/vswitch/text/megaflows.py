@@ -47,7 +47,8 @@ def match_text(megaflow: Megaflow, words: Words, *, whole: bool = False) -> str:
     parts.append(f"in_port({words.port(point.origin) if point.origin else NO_PORT})")
     parts += map(key, ("skb_mark", "ct_state", "ct_zone", "ct_mark", "ct_label"))
     parts += [key("ct_tuple4" if flow[slot.ETH_TYPE] == ETH_IPV4 else "ct_tuple6")] if flow[slot.CT_NW_PROTO] else []
-    # Open vSwitch reads a key without `eth` as a packet without an Ethernet header, though its dummy datapath prints such keys.
+    # Always print `eth`, because Open vSwitch reads a key without it as a packet without an Ethernet header. Only its dummy datapath
+    # omits `eth`, so do the same for dummy devices.
     parts += [key("eth") or "eth()"] if words.ofproto.underlay is None else ["packet_type(ns=0,id=0)", key("eth")]
     typed = key("eth_type") if flow[slot.ETH_TYPE] != ETH_NONE else "eth_type(0/0xffff)"
     payload = _join([typed, _labels(flow, dict(megaflow.mask)), *map(key, payload_keys(flow))])

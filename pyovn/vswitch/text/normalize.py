@@ -1,4 +1,4 @@
-"""`ovs-dpctl normalize-actions`: datapath actions in a form in which two lists with the same effect are equal."""
+"""`ovs-dpctl normalize-actions`: prints datapath actions in a canonical form, so that two lists with the same effect are equal."""
 
 from __future__ import annotations
 
@@ -10,7 +10,9 @@ from pyovn.vswitch.text.flow_keys import label_text, parse_flow_key, split_outsi
 
 
 def normalize_actions(key: str, actions: str, ports: Mapping[str, int]) -> str:
-    """The actions for a packet with this flow key, grouped by the VLAN tags that it has at each, with adjacent outputs sorted."""
+    """The actions for a packet with this flow key, grouped by the VLAN tags that the packet has at each action, with adjacent outputs
+    sorted.
+    """
     flow = parse_flow_key(key, ports).flow()
     tags = [f"vlan(vid={flow[at] & 0xFFF},pcp={flow[at] >> 13})" for at in TAGS if flow[at]]
     by_tags: dict[tuple[str, ...], list[str]] = {}

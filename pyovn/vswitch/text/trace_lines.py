@@ -41,7 +41,7 @@ def trace_lines(bridge: str, events: Sequence[TraceEvent], words: Words) -> Iter
 
 
 def _followed(events: Sequence[TraceEvent]) -> list[bool]:
-    """For each event, whether another one belongs to the same action list."""
+    """For each trace event, whether a later event belongs to the same action list."""
     is_followed, depths = [], list[int]()
     for event in reversed(events):
         while depths and depths[-1] > event.depth:

@@ -33,7 +33,9 @@ class Arrival:
 
     @cached_property
     def is_steady(self) -> bool:
-        """Whether all these datagrams have the same, short header, so that the result can be cached. GRE may have sequence numbers."""
+        """Whether all datagrams of this tunnel have the same, short header, so that the port lookup can be cached. GRE may have
+        sequence numbers.
+        """
         return self.size <= PREFIX_SIZE and not self.port.kind.is_gre
 
     @cached_property
@@ -43,7 +45,7 @@ class Arrival:
 
 
 PREFIX_SIZE = 16
-"""The length of OVN's tunnel headers; arrivals with longer ones are not cached."""
+"""The length of OVN's tunnel headers. The port lookup for a datagram with a longer header is not cached."""
 MAX_ARRIVALS = 20_000
 
 

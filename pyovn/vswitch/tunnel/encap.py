@@ -85,7 +85,7 @@ def encode_vxlan(key: int, frame: bytes) -> bytes:
 def decode_vxlan(payload: bytes) -> Decapsulated:
     """Parse a VXLAN datagram's payload; TunnelError if it is truncated or has no VNI."""
     if len(payload) < 8 or not payload[0] & 0x08:
-        raise TunnelError("VXLAN: no header with a VNI")
+        raise TunnelError("VXLAN: the header is truncated or lacks the VNI flag")
     return Decapsulated(int.from_bytes(payload[4:7], "big"), payload[8:])
 
 
@@ -108,7 +108,9 @@ def outer_of(config: TunnelConfig, tos: int, ttl: int) -> tuple[int, int]:
 
 
 def source_port(ends: bytes) -> int:
-    """The outer source port. It is the same for all packets of the connection that `ends` identifies, which keeps their order."""
+    """The outer UDP source port. It is the same for all packets of the inner connection that `ends` identifies, so that they stay in
+    order.
+    """
     return FIRST_SOURCE + crc32(ends) % SOURCES
 
 
@@ -191,7 +193,7 @@ def write_fields(flow: PacketFields, got: Decapsulated, *, family: int, remote: 
 
 
 def write_options(flow: PacketFields, got: Decapsulated, mappings: Iterable[TlvMapping]) -> bool:
-    """Write the options to the flow; False if a critical one is unknown (RFC 8926, 3.5)."""
+    """Write Geneve options to a packet's `tun_metadata` fields. Returns False if a critical option is unknown (RFC 8926, 3.5)."""
     by_kind = {(mapping.option_class, mapping.option_type): mapping for mapping in mappings}
     for option_class, option_type, data in got.options:
         mapping = by_kind.get((option_class, option_type))

@@ -44,8 +44,10 @@ class Carried(NamedTuple):
 
 
 def gre_config(kind: str, options: Mapping[str, str]) -> GreConfig:
-    """Parse the options of an interface of type `kind`; values out of range are logged and ignored. No flow can set the fields of
-    ERSPAN, so with `flow` they are 0."""
+    """Parse the GRE and ERSPAN options of an interface of type `kind`. Values out of range are logged and ignored.
+
+    OpenFlow flows cannot set the ERSPAN fields here, so an ERSPAN option with the value `flow` is 0.
+    """
     if "erspan" not in kind:
         keyed = InterfaceOptions.key in options or InterfaceOptions.out_key in options
         return GreConfig(keyed, InterfaceOptions.seq(options), InterfaceOptions.csum(options))
@@ -95,9 +97,9 @@ def _span(config: GreConfig, session: int, now: float) -> bytes:
 
 
 def decode(payload: bytes) -> Carried:
-    """Parse the payload of an IP packet; Malformed if it is truncated, damaged, or has no frame."""
+    """Parse a GRE packet. Raises `Malformed` if it is truncated, has a wrong checksum, or is neither Ethernet nor ERSPAN."""
     if len(payload) < 4:
-        raise Malformed("GRE", "no header")
+        raise Malformed("GRE", "the packet is too short for a header")
     flags, protocol = int.from_bytes(payload[:2], "big"), int.from_bytes(payload[2:4], "big")
     if flags & ~(_SUMMED | _KEYED | _NUMBERED):
         raise Malformed("GRE", f"flags 0x{flags:04x} are unknown")
@@ -110,6 +112,6 @@ def decode(payload: bytes) -> Carried:
         return Carried(key, payload[at:], 0)
     version = payload[at] >> 4 if at < len(payload) else 0
     if ERSPAN.get(version) != protocol:
-        raise Malformed("GRE", f"protocol 0x{protocol:04x} carries no frame")
+        raise Malformed("GRE", f"protocol type 0x{protocol:04x} is unsupported, or does not match the ERSPAN version")
     end = at + (8 if version == 1 else 12)
     return Carried(int.from_bytes(payload[at + 2 : at + 4], "big") & MAX_SESSION, payload[end:], version)

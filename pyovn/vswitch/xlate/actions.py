@@ -58,7 +58,7 @@ def _output(xlate: Xlate, action: act.Output, frame: ActionFrame) -> None:
 
 
 def _reason(frame: ActionFrame) -> int:
-    """The reason for a packet-in. Flows that a bucket resubmits to do not count as part of its group."""
+    """The reason to report in a packet-in. Flows that a group's bucket resubmits to do not count as part of the group."""
     if frame.rule is None or frame.reason not in (PacketInReason.ACTION, PacketInReason.GROUP):
         return frame.reason
     return PacketInReason.ACTION if frame.rule.priority or frame.rule.match.terms else EXPLICIT_MISS
@@ -126,7 +126,7 @@ def _set_field(xlate: Xlate, action: act.SetField, frame: ActionFrame) -> None:
         if action.field.need in (Need.IP, Need.IPV4, Need.IPV6):
             # Match on the protocol too, because it determines which L4 checksum must be updated.
             peek(xlate, slot.NW_PROTO)
-        # A changed packet is mirrored again.
+        # Forget the mirrors that have received the packet, so that the changed packet is mirrored again.
         xlate.mirrored.clear()
     put(xlate, action.field, action.value, action.mask)
 
@@ -173,7 +173,9 @@ def _dec_ttl(xlate: Xlate, action: act.DecTtl, frame: ActionFrame) -> None:
 
 
 def _decrement(xlate: Xlate, at: int, controllers: tuple[int, ...], frame: ActionFrame) -> None:
-    """Decrement the TTL in a slot's last byte. If it expires, the flow's remaining actions are skipped, but not those of its callers."""
+    """Decrement the TTL in the lowest byte of field `at`. If the TTL expires, skip the flow's remaining actions, but not the actions of
+    the flows that resubmitted to it.
+    """
     consult(xlate, at, 0xFF)
     ttl = xlate.flow[at] & 0xFF
     if ttl > 1:
@@ -268,7 +270,7 @@ def _fin_timeout(xlate: Xlate, action: act.FinTimeout, frame: ActionFrame) -> No
 
 @performs(act.CheckPktLarger)
 def _check_pkt_larger(xlate: Xlate, action: act.CheckPktLarger, frame: ActionFrame) -> None:
-    """The packet length is not a matchable field, so recirculate to one of two points: with the result bit set, or cleared."""
+    """The packet length is not a matchable field, so recirculate to one of two states: with the result bit set, or cleared."""
     kept = read_bits(xlate.flow, action.target)
     write(xlate, action.target, 1)
     longer = freeze(xlate)

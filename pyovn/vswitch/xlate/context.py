@@ -1,6 +1,7 @@
 """The state of a packet in the pipeline while a megaflow is made: its fields, which of them were read, and the remaining actions.
 
-Every read of a field is recorded here, except for bits that the pipeline has written itself, which are constants.
+Every read of a field is recorded here, except for bits that the pipeline has written itself, which are constants. A *slot* (`at`) is
+the index of a field in `PacketFields`.
 """
 
 from __future__ import annotations
@@ -42,13 +43,16 @@ MAX_DEPTH: Final = 64
 MAX_RESUBMITS: Final = 4096
 """The limits on the nesting depth and the number of lookups for one packet, which stop loops. A packet that exceeds them is dropped."""
 WIDE, RESUBMITS_PER_COPY, MAX_COPIES = 32, 32, 8192
-"""A flow with more than `WIDE` actions, or a group with that many buckets, copies packets to many ports. On a packet's first visit, each
-action or bucket raises the look-up limit, for at most `MAX_COPIES` actions and buckets in total."""
+"""The extra lookups for floods. A flow with more than `WIDE` actions, or a group with that many buckets, copies packets to many ports.
+
+When a packet first reaches such a flow or group, each action or bucket raises the lookup limit by `RESUBMITS_PER_COPY`, for at most
+`MAX_COPIES` actions and buckets in total.
+"""
 
 _BY_ACTION: Final[int] = PacketInReason.ACTION
 
 MAX_PUSHES = 65536 // 5
-"""The number of registers that fit on Open vSwitch's stack."""
+"""The maximum depth of the `push` stack: the number of register values that fit on Open vSwitch's stack."""
 
 
 class Excess(Enum):
@@ -84,14 +88,14 @@ class ActionFrame:
         """The actions in their prepared form, if they have one (`shortcuts.py`)."""
 
     def nested(self, actions: Actions) -> ActionFrame:
-        """The frame for an action list within one of these actions."""
+        """The `ActionFrame` for an action list that is nested in one of these actions, as in `clone`."""
         frame = ActionFrame(actions, self.table, self.cookie, self.depth + 1, explain_depth=self.explain_depth, reason=self.reason)
         frame.rule = self.rule
         return frame
 
 
 class Hit(NamedTuple):
-    """A trace event for a table lookup, with the flow that matched. `otherwise` is printed if none did."""
+    """A trace event for a table lookup, with the flow that matched. `otherwise` is printed if no flow matched."""
 
     depth: int
     table: int
@@ -137,9 +141,9 @@ class Xlate:
         self.wildcards = _always_matched(self.flow)
         self.frames = [ActionFrame(todo.actions, todo.table, todo.cookie, todo.depth, reason=todo.reason) for todo in state.todo]
         self.pending: dict[int, int] = {}
-        """The written header bits, by slot, for which `commit` has not emitted a `SetFields` action yet."""
+        """The written header bits, keyed by field index, for which `commit` has not emitted a `SetFields` action yet."""
         self.tunnel = {at: mask for at, _, mask in state.tunnel}
-        """The written bits of tunnel fields, by slot."""
+        """The written bits of tunnel fields, keyed by field index."""
         self.stack = list(state.stack)
         """The stack of the `push` and `pop` actions, as (value, width in bits)."""
         self.action_set = list(state.action_set)
@@ -149,7 +153,7 @@ class Xlate:
         self.budget = MAX_RESUBMITS
         """The number of look-ups that are still allowed."""
         self.copiers: dict[object, int] = {}
-        """The wide flows and groups that have added to the budget, with their numbers of copies."""
+        """The flooding flows and groups that have raised `budget` (see `allow_copies`), each with its number of packet copies."""
         self.may_be_translated = False
         """Whether NAT in this pass may have given the packet other addresses and ports than `flow` has."""
         self.failed: Excess | None = None
@@ -176,7 +180,7 @@ class Xlate:
 
 
 def _always_matched(flow: PacketFields) -> Masks:
-    """The bits that every megaflow matches, because the meaning of other slots depends on them."""
+    """The bits that every megaflow matches, because the meaning of other fields depends on them."""
     masks = [0] * slot.SLOTS
     masks[slot.ETH_TYPE] = 0xFFFF
     if flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
@@ -201,7 +205,7 @@ def _constants(tracked: bool, tunnelled: bool) -> Masks:
 
 
 def consult(xlate: Xlate, at: int, mask: int) -> None:
-    """Record that these bits of a slot were read."""
+    """Record that translation has read the bits `mask` of field `at`, so that the megaflow matches them."""
     xlate.wildcards[at] |= mask & ~xlate.known[at]
 
 
@@ -213,7 +217,7 @@ def consult_bits(xlate: Xlate, bits: int) -> None:
 
 
 def peek(xlate: Xlate, at: int) -> int:
-    """Read a whole slot, and add it to the megaflow's mask."""
+    """Read the whole field `at`, and add it to the megaflow's mask."""
     consult(xlate, at, -1)
     return xlate.flow[at]
 
@@ -223,7 +227,8 @@ def read(xlate: Xlate, source: Subfield) -> int:
     entry, offset = source.field, source.offset
     at, ones = entry.slot, (1 << source.bits) - 1
     if entry.parts > 1:
-        # Only registers span several slots, and reading a register adds no bits to the megaflow's mask.
+        # Skip the mask: only registers span several entries of `PacketFields`, and reading a register adds no bits to the megaflow's
+        # mask.
         return read_bits(xlate.flow, source)
     consult(xlate, at, (ones << offset & entry.full) << entry.shift)
     value = xlate.flow[at]
@@ -245,7 +250,7 @@ def put(xlate: Xlate, entry: Field, value: int, mask: int) -> None:
 
 
 def parts_of(entry: Field, value: int, mask: int) -> list[tuple[int, int, int]]:
-    """Split a masked write to a field into (slot, value, mask) triples. A value may have bits outside its mask."""
+    """Split a masked write to a field into (index in `PacketFields`, value, mask) triples. A value may have bits outside its mask."""
     first, count = entry.slot, entry.parts
     if first in _PORTS:
         value &= 0xFFFF
@@ -261,7 +266,9 @@ def parts_of(entry: Field, value: int, mask: int) -> list[tuple[int, int, int]]:
 
 
 def store(xlate: Xlate, at: int, value: int, mask: int) -> None:
-    """Set the bits of a slot under `mask` to a constant. Bits of headers count as read, so that a megaflow knows what it changes."""
+    """Set the bits of field `at` under `mask` to a constant. Written header bits also count as read, so that the megaflow knows their
+    old values.
+    """
     if at in _HEADER_SLOTS:
         consult(xlate, at, mask)
     xlate.flow[at] = xlate.flow[at] & ~mask | value & mask
@@ -283,7 +290,7 @@ def commit(xlate: Xlate) -> None:
 
 
 def userspace(xlate: Xlate, action: Userspace) -> None:
-    """Add an action that passes the packet to the daemon."""
+    """Add an action that passes the packet from the datapath to ovs-vswitchd."""
     commit(xlate)
     xlate.actions.append(with_userdata(xlate.ofproto, action))
 
@@ -455,7 +462,7 @@ def _know(known: Masks, slots: Iterable[int]) -> None:
 
 
 _PORTS: Final = (slot.IN_PORT, slot.ACTSET_OUTPUT)
-"""The slots that hold 16-bit port numbers, even when accessed through a 32-bit field."""
+"""The fields that hold 16-bit port numbers, even when accessed through a 32-bit OpenFlow field."""
 _CONNECTION = slice(slot.CT_STATE, slot.CT_TP_DST + 1)
 _NO_CONNECTION, _KNOWN_CONNECTION = ((bits,) * (_CONNECTION.stop - _CONNECTION.start) for bits in (0, -1))
 

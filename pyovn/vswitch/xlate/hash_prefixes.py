@@ -11,7 +11,9 @@ from functools import lru_cache
 from itertools import accumulate
 
 MAX_BLOCKS, MAX_EXTRA_BITS = 16, 6
-"""Shares get up to `MAX_EXTRA_BITS` extra bits of precision, unless that needs more than `MAX_BLOCKS` blocks and more than before."""
+"""The buckets' shares get up to `MAX_EXTRA_BITS` extra bits of precision, as long as that needs no more prefixes than `MAX_BLOCKS`, or
+than the least precise division needs.
+"""
 
 
 def choose(weights: tuple[int, ...], dp_hash: int) -> tuple[int, int]:

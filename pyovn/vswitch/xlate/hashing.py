@@ -1,4 +1,4 @@
-"""Packet hashes, which choose one of several paths so that all packets of a connection take the same."""
+"""Packet hashes, which choose one of several paths so that all packets of a connection take the same path."""
 
 from __future__ import annotations
 

@@ -27,7 +27,10 @@ def to_protocol(xlate: Xlate, port: BridgePort) -> bool:
 
 
 def _protocol(xlate: Xlate, port: BridgePort) -> str:
-    """The protocol of the port that a packet belongs to, if any. All megaflows match on the Ethernet type, so testing it narrows none."""
+    """The link protocol of the port that a packet belongs to ("lacp", "stp" or "bfd"), or an empty string.
+
+    The Ethernet type is read without being recorded, because all megaflows match on it anyway.
+    """
     eth_type = xlate.flow[slot.ETH_TYPE]
     if port.lacp_enabled is not None and eth_type == lacp.TYPE and _is_sent_to(xlate, lacp.ADDRESS):
         return "lacp"
@@ -42,7 +45,9 @@ def _is_sent_to(xlate: Xlate, address: int) -> bool:
 
 
 def is_discarded(xlate: Xlate, port: BridgePort) -> bool:
-    """Whether a spanning tree keeps the packet from the tables. A port that is learning still learns its source."""
+    """Whether the input port's spanning tree state discards the packet before the flow tables. A port in the learning state still
+    learns the source address.
+    """
     if port.stp_state is State.LEARNING:
         normal.learn_source(xlate, port)
     if port.is_blocked:

@@ -1,4 +1,4 @@
-"""Tunnels over the switch's own underlay: adds outer headers, and finds packets that reach a tunnel endpoint.
+"""Native tunnels, over the underlay that ovs-vswitchd simulates: adds outer headers, and finds packets that reach a tunnel endpoint.
 
 Only dummy devices use this. Otherwise the kernel's network sends and receives tunnel packets, and datapath actions do not show outer
 headers.
@@ -38,7 +38,7 @@ class Pushed(NamedTuple):
 
 
 def is_native(ofproto: Ofproto) -> bool:
-    """Whether the switch itself sends the outer packets and can show their headers."""
+    """Whether ovs-vswitchd itself builds the outer packets of tunnels, and so can show their headers."""
     return ofproto.underlay is not None and ofproto.underlay.carries_tunnels
 
 
@@ -105,7 +105,9 @@ def erspan_text(config: gre.GreConfig, session: str = "") -> str:
 
 
 def popped(ofproto: Ofproto, device: BridgePort, read: Callable[[int], int]) -> BridgePort | None:
-    """The tunnel port for a packet that is sent to a device with an address of the underlay; `read` returns a slot of its flow."""
+    """The tunnel port that decapsulates a packet sent to `device`, if the packet is for a local tunnel endpoint. `read` returns a field
+    of the packet by its index.
+    """
     underlay, kind = ofproto.underlay, read(slot.ETH_TYPE)
     if underlay is None or not underlay.ports or kind not in (ETH_IPV4, ETH_IPV6) or not underlays.has_address(underlay, device.name):
         return None

@@ -55,7 +55,7 @@ def outer_tag(xlate: Xlate) -> int:
 
 
 def _learn_source(xlate: Xlate, in_port: BridgePort, vlan: int) -> bool:
-    """Learn the source address; False for a duplicate that a bond received."""
+    """Learn the source address. Returns False if the packet must be dropped as a duplicate that a bond received."""
     source = peek(xlate, slot.ETH_SRC)
     if in_port in xlate.bridge.bonds and not _admits(xlate, in_port, vlan, source):
         remark(xlate, "bonding refused admissibility, dropping")
@@ -70,7 +70,8 @@ def _learn_source(xlate: Xlate, in_port: BridgePort, vlan: int) -> bool:
 def _admits(xlate: Xlate, port: BridgePort, vlan: int, source: int) -> bool:
     """Whether to accept a packet from a bond member.
 
-    Without LACP, the upstream switch may flood a packet to several members, or reflect the bond's own packets. Such copies are dropped.
+    Without LACP, the physical switch may flood a packet to several members, or reflect the bond's own packets. Such copies are
+    dropped.
     """
     bond = xlate.bridge.bonds[port]
     if bond.is_negotiated:
@@ -118,7 +119,7 @@ def whole_ports(bridge: Bridge) -> list[BridgePort]:
 
 
 def _whole(bridge: Bridge, port: BridgePort) -> BridgePort:
-    """The port that represents a member's bond; other ports represent themselves."""
+    """For a bond member, the port that represents its bond. Any other port is returned unchanged."""
     return bridge.bonds[port].first if port in bridge.bonds else port
 
 

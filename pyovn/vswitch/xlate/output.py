@@ -129,7 +129,7 @@ def _mirror_output(xlate: Xlate, port: BridgePort) -> None:
 
 
 def _mark(xlate: Xlate, dscp: int) -> int | None:
-    """Set the DSCP of an IP packet; returns its previous type of service, None if it has none."""
+    """Set the DSCP of an IP packet, and return its previous type of service. Returns None if the packet is not IP."""
     if peek(xlate, slot.ETH_TYPE) not in (ETH_IPV4, ETH_IPV6):
         return None
     consult(xlate, slot.NW_TOS, _DSCP)
@@ -147,7 +147,7 @@ def arrive(xlate: Xlate) -> None:
 
 
 def _mirror(xlate: Xlate, mirror: Mirror, where: BridgePort) -> None:
-    """Send a copy to a mirror; each mirror gets one per packet."""
+    """Send a copy of the packet to a mirror, unless that mirror has already received it."""
     depend(xlate, ports_of(xlate.bridge))
     vlan = where.vlan.vlan_of(normal.outer_tag(xlate))
     if mirror.uuid in xlate.mirrored or vlan is None or (mirror.vlans and vlan not in mirror.vlans):
@@ -199,7 +199,7 @@ def _through_patch(xlate: Xlate, port: BridgePort) -> None:
         if not is_discarded(xlate, peer):
             arrive(xlate)
             run_apart(xlate, ActionFrame(FROM_THE_START[0].actions, depth=depth, explain_depth=xlate.explain_depth + 1))
-    # A limit that the peer's bridge has exceeded ends only its own actions, as in Open vSwitch.
+    # Clear the failure: as in Open vSwitch, a limit that is exceeded in the peer's bridge ends only that bridge's actions.
     xlate.mirrored, xlate.failed = mirrored, None
 
 
@@ -256,7 +256,9 @@ def _normal(xlate: Xlate) -> None:
 
 
 def _leave_tagged(xlate: Xlate, port: BridgePort, vlan: int, source: VlanConfig, max_len: int = 0) -> None:
-    """Send with or without a tag, depending on the VLAN modes of the port and of the packet's source, without changing the packet."""
+    """Output with or without a VLAN tag, depending on the VLAN modes of the output port and the input port. Later actions see the
+    packet unchanged.
+    """
     config, outer = port.vlan, normal.outer_tag(xlate)
     has_tag = bool(outer) and not source.is_qinq
     if config.mode == "access" or (config.is_qinq and config.cvlans):

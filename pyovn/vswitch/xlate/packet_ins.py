@@ -16,7 +16,7 @@ from pyovn.vswitch.model.frozen_state import FrozenState, head_of, is_tunnel, th
 from pyovn.vswitch.model.ofproto import Ofproto
 
 _CONTINUATION = bytes.fromhex("8100 0010 00000000")
-"""The header of a property of 64 bits, with a type that Open vSwitch's tools skip. A recirculation id follows."""
+"""The start of a packet-in's continuation: a 64-bit property with a type that Open vSwitch's tools skip. A recirculation id follows."""
 
 _METADATA_SLOTS = (
     slot.IN_PORT, slot.METADATA, slot.PKT_MARK, *range(slot.TUN_ID, slot.TUN_FLAGS + 1), slot.TUN_GBP_ID, slot.TUN_GBP_FLAGS,

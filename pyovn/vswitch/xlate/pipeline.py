@@ -155,7 +155,7 @@ def _as_tables_see(xlate: Xlate, in_port: int) -> PacketFields:
 
 
 def _clauses(table: OpenFlowTable, rule: Rule | None, flow: PacketFields) -> Iterator[str]:
-    """The matches by which a packet fulfills the conjunctive match of a flow."""
+    """The matches of the clause flows through which a packet satisfies a flow's conjunctive match, as text for traces."""
     conj_id = rule.match.at(slot.CONJ_ID) if rule else 0
     for part in classifier.every_rule(table) if conj_id else ():
         if any(clause.conj_id == conj_id for clause in part.conjunctions) and part.match.matches(flow):

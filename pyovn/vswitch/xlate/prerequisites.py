@@ -1,6 +1,6 @@
 """Checks whether a packet in the pipeline has the header that a field belongs to.
 
-Protocols share slots, so an action on a field that the packet lacks would change another field. A flow's match normally rules that out,
+Protocols share storage in `PacketFields`, so an action on a missing field would change another. A flow's match normally rules that out,
 but group buckets, packet-outs and OpenFlow 1.0 actions can be applied to any packet.
 """
 

@@ -14,9 +14,9 @@ from pyovn.vswitch.sampling.observers import OBSERVED
 from pyovn.vswitch.xlate.context import Xlate, consult, depend, peek, read, userspace
 
 TRAIL = 24
-"""The number of most recently matched flows that a sample records, which is enough to find the flow that decided its fate."""
+"""The number of most recently matched flows that a sample records. It is enough to find the flow that dropped or forwarded the packet."""
 COLLECTORS = ("", "collectors")
-"""The dependency on which collector sets have an exporter."""
+"""The dependency key for the collector sets that have an exporter."""
 _SOURCE_BITS = {ETH_IPV4: (slot.NW_SRC, 0x071F), ETH_IPV6: (slot.IPV6_SRC, 0xFF)}
 """The source address bits that distinguish senders. They are few, because a spoofed flood creates a megaflow for each value."""
 _EGRESS = 2
@@ -51,14 +51,14 @@ def observe(xlate: Xlate) -> None:
     port = xlate.origin.name if xlate.origin else ""
     trail = tuple((rule.table, rule.cookie, rule.match.at(slot.METADATA)) for rule in xlate.rules[-TRAIL:])
     taken = with_userdata(xlate.ofproto, Sample(1.0, Observed(fate, port, "".join(outputs[:1]), trail, zones)))
-    # OVN has the sender's logical datapath and port in these fields.
+    # Identify the sender behind a tunnel by `metadata` and reg14, in which OVN keeps the logical datapath and input port.
     sender = (xlate.flow[slot.METADATA], xlate.flow[slot.REG0 + 14]) if xlate.origin and xlate.origin.tunnel else ()
     is_drop = fate not in (Fate.NEW, Fate.GOES_ON)
     xlate.actions.insert(0, dp.Clone((*observers.limits(port, sender, _source(xlate) if is_drop else None, is_drop=is_drop), taken)))
 
 
 def _source(xlate: Xlate) -> int | None:
-    """Some bits of the source address; None if the packet is not IP."""
+    """The bits of the source address that select a sender's meter; None if the packet is not IP."""
     if xlate.flow[slot.ETH_TYPE] not in _SOURCE_BITS:
         return None
     at, mask = _SOURCE_BITS[xlate.flow[slot.ETH_TYPE]]

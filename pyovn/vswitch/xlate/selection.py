@@ -90,10 +90,10 @@ def _needs_hash(xlate: Xlate, group: GroupMod) -> bool:
 
 
 def _datapath_choice(xlate: Xlate, group: GroupMod) -> Choice | None:
-    """The `Choice` that lets the datapath select the bucket for a connection's first packet; None if the daemon must choose.
+    """The `Choice` that lets the datapath select the bucket for a connection's first packet; None if translation must choose.
 
-    Each new connection would otherwise cause a miss. For later packets, a megaflow of their own is cheaper. A trace always shows the
-    daemon's choice.
+    Without it, each new connection would cause a miss. For the later packets of a connection, a megaflow of their own is cheaper. A
+    trace always lets translation choose.
     """
     if not (group.type is GroupType.SELECT and group.selection_fields and xlate.ofproto.datapath.chooses_buckets):
         return None
@@ -121,7 +121,7 @@ def _chosen(xlate: Xlate, group: GroupMod) -> Sequence[Bucket]:
 
 
 def _is_live(xlate: Xlate, bucket: Bucket, seen: set[int]) -> bool:
-    """A bucket is live if its watched port is, or a bucket of its watched group, or if it watches nothing."""
+    """Whether a bucket is live: its watched port is live, its watched group has a live bucket, or it watches nothing."""
     if bucket.watch_port != ports.NONE and _is_up(xlate, bucket.watch_port):
         return True
     if bucket.watch_group == ANY_GROUP:

@@ -1,7 +1,8 @@
 """Prepared forms of the actions that OVN's flows use most: loading and moving registers, `resubmit` and `clone`.
 
-A flow's actions are prepared when a packet first hits it. They then give the same result as `actions.py`, which traces use and which the
-tests compare them with. Most flows only load registers and go on to the next table: `resubmit` follows a chain of these in one loop.
+A flow's actions are prepared when a packet first hits the flow. The prepared forms give the same result as `actions.py`; traces use
+`actions.py`, and the tests compare the two. Most flows only load registers and resubmit to the next table, so `resubmit` follows a
+chain of such flows in one loop.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ _VARIED_SLOTS = (
     slot.ND_TARGET, *range(slot.CT_NW_SRC, slot.CT_TP_DST + 1),
 )  # fmt: skip
 _VARIED_BITS = packed((at, ~(1 << 40) if at == slot.ETH_SRC else -1) for at in _VARIED_SLOTS)
-"""The bits that vary too much between packets for caching, so that a lookup that reads one ends a segment."""
+"""The bits that vary too much between packets for caching. A lookup that reads one of them ends a cached run of lookups (`Segment`)."""
 _MAX_CHAIN = 256
 """Maximum number of look-ups in a chain: each goes to a later table, and table IDs have 8 bits."""
 
@@ -40,7 +41,7 @@ class Loads(NamedTuple):
     """A merged sequence of constant loads into registers."""
 
     slots: tuple[tuple[int, int, int], ...]
-    """The loads as (slot, mask of the bits to keep, new value of the other bits)."""
+    """The loads as (field index, mask of the bits to keep, new value of the other bits)."""
     writes: tuple[int, ...]
     """The same loads in the format of `Megaflow.writes`."""
 
@@ -115,7 +116,9 @@ def _follow_chain(xlate: Xlate, number: int) -> tuple[Rule | None, int]:
 
 
 def _record(xlate: Xlate, start: Partition) -> Segment:
-    """Compute and cache the packet's segment, without changing the packet. The common partition gets no segments."""
+    """Compute and cache the packet's run of lookups from partition `start`, without changing the packet. Nothing is cached for the
+    common partition.
+    """
     if start.metadata is None:
         return Segment((), (), None, 0, start, None)
     flow, partition, last, bits = xlate.flow.copy(), start, None, 0
@@ -207,13 +210,13 @@ def _add_load(slots: dict[int, tuple[int, int]], at: int, value: int, mask: int)
 
 
 def _as_loads(slots: dict[int, tuple[int, int]]) -> Loads:
-    # Omit registers that are cleared, because `datapath/overlap.py` always assumes that a slot may have been 0.
+    # Omit registers that are cleared, because `datapath/overlap.py` always assumes that a field may have been 0.
     writes = [(at, value if mask == WIDTHS[at] else UNKNOWN) for at, (value, mask) in slots.items() if value or mask != WIDTHS[at]]
     return Loads(tuple((at, ~mask, value) for at, (value, mask) in slots.items()), tuple(word for write in writes for word in write))
 
 
 def _in_one_register(bits: Subfield) -> tuple[int, int, int] | None:
-    """The slot, mask and offset of some bits, if they are part of one register."""
+    """The field index, mask and offset of a subfield; None unless it lies within one register."""
     (at, _, mask), *others = parts_of(bits.field, 0, bits.mask)
     return (at, mask, (mask & -mask).bit_length() - 1) if at in _REGISTERS and not others else None
 

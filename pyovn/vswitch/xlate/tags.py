@@ -16,7 +16,7 @@ VLAN_TYPES = (ETH_VLAN, ETH_QINQ)
 
 
 def reshaped(flow: PacketFields, op: Reshape) -> dict[int, int]:
-    """The slots of tags, labels and Ethernet type that an operation changes, with their new values."""
+    """The VLAN, MPLS and Ethernet type fields that a push or pop changes, with their new values, keyed by field index."""
     if op.shape is Shape.PUSH_VLAN:
         return dict(zip(TAGS, (slot.VLAN_PRESENT, flow[slot.VLAN_TCI])))
     if op.shape is Shape.POP_VLAN:
@@ -67,7 +67,7 @@ def pop_vlan(xlate: Xlate) -> bool:
 
 
 def push_mpls(xlate: Xlate, eth_type: int) -> None:
-    """Add a label, which hides the headers behind it."""
+    """Push an MPLS label, which hides the headers behind it."""
     for at, _ in zip(LABELS, labels_of(xlate.flow)):
         peek(xlate, at)
     if xlate.flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
@@ -107,7 +107,9 @@ def encap(xlate: Xlate, packet_type: int) -> bool:
 
 
 def decap(xlate: Xlate, packet_type: int) -> bool:
-    """Remove an Ethernet header without tags, or a label before a packet of this type; False if there is neither."""
+    """Remove an untagged Ethernet header, or the MPLS label in front of a packet of type `packet_type`. Returns False if the packet has
+    neither.
+    """
     eth_type = xlate.flow[slot.ETH_TYPE]
     if xlate.flow[slot.PACKET_TYPE] == act.ETHERNET:
         for at in (slot.ETH_SRC, slot.ETH_DST):

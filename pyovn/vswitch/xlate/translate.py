@@ -30,7 +30,7 @@ DROPS = {
 
 
 def translate(ofproto: Ofproto, point: RecircPoint, flow: PacketFields, *, explain: bool = False) -> tuple[Megaflow, Xlate]:
-    """The megaflow for a packet at a point, and the translation's final state. Nothing is learned or counted."""
+    """The megaflow for a packet at a recirculation point, and the translation's final state. Nothing is learned or counted."""
     TRANSLATIONS.count += 1
     xlate = Xlate(ofproto, point.state, flow, explain=explain)
     xlate.origin = point.origin

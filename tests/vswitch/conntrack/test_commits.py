@@ -61,7 +61,7 @@ def test_packets_beyond_a_zones_limit_are_dropped_until_there_is_room(rules):
     assert len(sources(board, datagrams([3000, 3001]))) == 2
 
 
-def test_no_fragment_leaves_if_the_commit_fails():
+def test_no_fragment_is_forwarded_if_the_commit_fails():
     board = make("ip actions=ct(commit,zone=1,nat(src=10.0.0.9:5000)),2")
 
     def fragments(port):
@@ -91,7 +91,7 @@ def test_nat_uses_every_tuple_of_its_range(addresses, tuples, flag):
 @pytest.mark.parametrize("first", [SERVER, OTHER_VIP])
 @pytest.mark.parametrize("protocol", ["tcp", "udp", "icmp"])
 @pytest.mark.parametrize(("family", "match", "backend"), [(4, "ip", "10.0.0.2:80"), (6, "ipv6", "[fc00::2]:80")])
-def test_colliding_source_port_is_translated_too(family, match, backend, protocol, first):
+def test_dnat_also_translates_the_source_port_if_the_reply_tuple_collides(family, match, backend, protocol, first):
     board = make(
         f"in_port=1,{match} actions=ct(commit,zone=1,nat(dst={backend}),table=1)",
         f"in_port=2,{match} actions=ct(zone=1,nat,table=1)",

@@ -60,7 +60,7 @@ def answer(family: int, out: bytes) -> bytes:
 @pytest.mark.parametrize("kind", TRANSLATIONS)
 @pytest.mark.parametrize("is_second", [False, True])
 def test_icmp_error_payload_is_translated_back(is_second: bool, kind: str, family: int, protocol: str, quoted: int) -> None:
-    """With `is_second`, another client has first used the same port or identifier, and may have the same address after NAT."""
+    """With `is_second`, another client has used the same port or ICMP identifier before, and may have the same address after NAT."""
     board, header = translating(kind), HEADER[family]
     if is_second:
         board.send("p1", begin(family, protocol, OTHER))

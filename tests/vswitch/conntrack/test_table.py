@@ -54,20 +54,20 @@ def answer(flags: int, seq: int = 2) -> bytes:
 HANDSHAKE = [Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(ACK), "est")]
 SEQUENCES: dict[str, list[Step]] = {
     "udp": [Step(OUT, "new"), Step(OUT, "new"), Step(BACK, "est rpl"), Step(OUT, "est"), Step(BACK, "est rpl")],
-    "nothing is remembered without a commit": [Step(OUT, "new", commit=False), Step(BACK, "new", commit=False)],
+    "no connection is stored without a commit": [Step(OUT, "new", commit=False), Step(BACK, "new", commit=False)],
     "an unanswered connection ends": [Step(OUT, "new"), Step(BACK, "new", at=30.0)],
     "each packet renews an answered connection": [
         Step(OUT, "new"), Step(BACK, "est rpl", at=1.0), Step(OUT, "est", at=30.0), Step(OUT, "est", at=149.0), Step(OUT, "new", at=269.0),
     ],
-    "a query and its answer are no stream": [Step(OUT, "new"), Step(BACK, "est rpl", at=1.0), Step(BACK, "new", at=31.0)],
-    "other protocols stay for ten minutes": [Step(TUNNEL, "new"), Step(TUNNEL_BACK, "est rpl", at=599.0), Step(TUNNEL, "new", at=1199.0)],
+    "a single UDP query and answer keep the short timeout": [Step(OUT, "new"), Step(BACK, "est rpl", at=1.0), Step(BACK, "new", at=31.0)],
+    "other protocols last ten minutes": [Step(TUNNEL, "new"), Step(TUNNEL_BACK, "est rpl", at=599.0), Step(TUNNEL, "new", at=1199.0)],
     "ping": [Step(PING, "new"), Step(PONG, "est rpl"), Step(PING, "est")],
     "an echo reply starts no connection": [Step(PONG, "inv")],
     "tcp": [
         Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(answer(ACK), "est rpl"),
         Step(segment(FIN | ACK), "est"), Step(answer(FIN | ACK), "est rpl"), Step(segment(ACK), "est"),
     ],
-    "a connection stays for five days": [
+    "an established TCP connection lasts five days": [
         Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(answer(ACK), "est rpl", at=431000.0),
     ],
     "a tuple is reused after a close": [
@@ -75,7 +75,7 @@ SEQUENCES: dict[str, list[Step]] = {
         Step(answer(FIN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(segment(SYN), "new"),
     ],
     "a refused connection ends at once": [Step(segment(SYN), "new"), Step(answer(RST | ACK), "est rpl"), Step(answer(RST | ACK), "inv")],
-    "picked up in the middle": [Step(segment(ACK), "new"), Step(answer(ACK), "est rpl")],
+    "a TCP connection is picked up in midstream": [Step(segment(ACK), "new"), Step(answer(ACK), "est rpl")],
     "a retransmitted SYN": [Step(segment(SYN), "new"), Step(segment(SYN), "new"), Step(segment(ACK), "inv")],
     "simultaneous open": [Step(segment(SYN), "new"), Step(answer(SYN), "est rpl"), Step(segment(SYN | ACK), "est")],
     "a SYN-ACK without a SYN": [Step(answer(SYN | ACK), "inv")],
@@ -83,7 +83,7 @@ SEQUENCES: dict[str, list[Step]] = {
     "a protocol without ports": [Step(TUNNEL, "new"), Step(ipv4(B, A, 50, b""), "new"), Step(TUNNEL_BACK, "est rpl"), Step(TUNNEL, "est")],
     "not IP": [Step(b"\2" * 12 + b"\x08\x06" + bytes(28), "inv")],
     "port 0": [Step(udp(A, B, 0, 53), "new")],
-    "a stray reset is forgotten": [
+    "a reset with an inexact number does not end the connection": [
         *HANDSHAKE, Step(answer(RST, seq=999), "est rpl"), Step(answer(ACK), "est rpl", at=200.0), Step(segment(ACK), "est", at=450.0),
     ],
     "a reset with the right number ends the connection": [*HANDSHAKE, Step(answer(RST), "est rpl"), Step(segment(ACK), "new", at=10.0)],
@@ -170,7 +170,7 @@ def test_nat_of_a_protocol_without_ports_changes_only_addresses(want: Nat) -> No
     assert names(pass_through(tracker, error, None, commit=False).flow[slot.CT_STATE]) == "rel rpl"
 
 
-def test_two_clients_behind_one_address_get_two_ports() -> None:
+def test_snat_gives_two_clients_with_the_same_port_different_ports() -> None:
     tracker = Conntrack()
     first = ends(pass_through(tracker, udp(A, B, 1000, 53), Nat("src", number(C))))
     second = ends(pass_through(tracker, udp("10.0.0.7", B, 1000, 53), Nat("src", number(C))))
@@ -192,7 +192,7 @@ def test_icmp_error_is_related_to_the_quoted_connection() -> None:
     assert names(pass_through(tracker, stranger, None, commit=False).flow[slot.CT_STATE]) == "inv"
 
 
-def test_masked_marks_and_labels_persist() -> None:
+def test_masked_writes_to_mark_and_label_persist_for_later_packets() -> None:
     tracker = Conntrack()
     for how in (Ct(5, True, mark=(0xFF, 0xFF)), Ct(5, True, mark=(0, 0x0F), label=(1 << 100, 1 << 100))):
         ct.track(tracker, Packet(OUT), how, 0.0)
@@ -228,7 +228,7 @@ def test_a_packet_that_passes_a_zone_twice_is_tracked_once() -> None:
 
 
 @pytest.mark.parametrize("want", [Nat("src", number(C)), Nat("src", number(C), 0, 4000, 5000), Nat("src", number(C), number(C) + 99)])
-def test_a_source_keeps_its_translation_for_all_destinations(want: Nat) -> None:
+def test_snat_gives_a_source_the_same_translation_for_all_destinations(want: Nat) -> None:
     tracker = Conntrack()
     pass_through(tracker, udp("10.0.0.7", B, 1000, 53), want)
     assert len({ends(pass_through(tracker, udp(A, f"10.0.0.{host}", 1000, 53), want))[:2] for host in range(2, 20)}) == 1

@@ -46,7 +46,7 @@ WRONG = {
 
 @pytest.mark.parametrize("family", [4, 6])
 @pytest.mark.parametrize("what", WRONG)
-def test_only_a_strict_connection_rejects_segments_outside_its_windows(family: int, what: str) -> None:
+def test_segments_outside_the_window_are_invalid_only_with_sequence_checking(family: int, what: str) -> None:
     flags, seq, ack, size = WRONG[what]
     wrong = tcp(family, 1, 2, PORTS, flags, seq=seq, ack=ack, size=size)
     tracker = connected(family, checks_sequence=True)
@@ -56,11 +56,11 @@ def test_only_a_strict_connection_rejects_segments_outside_its_windows(family: i
     assert ct_state_of(connected(family), wrong) & ESTABLISHED
 
 
-def test_strict_connection_accepts_an_ack_slightly_ahead_of_the_data() -> None:
+def test_sequence_checking_accepts_an_ack_slightly_ahead_of_the_data() -> None:
     assert ct_state_of(connected(4, checks_sequence=True), tcp(4, 1, 2, PORTS, ACK, seq=NEXT, ack=THEIRS + 9)) & ESTABLISHED
 
 
-def test_handshake_numbers_are_checked_even_when_not_strict() -> None:
+def test_handshake_numbers_are_checked_even_without_sequence_checking() -> None:
     tracker = Conntrack()
     ct_state_of(tracker, tcp(4, 1, 2, PORTS, SYN, seq=1000, ack=0))
     assert ct_state_of(tracker, tcp(4, 2, 1, BACK, SYN | ACK, seq=THEIRS, ack=2000)) & INVALID

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.slow
 
 
 def session(host):
-    """Connect to the management socket of br0, and read the header of the switch's hello message."""
+    """Connect to the management socket of br0, and read the header of its OpenFlow hello message."""
     connection = socket.socket(socket.AF_UNIX)
     connection.settimeout(PATIENCE_S)
     connection.connect(str(host.folder / "br0.mgmt"))

@@ -19,7 +19,7 @@ FRAME = "50540000000a50540000000908004500001c00000000401166d20a0000010a000002000
 
 
 class Host(Place):
-    """A database and a switch with dummy devices."""
+    """An ovsdb-server and an ovs-vswitchd with dummy devices."""
 
     def boot(self) -> None:
         """Start ovsdb-server and ovs-vswitchd."""
@@ -31,13 +31,13 @@ class Host(Place):
         assert self.start(SWITCH, "--enable-dummy=system").returncode == 0
 
     def vsctl(self, *words: str) -> str:
-        """Run ovs-vsctl, which returns after the switch has applied the change."""
+        """Run ovs-vsctl, which returns after ovs-vswitchd has applied the change."""
         done = self.run("ovs-vsctl", "--timeout=120", *words)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
     def ask(self, *words: str) -> str:
-        """Run an ovs-appctl command on the switch, and return its output."""
+        """Run an ovs-appctl command on ovs-vswitchd, and return its output."""
         return self.appctl(*words, target=SWITCH)
 
     def seen(self, capture: str) -> list[str]:
@@ -66,7 +66,7 @@ def test_tunnel_connects_dummy_hosts(hosts: list[Host]) -> None:
         host.vsctl("add-br", "inner", "--", "add-port", "inner", "tunnel", "--", "set", "Interface", "tunnel", *tunnel)
         host.vsctl("add-port", "inner", "vm", "--", "set", "Interface", "vm", "options:tx_pcap=vm.pcap", "options:rxq_pcap=sent.pcap")
     eventually(lambda: hosts[1].ask("netdev-dummy/conn-state", "wire") == "wire: connected\n")
-    # The other host's MAC address is unknown, so the first packet only triggers ARP, and later ones go through.
+    # The other host's MAC address is unknown, so the first packet only triggers ARP. Send a second packet, which goes through.
     hosts[0].ask("netdev-dummy/receive", "vm", FRAME)
     eventually(lambda: "192.0.2.2" in hosts[0].ask("tnl/neigh/show"))
     hosts[0].ask("netdev-dummy/receive", "vm", FRAME)

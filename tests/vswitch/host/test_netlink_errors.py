@@ -1,4 +1,4 @@
-"""Netlink errors do not crash the daemon, and temporary ones have no lasting effect. A mock socket replaces the kernel module."""
+"""Netlink errors do not crash ovs-vswitchd, and temporary errors have no lasting effect. A mock socket replaces the kernel module."""
 
 import errno
 import os
@@ -65,7 +65,7 @@ def test_failed_deletion_is_repeated_until_it_succeeds(kernel):
     assert [ufid in data for data in kernel.sent] == [True]
 
 
-def test_lost_reply_is_an_error(kernel):
+def test_lost_netlink_reply_raises_oserror(kernel):
     kernel.replies = [OSError(errno.ENOBUFS, "overflow")]
     with pytest.raises(OSError, match="overflow"):
         Families().request(20, 1, b"")

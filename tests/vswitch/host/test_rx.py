@@ -1,4 +1,4 @@
-"""Tests in simulated time that the slow path's scheduler shares the daemon fairly between busy ports."""
+"""Tests in simulated time that the slow path's scheduler shares the time of ovs-vswitchd fairly between busy ports."""
 
 from __future__ import annotations
 
@@ -127,7 +127,7 @@ def test_a_socket_reports_the_age_of_its_last_packet():
 
 
 class Host:
-    """An `Intake` whose upcalls are plain labels, each of which takes one millisecond to serve."""
+    """An `Intake` (the slow path's scheduler) whose upcalls are plain labels, each of which takes one millisecond to serve."""
 
     def __init__(self, stack):
         self.board, self.served = make_board("p1"), []
@@ -157,7 +157,7 @@ def host():
         yield Host(stack)
 
 
-def test_guests_behind_one_port_are_served_round_robin(host):
+def test_destinations_behind_one_port_are_served_round_robin(host):
     host.put(1, "flooded", 200)
     host.serve(20)
     host.put(1, "quiet", 3)
@@ -182,7 +182,7 @@ def test_link_protocols_have_priority_but_do_not_starve_ports(host):
 
 
 @pytest.mark.parametrize("turn_s", [0.0002, 0.002, 0.008])
-def test_sessions_get_half_of_the_time_during_a_flood(host, turn_s):
+def test_openflow_sessions_get_half_of_the_time_during_a_flood(host, turn_s):
     host.put(1, "flood", 1000)
     host.board.switch.due = lambda: 0.0
     while host.board.now < 1:
@@ -191,7 +191,7 @@ def test_sessions_get_half_of_the_time_during_a_flood(host, turn_s):
     assert len(host.served) == pytest.approx(500, abs=25)
 
 
-def test_link_protocols_do_not_wait_for_the_share_of_sessions(host):
+def test_bfd_upcall_is_served_even_while_openflow_sessions_have_their_time_share(host):
     host.put(1, "flood", 1000)
     host.board.switch.due = lambda: 0.0
     host.serve(20)
@@ -201,7 +201,7 @@ def test_link_protocols_do_not_wait_for_the_share_of_sessions(host):
     assert host.served == ["bfd"]
 
 
-def test_a_held_budget_is_released_later(host):
+def test_hold_calls_its_callback_after_the_hold_time(host):
     released = []
     host.intake.hold(lambda: released.append(True))
     host.intake.turn(HOLD_S / 2)

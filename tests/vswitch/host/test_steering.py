@@ -1,4 +1,4 @@
-"""Socket filters steer link protocols, and the guests behind a tunnel, to separate sockets."""
+"""Socket filters steer LACP, STP and BFD, and the VMs behind a tunnel, to separate sockets."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Startup of `ovs-vswitchd`: its bridges exist when `--detach` returns, and of two switches on one database only one forwards."""
+"""Startup of `ovs-vswitchd`: its bridges exist when `--detach` returns, and of two processes on one database only one forwards."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def test_a_second_switch_waits_until_the_first_is_gone(host: Host) -> None:
     assert started.returncode == 0
     assert "another ovs-vswitchd process is running, disabling this process (pid " in started.stderr
     assert "br0" not in host.appctl("dpif/show", target=control)
-    # The second switch must leave the first one's bridges alone.
+    # The second ovs-vswitchd must leave the bridges of the first alone.
     assert (host.folder / "br0.mgmt").exists()
     assert host.ask("netdev-dummy/receive", "p1", FRAME) == ""
     kill(host, f"{SWITCH}.pid")

@@ -1,4 +1,6 @@
-"""Linux 6.1 limits the depth and the stack of call chains more strictly than the kernels on which most tests run."""
+"""Checks the call chains of the eBPF programs against the depth and stack limits of Linux 6.1, which are stricter than on the kernels
+where most tests run.
+"""
 
 from functools import cache
 

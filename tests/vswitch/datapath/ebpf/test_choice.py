@@ -1,4 +1,4 @@
-"""Compares the eBPF program's bucket choice, run under CPython, with the daemon's."""
+"""Compares the eBPF program's choice of a select group's bucket, run under CPython, with the choice of the slow path."""
 
 from __future__ import annotations
 

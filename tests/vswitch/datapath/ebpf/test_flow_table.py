@@ -1,4 +1,4 @@
-"""The daemon's side of the eBPF flow table."""
+"""Tests how ovs-vswitchd writes the eBPF flow table."""
 
 from contextlib import closing
 

@@ -20,7 +20,7 @@ def flood(monkeypatch, step_ns):
     return passed
 
 
-def test_a_flood_passes_steadily_after_its_burst(monkeypatch):
+def test_meter_passes_a_flood_at_a_steady_rate_after_the_initial_burst(monkeypatch):
     assert [now for now in flood(monkeypatch, 0) if now >= 100] == [*range(100, 4000, 20)]
 
 

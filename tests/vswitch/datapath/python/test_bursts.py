@@ -66,7 +66,7 @@ def test_bursts_give_the_same_result_as_single_packets(actions):
 
 @pytest.mark.parametrize("tag", [b"", b"\x81\x00\x00\x07"])
 @pytest.mark.parametrize("family", [4, 6])
-def test_no_frame_with_another_key_joins_a_burst(family, tag):
+def test_frame_with_different_headers_is_not_forwarded_in_the_batch(family, tag):
     board, frame = make_board("p1", "p2"), samples.udp(family, 1, 2, 1000, 53)
     frame = frame[:12] + tag + frame[12:]
     board.ask(parse_rule("actions=output:2"))
@@ -79,7 +79,7 @@ def test_no_frame_with_another_key_joins_a_burst(family, tag):
 
 @pytest.mark.parametrize("family", [4, 6])
 @pytest.mark.parametrize("size", [6, 7])
-def test_no_invalid_datagram_joins_a_tracked_burst(family, size):
+def test_datagram_with_a_bad_checksum_or_length_is_not_forwarded_in_a_tracked_batch(family, size):
     board = make_board("p1", "p2")
     board.add(*(f"{kind} actions=ct(commit,zone=1),output:2" for kind in ("ip", "ipv6")))
     frame, other = (completed(*left_to_hardware(family, 17, bytes([byte]) * size, 0)) for byte in (1, 2))

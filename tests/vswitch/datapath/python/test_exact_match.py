@@ -89,7 +89,9 @@ def test_cache_gives_the_same_result_as_the_megaflows(seed):
 
 
 class PatternRecorder:
-    """Wraps a cache and records the packets that its patterns forward. Calls within a compiled module cannot be patched."""
+    """Wraps an `ExactMatchCache` and records the packets that `forward_by_pattern` forwards. A wrapper is needed because calls within a
+    compiled module cannot be patched.
+    """
 
     def __init__(self, cache, forwarded):
         self._cache, self._forwarded = cache, forwarded
@@ -104,7 +106,7 @@ class PatternRecorder:
 
 
 @pytest.mark.parametrize("seed", range(30))
-def test_reused_entries_give_the_same_result(seed):
+def test_cache_entries_copied_from_another_connection_give_the_same_result_as_megaflows(seed):
     """Run many short connections between two hosts through two zones, with occasional bad flags, marks and a full table."""
     random, pair, repeated = Random(seed), make_pair(), []
     for board in pair:
@@ -161,7 +163,7 @@ TRANSLATIONS = (
 
 @pytest.mark.parametrize("nat", TRANSLATIONS)
 @pytest.mark.parametrize("seed", range(3))
-def test_reused_entries_give_the_same_result_with_nat(nat, seed):
+def test_cache_entries_copied_from_another_connection_give_the_same_result_with_nat(nat, seed):
     """Two clients and two servers use only a few ports, so that translations collide."""
     random, pair = Random(seed), make_pair()
     for board in pair:
@@ -186,7 +188,7 @@ def test_reused_entries_give_the_same_result_with_nat(nat, seed):
 
 
 @pytest.mark.parametrize("nat", ["src=10.9.0.1", "dst=10.0.1.2", "dst=10.0.1.2:80"])
-def test_only_the_first_translated_connection_passes_the_megaflows(nat, monkeypatch):
+def test_only_the_first_nat_connection_between_two_hosts_goes_through_the_megaflows(nat, monkeypatch):
     board, passed, enter = make_board(*PORTS), set(), forward._by_megaflows
     board.add(*translating(nat))
     monkeypatch.setattr(forward, "_by_megaflows", lambda *arguments: (passed.add(port), enter(*arguments)))
@@ -213,7 +215,7 @@ def counters(board: Board) -> list[tuple[int, int, int]]:
     return sorted((flow.table, flow.priority, str(flow.match), flow.packets, flow.bytes) for flow in reply.flows)
 
 
-def test_mac_flood_keeps_the_cache_entries_of_others():
+def test_mac_flood_does_not_evict_the_cache_entries_of_other_hosts():
     """On a learning switch, a flood of more new MAC addresses than the table holds must not evict two other hosts' cache entries."""
     board = make_board(*PORTS)
     board.ask(parse_rule("actions=NORMAL"))

@@ -99,7 +99,7 @@ def test_cache_gives_the_same_result_as_the_megaflows(seed):
 
 
 def test_cache_gives_the_same_result_in_faulty_conversations():
-    """In these scripts, the connections of the two zones are mostly twins that share one TCP window state."""
+    """In these scripts, the entries of a connection in the two zones mostly share one TCP window state (see `CtEntry.twin`)."""
     pair, twins = make_pair(), set()
     for board in pair:
         board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
@@ -114,7 +114,7 @@ def test_cache_gives_the_same_result_in_faulty_conversations():
     assert len(twins) > 20
 
 
-def test_connections_from_the_ebpf_datapath_continue_in_the_cache():
+def test_connections_taken_over_from_the_ebpf_datapath_keep_working_with_the_cache():
     pair = make_pair()
 
     def send(sender, flags):
@@ -137,7 +137,7 @@ def test_connections_from_the_ebpf_datapath_continue_in_the_cache():
     assert tracked(pair[0]) == tracked(pair[1])
 
 
-def test_only_the_handshake_passes_the_megaflows(monkeypatch):
+def test_only_the_tcp_handshake_goes_through_the_megaflows(monkeypatch):
     board, passed, enter = make_board("p1", "p2", "p3"), [], forward._by_megaflows
     board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
     monkeypatch.setattr(forward, "_by_megaflows", lambda *arguments: (passed.append(flags), enter(*arguments)))
@@ -148,7 +148,7 @@ def test_only_the_handshake_passes_the_megaflows(monkeypatch):
 
 
 @pytest.mark.parametrize("action", ["mod_nw_dst:10.0.0.2", "mod_tp_dst:80"])
-def test_a_field_is_set_although_the_first_packet_had_that_value(action):
+def test_cached_set_field_also_applies_when_the_first_packet_already_had_the_value(action):
     warm, cold = pair = make_pair()
     for board in pair:
         board.ask(parse_rule(f"tcp actions={action},output:2"))
@@ -156,7 +156,7 @@ def test_a_field_is_set_although_the_first_packet_had_that_value(action):
         assert warm.send("p1", frame) == cold.send("p1", frame)
 
 
-def test_the_cache_is_bounded_by_port_and_empties_itself(monkeypatch):
+def test_cache_has_a_size_limit_per_port_and_is_cleared_periodically(monkeypatch):
     monkeypatch.setattr(exact_match, "MAX_ENTRIES", 90)
     board = make_board("p1", "p2", "p3")
     board.ask(parse_rule("actions=output:3"))

@@ -1,4 +1,4 @@
-"""With OVN's own flows, established connections take the exact-match cache, whichever features the network uses."""
+"""With OVN's own flows, established connections use the exact-match cache, whichever features the network has."""
 
 import pytest
 
@@ -36,14 +36,14 @@ FEATURES = {
 
 
 @pytest.mark.parametrize("feature", FEATURES)
-def test_only_the_first_packets_pass_the_megaflows(feature, monkeypatch):
+def test_only_the_first_packets_of_a_connection_go_through_the_megaflows(feature, monkeypatch):
     net, (commands, more), slow, enter = load(NETWORK), FEATURES[feature], [], ExactMatchCache.follow
     net.must("node1", f"ovn-nbctl --wait=hv {commands}")
     net.must("outside", "ip addr add 198.51.100.2/24 dev eth0")
     for server in ("near", "db", "outside"):
         net.must(server, "iperf3 -s -D")
-    # `follow` is called for each packet that went through the megaflows. The outside is a hub, so the second host also gets frames that it
-    # drops.
+    # Count the calls of `follow`, one for each packet that went through the megaflows. The external network is a hub, so the count
+    # includes frames that the second host gets and drops.
     monkeypatch.setattr(ExactMatchCache, "follow", lambda *arguments: (slow.append(1), enter(*arguments))[1])
     counts = {}
     for address in ("10.0.1.3", "fd01::3", "10.0.2.2", "fd02::2", "198.51.100.1", *more):
