@@ -71,7 +71,7 @@ def test_record_begins_with_date_and_diff_flag() -> None:
     assert body.startswith(b'{"_date":1700000000000,"_is_diff":true,"')
 
 
-def test_old_files_with_whole_values_are_read() -> None:
+def test_old_files_that_store_whole_values_instead_of_differences_are_read() -> None:
     world, storage = new_world()
     uuid = "00000000-0000-0000-0000-0000000000aa"
     storage.files["db"] += encode({"House": {uuid: {"name": "a", "options": ["map", [["a", "1"]]]}}})
@@ -98,7 +98,7 @@ def test_torn_record_is_dropped_and_overwritten_by_the_next_commit() -> None:
     assert [row["name"] for row in contents(database)["House"].values()] == ["hut"]
 
 
-def test_invalid_unacknowledged_last_record_is_dropped() -> None:
+def test_last_record_with_an_unknown_table_is_dropped() -> None:
     world, storage = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE)
@@ -145,7 +145,7 @@ def test_invalid_records_are_refused(record: Any, complaint: str) -> None:
     assert not storage.locked
 
 
-def test_a_file_has_one_writer() -> None:
+def test_second_writer_cannot_open_a_locked_file_but_readers_can() -> None:
     world, _ = new_world()
     file = open_file(world, "db")
     with pytest.raises(OvsdbError, match=r"I/O error: db: failed to lock lockfile \(Resource temporarily unavailable\)"):
@@ -231,7 +231,7 @@ def test_a_full_disk_refuses_the_transaction_and_loses_nothing() -> None:
     assert kept(load(world, "db")[0]) == kept(file.database)
 
 
-def test_a_compacted_file_that_is_cut_off_is_not_an_empty_database():
+def test_truncated_compacted_file_is_refused_instead_of_loaded_as_empty():
     world, storage = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE)

@@ -42,11 +42,11 @@ REF = {"type": "uuid", "refTable": "House", "refType": "weak"}
         (Guest, "must", {"type": {"key": REF, "max": "unlimited"}}),
     ],
 )
-def test_column_declaration_gives_its_schema(table: type[Table], column: str, json: Any) -> None:
+def test_column_annotation_produces_the_expected_json_schema(table: type[Table], column: str, json: Any) -> None:
     assert table_schema(table).columns[column].to_json() == json
 
 
-def test_table_declaration_gives_its_schema() -> None:
+def test_table_class_produces_the_expected_json_schema() -> None:
     schema = table_schema(Guest).to_json()
     assert {name: schema[name] for name in schema if name != "columns"} == {"indexes": [["first", "last"]], "maxRows": 3, "isRoot": True}
     assert "isRoot" not in table_schema(Room).to_json()
@@ -60,7 +60,7 @@ def test_classes_made_at_run_time_have_the_same_schema() -> None:
     assert canonical(schema_from_json(sample_schema().to_json())) == canonical(sample_schema())
 
 
-def test_class_names_follow_table_names() -> None:
+def test_class_name_is_the_table_name_without_underscores() -> None:
     assert class_name("Logical_Switch_Port") == "LogicalSwitchPort"
 
 
@@ -79,9 +79,9 @@ def test_class_names_follow_table_names() -> None:
         (Type(BaseType("string"), BaseType("integer"), 1, None), {"": 0}),
     ],
 )
-def test_types_have_defaults(type_: Type, default: Any) -> None:
+def test_default_value_of_each_kind_of_column_type(type_: Type, default: Any) -> None:
     assert default_of(type_) == default
 
 
-def test_table_has_its_column_defaults() -> None:
+def test_defaults_of_a_table_lists_the_default_of_every_column() -> None:
     assert defaults_of(Room) == {"number": 0, "label": None, "ports": (), "next": None}

@@ -26,12 +26,12 @@ MAP = Type(BaseType("string"), BaseType("string"), 0, None)
         (MAP, {"c": "d", "e": "f"}, {"c": "x"}, {"c": "x", "e": "f"}),
     ],
 )
-def test_difference_is_applied(type_: Type, old: Any, new: Any, diff: Any) -> None:
+def test_known_differences_are_computed_and_applied(type_: Type, old: Any, new: Any, diff: Any) -> None:
     assert difference(type_, old, new) == diff
     assert patched(type_, old, diff) == new
 
 
-def test_a_difference_may_be_of_any_size() -> None:
+def test_type_of_a_set_difference_has_no_size_limits() -> None:
     assert diff_type(SET) == Type(BaseType("integer"), min=0, max=None)
     assert diff_type(MAYBE) is MAYBE
 

@@ -1,6 +1,7 @@
-"""No acknowledged commit is lost when a file is truncated or corrupted at any byte, any file system call fails, or the process is killed.
+"""No acknowledged commit is lost when a file is truncated or corrupted at any byte, any file system call fails, or the process is
+killed.
 
-`PYOVN_DURABILITY=N` makes the histories N times as long.
+`PYOVN_DURABILITY=N` makes the tests use N times as many commits.
 """
 
 from __future__ import annotations
@@ -29,12 +30,12 @@ def new_world(storage: CrashStorage | MemoryStorage) -> World:
 
 
 def names(database: Database) -> set[str]:
-    """The names of the database's houses. Each commit in these tests inserts one house."""
+    """The names of the rows in the sample table House. Each commit in these tests inserts one such row."""
     return {row.name for row in database.tables["House"].rows.values()}  # type: ignore[attr-defined]
 
 
 def build(file: DatabaseFile, name: str, *, durable: bool) -> bool:
-    """Insert a house, and return whether the commit was acknowledged."""
+    """Insert a House row, and return whether the commit was acknowledged."""
     row = {"name": name, "options": ["map", [["a", name]]]}
     results = run(file.database, {"op": "insert", "table": "House", "row": row}, {"op": "commit", "durable": durable})
     return len(results) == 2 and all("error" not in result for result in results)
@@ -99,8 +100,8 @@ def test_a_bit_flipped_anywhere_is_refused_and_the_file_left_alone() -> None:
 
 @dataclass
 class History:
-    """The names of the houses that were requested (`asked`), acknowledged, and acknowledged as durable (`sure`), which must survive a power
-    cut.
+    """The names of the House rows that were requested (`asked`), acknowledged, and acknowledged as durable (`sure`). The durable rows
+    must survive a power cut.
     """
 
     asked: list[str] = field(default_factory=list)
@@ -108,7 +109,7 @@ class History:
     sure: set[str] = field(default_factory=set)
 
     def build(self, file: DatabaseFile, *, durable: bool) -> None:
-        """Try to insert the next house, and record the outcome."""
+        """Try to insert the next House row, and record the outcome."""
         name = f"h{len(self.asked)}"
         self.asked.append(name)
         if build(file, name, durable=durable):
@@ -161,7 +162,7 @@ def faults(fault: Fault) -> Iterator[tuple[CrashStorage, History]]:
 
 
 def survivors(storage: CrashStorage) -> set[str]:
-    """The houses that a new process finds in the file. Also checks that it can commit and compact."""
+    """The names of the House rows that a new process finds in the file. Also checks that the process can commit and compact."""
     found = names(load(new_world(storage), "db")[0])
     file = open_file(new_world(storage), "db")
     assert build(file, "more", durable=True)

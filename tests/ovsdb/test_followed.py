@@ -1,4 +1,4 @@
-"""A `Followed` database equals its source after every commit, and has the same transaction ids."""
+"""The database of a relay or backup (`Followed`) equals its source server's after every commit, and has the same transaction ids."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ def test_excluded_tables_are_not_replicated() -> None:
     assert copy.tables["Logical_Switch"].rows.keys() == source.tables["Logical_Switch"].rows.keys()
 
 
-def test_a_server_does_not_follow_itself() -> None:
+def test_server_refuses_to_replicate_itself() -> None:
     source, copy = empty_database(), empty_database()
     server = new_server(source)
     wire = Wire(Replica(Followed(nb.SCHEMA, lambda schema: copy), ["unix:a"], not_server=server.server_id), {"unix:a": server})

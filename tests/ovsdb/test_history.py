@@ -15,7 +15,7 @@ def commit(ident: str, *changes: tuple[Table | None, Table | None]) -> Committed
     return Committed([Change(nb.LogicalSwitch, Ref("u"), old, new) for old, new in changes], ident)
 
 
-def test_positions_count_commits_and_old_ones_are_forgotten() -> None:
+def test_oldest_commits_are_evicted_without_changing_the_positions_of_the_others() -> None:
     history = History()
     for number in range(MAX_COMMITS + 5):
         history.append(commit(str(number), (None, A)))

@@ -1,4 +1,4 @@
-"""An index finds the rows that are there, and no others."""
+"""A table's hash index finds exactly the rows that have a given key."""
 
 from __future__ import annotations
 

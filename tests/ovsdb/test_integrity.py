@@ -57,7 +57,7 @@ def test_unreferenced_rows_are_collected(transactions: list[list[Any]], left: di
     assert {name: len(data.rows) for name, data in database.tables.items() if data.rows} == left
 
 
-def test_weak_references_vanish_with_their_row() -> None:
+def test_weak_references_are_removed_when_their_target_is_deleted() -> None:
     database = sample_database()
     run(database, *GUEST, insert("House", "i", name="i", friends=["set", [named("h"), named("i")]]))
     results = run(database, update("Guest", [], must=["set", []]))
@@ -104,7 +104,7 @@ def test_integrity_violations_are_refused(before: list[Any], transaction: list[A
     check_integrity(database)
 
 
-def test_index_values_may_move_within_a_transaction() -> None:
+def test_rows_may_swap_unique_index_values_within_a_transaction() -> None:
     database = sample_database()
     run(database, insert("House", "h", name="a", height=1), insert("House", "i", name="b", height=2))
     swap = [update("House", [["height", "==", 1]], name="b"), update("House", [["height", "==", 2]], name="a")]
@@ -113,7 +113,7 @@ def test_index_values_may_move_within_a_transaction() -> None:
     check_integrity(database)
 
 
-def test_a_row_that_ends_as_it_began_was_not_changed() -> None:
+def test_row_that_is_changed_and_changed_back_keeps_its_original_object() -> None:
     database = sample_database()
     run(database, insert("House", "h", name="a"))
     (row,) = database.tables["House"].rows.values()

@@ -71,7 +71,7 @@ def check_linear(piece: bytes, count: int) -> None:
 
 
 @pytest.mark.parametrize("piece", [b'"' + b"x" * 4096, b"[]," * 1365, b'{"":0},' * 585, b"\\" * 4095, b'"",' * 1000])
-def test_framing_is_linear(piece: bytes) -> None:
+def test_framing_time_is_linear_in_the_message_size(piece: bytes) -> None:
     check_linear(piece, 2000)
 
 

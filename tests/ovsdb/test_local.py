@@ -52,7 +52,7 @@ def test_a_wait_is_tried_again_when_something_changes() -> None:
     assert [len(store.take_changes()) for store in (one, other)] == [3, 3]
 
 
-def test_locks_are_shared() -> None:
+def test_local_stores_that_share_locks_have_one_lock_owner() -> None:
     database, locks = sample_database(), Locks()
     one, other = Local(database, locks, "northd"), Local(database, locks, "northd")
     assert (one.has_lock, other.has_lock, Local(database, locks).has_lock) == (True, False, True)

@@ -20,7 +20,7 @@ DATA = b"".join(encode(record) for record in RECORDS)
 LAST = DATA.rindex(b"OVSDB JSON")
 
 
-def test_records_have_the_expected_format() -> None:
+def test_record_is_a_header_with_length_and_sha1_and_a_line_of_json() -> None:
     assert encode({"x": 0}) == b'OVSDB JSON 8 1ba3ca340bcf7c975bf730e953aa884f416dd2ec\n{"x":0}\n'
     contents = decode(DATA, "f")
     assert (contents.records, contents.end, contents.warning) == (RECORDS, len(DATA), None)
@@ -69,7 +69,7 @@ def test_damage_before_trailing_zeros_is_refused():
         decode(DATA.replace(b'"y"', b'"z"') + bytes(300), "f")
 
 
-def test_a_flipped_bit_anywhere_is_refused_or_harmless() -> None:
+def test_flipped_bit_anywhere_is_refused() -> None:
     for position in range(len(DATA)):
         for bit in range(8):
             damaged = bytearray(DATA)

@@ -26,12 +26,12 @@ MATCHES = [
 
 
 @pytest.mark.parametrize(("conditions", "shown"), MATCHES)
-def test_a_row_is_shown_if_it_meets_any_condition(conditions: list[Condition], shown: bool) -> None:
+def test_monitor_selects_a_row_that_meets_any_condition(conditions: list[Condition], shown: bool) -> None:
     matches = any_of(empty_database().tables["Logical_Switch"], conditions)
     assert matches is not None and matches(ROW) == shown
 
 
-def test_without_conditions_every_row_is_shown() -> None:
+def test_monitor_without_conditions_selects_every_row() -> None:
     assert any_of(empty_database().tables["Logical_Switch"], []) is None
 
 

@@ -111,7 +111,7 @@ def test_invalid_json_mutations_are_refused(json: Any, complaint: str) -> None:
         (Mutation("ports", "+=", 3), Mutation("ports", "+=", 3)),
     ],
 )
-def test_local_mutations_are_normalized(mutation: Mutation, settled: Mutation) -> None:
+def test_mutations_built_in_python_are_normalized(mutation: Mutation, settled: Mutation) -> None:
     assert settle_mutation(Room, mutation, None) == settled
 
 

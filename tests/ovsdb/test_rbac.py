@@ -131,19 +131,19 @@ def test_role_permissions_are_enforced(permission: dict[str, Any], operation: di
 
 
 @pytest.mark.parametrize("actor", [Actor("", "painter"), Actor("alice", "nobody's"), Actor("", "nobody's")])
-def test_without_a_name_or_a_known_role_nothing_is_allowed(actor: Actor) -> None:
+def test_client_without_a_certificate_name_or_with_an_unknown_role_cannot_write(actor: Actor) -> None:
     server = new_server(colours(**ALL))
     client = Client(server, 1)
     server.sessions[1].actor = actor
     assert client.call("transact", "colours", update(MINE, value=1))[0]["error"] == "permission error"
 
 
-def test_without_a_role_everything_is_allowed() -> None:
+def test_client_without_a_role_may_change_every_table() -> None:
     client = Client(new_server(colours(**OWN)), 1)
     assert client.call("transact", "colours", delete(BOTH), delete(BOTH, "Fixed")) == [{"count": 2}, {"count": 1}]
 
 
-def test_a_database_without_roles_has_no_rules() -> None:
+def test_role_is_not_restricted_in_a_database_without_rbac_tables() -> None:
     database = colours(**OWN)
     tables = {name: data for name, data in database.tables.items() if not name.startswith("RBAC")}
     check_allowed(tables, operation_from_json(tables, delete(BOTH), None, (1, 1)), Actor("eve", "painter"))

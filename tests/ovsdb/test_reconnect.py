@@ -12,13 +12,13 @@ from pyovn.ovsdb.protocol.reconnect import Action, Reconnect, shuffled
 
 def attempts(life: Reconnect, count: int) -> list[tuple[float, str]]:
     """The (time, remote) of the first `count` connection attempts, if each fails at once."""
-    made: list[tuple[float, str]] = []
-    while len(made) < count:
+    times_and_remotes: list[tuple[float, str]] = []
+    while len(times_and_remotes) < count:
         now = life.due()
         assert life.run(now) is Action.CONNECT
-        made.append((now, life.remote))
+        times_and_remotes.append((now, life.remote))
         life.closed(now)
-    return made
+    return times_and_remotes
 
 
 BACKOFFS = [
@@ -40,7 +40,7 @@ def test_stalled_connection_attempt_times_out() -> None:
 
 
 @pytest.mark.parametrize(("held_s", "pause_s"), [(0.5, 1.0), (100.0, 0.0)])
-def test_long_lived_connection_is_retried_at_once(held_s: float, pause_s: float) -> None:
+def test_reconnection_is_immediate_only_after_a_long_lived_connection(held_s: float, pause_s: float) -> None:
     life = Reconnect(["a"], probe_interval_s=0)
     life.run(0)
     life.opened(0)
@@ -58,7 +58,7 @@ def test_idle_connection_is_probed_and_then_closed() -> None:
     assert (life.run(12.9), life.run(13), life.run(17.9), life.run(18)) == (None, Action.PROBE, None, Action.DISCONNECT)
 
 
-def test_idle_connection_stays_without_probes() -> None:
+def test_idle_connection_stays_open_when_probes_are_disabled() -> None:
     life = Reconnect(["a"], probe_interval_s=0)
     life.run(0)
     life.opened(0)
@@ -89,7 +89,7 @@ def test_option_sets_the_probe_interval(remote: str, setting: str, interval_s: f
     assert life.probe_interval_s == interval_s
 
 
-def test_paused_process_probes_once_more():
+def test_stalled_process_sends_one_more_probe_before_disconnecting():
     life = Reconnect(["tcp:a"])
     life.opened(0.0)
     assert [life.run(now) for now in (5.0, 30.0, 34.0, 60.0)] == [Action.PROBE, Action.PROBE, None, Action.DISCONNECT]

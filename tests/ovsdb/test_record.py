@@ -17,7 +17,7 @@ def test_a_snapshot_is_the_schema_and_one_record_of_every_row() -> None:
     assert [row["name"] for row in rows["House"].values()] == [f"h{number}" for number in range(count)]
 
 
-def test_snapshot_has_the_state_at_its_start() -> None:
+def test_snapshot_ignores_commits_made_while_it_is_encoded() -> None:
     database, total = sample_database(), Total()
     run(database, {"op": "insert", "table": "House", "row": {"name": "before"}})
     pieces = []
@@ -29,7 +29,7 @@ def test_snapshot_has_the_state_at_its_start() -> None:
     assert [row["name"] for row in record["House"].values()] == ["before"]
 
 
-def test_an_empty_database_has_an_empty_record() -> None:
+def test_snapshot_of_an_empty_database_has_only_date_and_comment() -> None:
     assert decode(snapshot(sample_database(), 5, "x"), "f").records[1] == {"_date": 5, "_comment": "x"}
 
 

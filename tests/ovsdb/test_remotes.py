@@ -12,7 +12,7 @@ from tests.ovsdb.wires import empty_database
 SPEC = "db:OVN_Southbound,SB_Global,connections"
 
 
-def test_rows_become_remotes_with_options() -> None:
+def test_connection_rows_become_remotes_with_their_options() -> None:
     database = empty_database(sb)
     database.transact([
         Insert(sb.Connection, {"target": "ptcp:1", "inactivity_probe": 0, "read_only": True}, uuid_name="a"),

@@ -73,7 +73,7 @@ def test_commit_arrives_as_a_change() -> None:
     assert change.new is not None and change.new.options == {"b": "2", "c": "3"}  # type: ignore[attr-defined]
 
 
-def test_a_transaction_of_the_replica_is_answered_after_its_changes() -> None:
+def test_replica_has_its_own_inserted_rows_when_the_transaction_completes() -> None:
     database = empty_database()
     wire = pair(database)
     pending = wire.replica.transact(switch_with_port("a"))
@@ -151,7 +151,7 @@ def test_transaction_in_flight_fails_when_the_connection_is_lost() -> None:
     assert pending.done and pending.error is not None and pending.error.tag == "disconnected"
 
 
-def test_a_lock_has_one_owner_and_guards_transactions() -> None:
+def test_only_the_replica_that_holds_the_lock_can_commit() -> None:
     database = empty_database()
     server = new_server(database)
     first = Wire(Replica(nb, ["unix:a"], lock="ovn_northd"), {"unix:a": server})
@@ -189,7 +189,7 @@ def test_lock_is_released_and_requested_again_on_the_same_connection() -> None:
     assert first.replica.has_lock and first.replica.epoch == 1
 
 
-def test_result_of_a_guarded_transaction_is_parsed_after_its_lock_was_released() -> None:
+def test_transaction_result_omits_the_lock_assert_even_if_the_lock_was_released_meanwhile() -> None:
     wire = pair(empty_database(), lock="ovn_northd")
     pending = wire.replica.transact([Insert(SWITCH, {"name": "x"})])
     wire.replica.want_lock(None)
@@ -197,7 +197,7 @@ def test_result_of_a_guarded_transaction_is_parsed_after_its_lock_was_released()
     assert pending.error is None and len(pending.results) == 1
 
 
-def test_conditions_choose_rows_and_may_change() -> None:
+def test_monitor_conditions_select_rows_and_can_be_changed() -> None:
     database = empty_database()
     for name in ("a", "b", "c"):
         commit(database, Insert(SWITCH, {"name": name}))
@@ -228,7 +228,7 @@ def test_conditions_changed_while_disconnected_apply_after_the_reconnect() -> No
 
 
 @pytest.mark.parametrize("is_update_in_flight", [False, True])
-def test_a_client_does_not_resume_from_a_transaction_under_other_conditions(is_update_in_flight: bool) -> None:
+def test_client_does_not_resume_from_a_transaction_id_that_predates_its_new_conditions(is_update_in_flight: bool) -> None:
     database = empty_database()
     same_row = Insert(SWITCH, {"name": "b"}, uuid="00000000-0000-4000-8000-00000000000b")
     names = [Condition("name", "==", name) for name in "ab"]
@@ -257,7 +257,7 @@ def test_client_resumes_from_the_update_sent_for_its_new_conditions() -> None:
     assert wire.replica.connected and not fetched_all.called
 
 
-def test_a_client_fetches_all_rows_when_an_unknown_one_is_modified() -> None:
+def test_client_fetches_all_rows_when_an_update_modifies_an_unknown_row() -> None:
     database = empty_database()
     wire = pair(database, remembers=True)
     commit(database, Insert(SWITCH, {"name": "a"}))
@@ -333,7 +333,7 @@ def test_replica_equals_the_database_after_random_events(steps: list[tuple[str, 
     copy: dict[str, Table] = {}
     for what, value in steps:
         if what == "insert":
-            # This fails harmlessly if the port's name is already taken.
+            # Ignore the outcome, because the insertion fails if the port's name is already taken.
             database.transact(switch_with_port(value))
         elif what == "delete":
             commit(database, Delete(SWITCH, [Condition("name", "==", value)]))

@@ -1,4 +1,6 @@
-"""Restricted sessions: other databases, locks, transactions that wait, and transactions that a relay forwards."""
+"""Permissions of read-only sessions and sessions with an RBAC role: access to other databases, locks, transactions that wait, and
+transactions that a relay forwards.
+"""
 
 from __future__ import annotations
 
@@ -78,7 +80,7 @@ def test_forbidden_transaction_is_refused_before_it_waits(is_relay, actor, read_
 
 
 @pytest.mark.parametrize(("permission", "operation", "refused"), CASES)
-def test_a_relay_answers_a_role_as_its_source_would(permission, operation, refused):
+def test_relay_gives_a_client_with_a_role_the_same_result_as_the_source_would(permission, operation, refused):
     relay = Relayed(**permission)
     client = session_of(relay.server)
     client.send(Request("transact", ["colours", operation], 1))

@@ -24,7 +24,7 @@ def test_a_row_cannot_be_edited() -> None:
         House("u1", colr="red")
 
 
-def test_replace_makes_another_row_of_the_same_uuid() -> None:
+def test_replace_returns_a_new_row_with_the_same_uuid() -> None:
     old = House("u1", name="a", options={"x": "y"})
     new = replace(old, name="b")
     assert (new.uuid, new.name, new.options) == ("u1", "b", {"x": "y"})

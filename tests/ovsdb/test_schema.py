@@ -40,7 +40,7 @@ def test_types_round_trip_through_json(type_: Type, json: Any) -> None:
         (Type(BaseType("integer"), BaseType("integer")), "map"),
     ],
 )
-def test_a_type_has_one_shape(type_: Type, shapes: str) -> None:
+def test_type_is_exactly_one_of_scalar_optional_set_and_map(type_: Type, shapes: str) -> None:
     found = [shape for shape in ("scalar", "optional", "set", "map") if getattr(type_, f"is_{shape}")]
     assert found == [shapes]
 

@@ -79,7 +79,7 @@ def test_duplicate_monitor_id_is_refused() -> None:
     assert session.call("monitor_cond", NB, ["a", 1], {}) == refusal("syntax error", "duplicate monitor ID", '["a",1]')
 
 
-def test_updates_come_before_the_reply_in_each_form() -> None:
+def test_updates_of_every_monitor_version_come_before_the_transaction_reply() -> None:
     session = client()
     columns = {"Logical_Switch": {"columns": ["name", "ports"]}}
     session.call("monitor", NB, "one", columns)
@@ -112,7 +112,7 @@ CHANGES: list[tuple[dict[str, Any], Any, Any]] = [
 
 
 @pytest.mark.parametrize(("change", "old_form", "new_form"), CHANGES)
-def test_each_monitor_version_formats_a_change(change: dict[str, Any], old_form: Any, new_form: Any) -> None:
+def test_update_and_update2_encode_each_kind_of_change(change: dict[str, Any], old_form: Any, new_form: Any) -> None:
     session = client()
     row = {"name": "a", "other_config": ["map", [["x", "1"]]]}
     (inserted,) = session.call("transact", NB, {"op": "insert", "table": "Logical_Switch", "row": row})
@@ -146,7 +146,7 @@ def test_condition_change_sends_the_difference_under_the_new_id() -> None:
     assert session.call("monitor_cancel", "n") == {}
 
 
-def test_equal_requests_share_one_view() -> None:
+def test_equal_monitor_requests_share_one_view() -> None:
     server = new_server(empty_database())
     sessions = [Client(server, port) for port in range(5)]
     for session in sessions:
@@ -222,7 +222,7 @@ def test_waiting_transaction_can_be_canceled() -> None:
     assert session.heard == [Reply(5, None, "canceled")]
 
 
-def test_a_lock_passes_on_and_may_be_stolen() -> None:
+def test_lock_goes_to_the_next_waiter_on_unlock_or_disconnect_and_can_be_stolen() -> None:
     server = new_server(empty_database())
     a, b, c = everyone = [Client(server, port) for port in (1, 2, 3)]
 
@@ -242,7 +242,7 @@ def test_a_lock_passes_on_and_may_be_stolen() -> None:
     assert c.updates() == [("locked", ["x"])]
 
 
-def test_removed_database_cancels_monitors_or_disconnects_unaware_clients() -> None:
+def test_removing_a_database_cancels_monitors_and_disconnects_clients_that_are_not_change_aware() -> None:
     server = new_server(empty_database())
     aware, unaware = Client(server, 1), Client(server, 2)
     aware.call("set_db_change_aware", True)
@@ -255,7 +255,7 @@ def test_removed_database_cancels_monitors_or_disconnects_unaware_clients() -> N
 
 
 @pytest.mark.parametrize("peer", ["unix#1", "tcp:127.0.0.1:9"])
-def test_idle_clients_are_probed_and_disconnected(peer: str) -> None:
+def test_idle_tcp_clients_are_disconnected_but_unix_socket_clients_are_not(peer: str) -> None:
     session = client(peer=peer)
     for now in (4.9, 5.1, 9.9, 10.2):
         session.server.tick(now)
@@ -275,7 +275,7 @@ def test_probe_reply_keeps_the_session_open() -> None:
     assert session.closed is None
 
 
-def test_client_that_reads_counts_as_alive():
+def test_client_that_keeps_reading_is_not_probed():
     session = client(peer="tcp:127.0.0.1:9")
     for now in range(1, 40):
         session.server.receive(1, Progress(), float(now))
@@ -285,7 +285,7 @@ def test_client_that_reads_counts_as_alive():
 
 
 @pytest.mark.parametrize("ticks", [(30, 34.9), (5, 30, 34.9)], ids=["before the probe", "after the probe"])
-def test_paused_server_extends_the_probe_timeout(ticks):
+def test_stalled_server_gives_clients_a_full_interval_to_answer_its_probe(ticks):
     session = client(peer="tcp:127.0.0.1:9")
     for now in ticks:
         session.server.tick(now)
@@ -296,7 +296,7 @@ def test_paused_server_extends_the_probe_timeout(ticks):
     assert session.closed == "no response to inactivity probe after 5 seconds"
 
 
-def test_only_unaware_clients_of_a_removed_database_are_disconnected():
+def test_removing_a_database_disconnects_only_clients_that_are_not_change_aware():
     server = new_server(empty_database())
     plain, aware = Client(server, 1), Client(server, 2)
     aware.call("set_db_change_aware", True)
@@ -325,7 +325,7 @@ def test_exception_while_serving_another_clients_commit_ends_only_the_affected_s
     assert "unix#1: internal error" in caplog.text
 
 
-def test_a_probe_is_sent_when_it_is_due_however_times_are_rounded() -> None:
+def test_inactivity_probe_is_sent_at_its_deadline_despite_float_rounding() -> None:
     server = client(peer="tcp:127.0.0.1:9").server
     server.receive(1, encode(Reply("echo", [])), 15.00015)
     server.tick(15.00015 + 5)
@@ -385,7 +385,7 @@ def test_slow_client_gets_delayed_and_then_merged_updates() -> None:
     assert slow.closed is None
 
 
-def test_requests_are_limited_per_turn_and_reading_pauses_during_a_backlog() -> None:
+def test_server_answers_a_limited_number_of_requests_per_iteration_and_stops_reading_meanwhile() -> None:
     session = client()
     session.send(b"".join(encode(Request("echo", [number], number)) for number in range(2 * REQUESTS_A_TURN + 1)))
     for answered, reading in ((REQUESTS_A_TURN, [Reading(False)]), (2 * REQUESTS_A_TURN, []), (2 * REQUESTS_A_TURN + 1, [Reading(True)])):

@@ -53,7 +53,7 @@ def test_index_built_on_demand_stays_correct() -> None:
     check_integrity(database)
 
 
-def test_index_can_have_several_columns() -> None:
+def test_unique_index_on_two_columns_finds_the_row() -> None:
     database = sample_database()
     database.transact([Insert(House, {"name": "a"}, "h", "00000000-0000-0000-0000-00000000000a")])
     must = ("00000000-0000-0000-0000-00000000000a",)

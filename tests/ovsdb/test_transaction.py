@@ -74,17 +74,19 @@ FAILED = {"error": "timed out", "details": '"where" clause test failed'}
         (["_uuid"], "==", [{"_uuid": ["uuid", FIRST]}, {"_uuid": ["uuid", SECOND]}], {}),
     ],
 )
-def test_wait_compares_rows(columns: list[str] | None, until: str, rows: list[Any], answer: Any) -> None:
+def test_wait_operation_compares_the_selected_rows_with_the_given_rows(
+    columns: list[str] | None, until: str, rows: list[Any], answer: Any
+) -> None:
     wait = {**WAIT, "until": until, "rows": rows} | ({} if columns is None else {"columns": columns})
     assert run(sample_database(), MILL, BARN, wait)[2] == answer
 
 
-def test_a_wait_counts_equal_rows_once():
+def test_wait_operation_counts_equal_rows_once():
     wait = {**WAIT, "where": [], "columns": ["seen"], "until": "==", "rows": [{"seen": 0}]}
     assert run(sample_database(), MILL, BARN, wait)[2] == {}
 
 
-def test_a_selection_may_be_sorted() -> None:
+def test_select_operation_sorts_by_the_given_columns() -> None:
     database = sample_database()
     for name, height, colour in (("b", 1.0, "red"), ("a", 2.0, "red"), ("c", 0.5, None)):
         run(database, {"op": "insert", "table": "House", "row": {"name": name, "height": height, **({"colour": colour} if colour else {})}})
@@ -109,7 +111,7 @@ def test_each_changed_row_gets_a_new_version() -> None:
     assert run(database, {**select, "where": [["_version", "==", answer["rows"][0]["_version"]]]}) == [answer]
 
 
-def test_prebuilt_rows_are_inserted_only_once() -> None:
+def test_insert_rows_stores_its_values_and_refuses_a_duplicate_uuid() -> None:
     database = sample_database()
     values = tuple({**defaults_of(House), "name": "mill", "options": {"a": "1"}}.values())
     outcome = database.transact([InsertRows(House, [(ID, values)])])
@@ -121,7 +123,7 @@ def test_prebuilt_rows_are_inserted_only_once() -> None:
     assert [*database.tables["House"].rows] == [ID]
 
 
-def test_prebuilt_row_cannot_have_a_dangling_reference() -> None:
+def test_insert_rows_refuses_a_dangling_reference() -> None:
     database = sample_database()
     outcome = database.transact([InsertRows(House, [(ID, tuple({**defaults_of(House), "name": "mill", "rooms": (SECOND,)}.values()))])])
     assert outcome is not None and outcome.error is not None and outcome.error.tag == "referential integrity violation"

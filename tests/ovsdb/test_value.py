@@ -1,4 +1,4 @@
-"""Values of columns between JSON and Python."""
+"""Converting column values between JSON and Python."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def test_invalid_json_values_are_refused(type_: Type, json: Any, complaint: str)
         (REAL, 3, 3.0),
     ],
 )
-def test_local_values_are_normalized(type_: Type, given: Any, value: Any) -> None:
+def test_values_built_in_python_are_normalized(type_: Type, given: Any, value: Any) -> None:
     settled = settler(type_)(given, lambda name: f"<{name}>")
     assert settled == value
     assert list(settled) == list(value) if isinstance(value, dict) else True
@@ -102,7 +102,7 @@ def test_local_values_are_normalized(type_: Type, given: Any, value: Any) -> Non
         (Type(BaseType("integer", low=1)), 0, "0 is less than minimum allowed value 1"),
     ],
 )
-def test_invalid_local_values_are_refused(type_: Type, given: Any, complaint: str) -> None:
+def test_invalid_values_built_in_python_are_refused(type_: Type, given: Any, complaint: str) -> None:
     with pytest.raises(OvsdbError, match=complaint):
         settler(type_)(given, None)
 

@@ -1,4 +1,4 @@
-"""Operations and results as JSON, at a server's and at a client's side."""
+"""Encoding and parsing operations and results as JSON, in the server and in the client."""
 
 from __future__ import annotations
 

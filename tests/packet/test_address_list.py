@@ -29,5 +29,5 @@ def test_first_word_must_be_a_mac_address(text):
 
 
 @given(st.text("0123456789abcdef:./, ²-"))
-def test_any_text_after_a_mac_address_is_parsed(text):
+def test_arbitrary_text_after_a_mac_address_raises_no_exception(text):
     assert parse_address_list(f"0:0:0:0:0:1 {text}").mac == 1

@@ -1,4 +1,4 @@
-"""BFD sessions: two ends on a wire that may fail, in virtual time."""
+"""BFD sessions: two ends on a simulated link that may lose packets, in simulated time."""
 
 from __future__ import annotations
 
@@ -106,7 +106,7 @@ def test_concatenated_path_down_stops_forwarding() -> None:
     assert not wire.ends[0].forwarding and wire.ends[1].forwarding
 
 
-def test_a_peer_that_wants_no_packets_gets_none() -> None:
+def test_no_packets_are_sent_to_a_peer_whose_min_rx_is_zero() -> None:
     session = Session(1)
     session.receive(Bfd(ADMIN_DOWN, 3, 2, 1, 1, 0), 0.0)
     session.expires_at = NEVER
@@ -121,7 +121,7 @@ IGNORED = [
 
 
 @pytest.mark.parametrize("packet", IGNORED)
-def test_foreign_packet_changes_nothing(packet: Bfd) -> None:
+def test_packet_with_a_wrong_or_missing_your_discriminator_is_ignored(packet: Bfd) -> None:
     session = Session(1)
     session.receive(packet, 0.0)
     assert session.state == DOWN and session.remote.my_discriminator == 0

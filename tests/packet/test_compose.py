@@ -49,7 +49,7 @@ def test_composed_frames_have_the_expected_bytes(text: str, frame: str) -> None:
 )  # fmt: skip
 def test_composed_frame_parses_to_the_same_fields(text: str) -> None:
     flow = described(text)
-    found = parse_flow(compose(flow))
-    # The parser also sets nd_options_type, which a microflow cannot specify.
-    found[slot.ND_OPTIONS_TYPE] = 0
-    assert found == flow
+    parsed = parse_flow(compose(flow))
+    # Clear nd_options_type before comparing: the frame parser sets it, but a microflow expression cannot specify it.
+    parsed[slot.ND_OPTIONS_TYPE] = 0
+    assert parsed == flow

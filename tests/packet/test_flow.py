@@ -47,5 +47,5 @@ def test_no_frame_raises_an_exception(frame: bytes, data: st.DataObject) -> None
     assert len(flow) == slot.SLOTS and all(value >= 0 for value in flow)
 
 
-def test_trailer_is_ignored() -> None:
+def test_bytes_after_the_ip_packet_are_ignored() -> None:
     assert parse_flow(ipv6(17, UDP) + b"trailer") == parse_flow(ipv6(17, UDP))

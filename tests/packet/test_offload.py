@@ -1,4 +1,4 @@
-"""Checksum and segmentation offload: offloaded frames survive rewriting, and are finished into correct frames for the wire."""
+"""Checksum and segmentation offload: frames with pending offloads survive rewriting, and are turned into correct frames for the wire."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def packet_of(version: int, protocol: int, payload: bytes) -> tuple[bytes, int]:
 
 
 def unfinished(version: int, protocol: int, payload: bytes, size: int = 0) -> tuple[bytes, Offload]:
-    """A frame with an unfinished checksum, as a local sender with offloads produces it, and its `Offload`."""
+    """A frame with a partial checksum, as a local sender with offloads produces it, and its `Offload`."""
     frame, l4 = packet_of(version, protocol, payload)
     at = l4 + PROTOCOLS[protocol]
     ends = (A, B) if version == 4 else (A6, B6)
@@ -123,10 +123,11 @@ def test_sctp_offload_uses_crc32c():
     assert whole_frames(frame, Offload(34, 8)) == [frame[:34] + right]
 
 
-def test_only_the_transport_checksum_can_be_deferred():
+def test_offload_is_accepted_only_if_it_fits_the_transport_header():
     frame, offload = unfinished(4, 6, b"hello")
     assert is_of(offload, frame, 6, 34)
-    # Finishing this checksum later would overwrite an IP address after the pipeline has matched on it.
+    # Refuse an offload whose checksum offset lies in the IP header: completing it would overwrite an IP address after the pipeline has
+    # matched on it.
     assert not is_of(Offload(14, 16), frame, 6, 34)
     assert not is_of(offload._replace(kind=UDP_SEGMENTS, size=2), frame, 6, 34)
 
@@ -137,7 +138,7 @@ def test_virtio_header_describes_the_offloads(version, protocol):
     header = write_header(frame, offload)
     assert read(header, frame) == (frame, offload)
     assert read(WHOLE, frame) == (frame, None)
-    # A frame that a NIC coalesced has a finished checksum. `read` must convert it to the unfinished form that a sender produces.
+    # A frame that a NIC coalesced has a complete checksum. `read` must convert it to the partial checksum that a sender produces.
     summed = packet_of(version, protocol, b"hello there")[0]
     assert read(b"\0" + header[1:6] + bytes(4), summed) == (frame, offload)
 
@@ -153,7 +154,7 @@ def test_invalid_offload_header_raises_no_exception(rest, eth_type, data):
 
 
 @pytest.mark.parametrize(("version", "protocol"), EVERY)
-def test_partial_checksum_is_recognized_without_a_header(version, protocol):
+def test_partial_checksum_is_recognized_without_a_virtio_header(version, protocol):
     frame, offload = unfinished(version, protocol, b"hello")
     assert left_open(frame) == left_open(frame + bytes(9)) == offload
     assert left_open(frame[:12] + b"\x81\x00\x00\x07" + frame[12:]) == offload._replace(start=offload.start + 4)
@@ -164,7 +165,7 @@ def test_partial_checksum_is_recognized_without_a_header(version, protocol):
 
 
 @pytest.mark.parametrize(("version", "protocol"), EVERY)
-def test_complete_checksum_that_looks_partial_stays_right(version, protocol):
+def test_complete_checksum_that_is_mistaken_for_partial_stays_valid(version, protocol):
     frame, offload = unfinished(version, protocol, bytes(2))
     at = offload.start + offload.offset
     frame, _ = packet_of(version, protocol, checksum(frame[offload.start :] + frame[at : at + 2]).to_bytes(2))
@@ -173,7 +174,7 @@ def test_complete_checksum_that_looks_partial_stays_right(version, protocol):
 
 
 @pytest.mark.parametrize("version", [4, 6])
-def test_long_frames_are_recognised_without_a_header(version):
+def test_segmentation_of_long_frames_is_inferred_without_a_virtio_header(version):
     frame, _ = unfinished(version, 6, bytes(9000), 1400)
     assert longest(frame, left_open(frame)) == 14 + SAFE_MTU
     frame, offload = unfinished(version, 17, bytes(9000), 1400)
@@ -182,7 +183,7 @@ def test_long_frames_are_recognised_without_a_header(version):
 
 @pytest.mark.parametrize(("version", "protocol"), EVERY)
 @pytest.mark.parametrize("tunnel", ["udp4", "udp6", "gre", "ipip"])
-def test_guest_tunnel_frame_is_segmented_with_its_outer_headers(version, protocol, tunnel):
+def test_frame_in_a_vms_own_tunnel_is_segmented_with_its_outer_headers(version, protocol, tunnel):
     def wrapped(inner, number):
         if tunnel == "udp6":
             return packet_of(6, 17, bytes(8) + inner)[0]

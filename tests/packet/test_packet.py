@@ -74,7 +74,7 @@ def test_set_fields_reach_the_frame_with_valid_checksums(kind: str, data: st.Dat
     assert is_right(frame)
 
 
-def test_metadata_leaves_the_frame_alone() -> None:
+def test_setting_a_register_does_not_rewrite_the_frame() -> None:
     packet = Packet(RIGHT["udp"])
     packet.flow[slot.REG0] = 5
     assert packet.frame is RIGHT["udp"]

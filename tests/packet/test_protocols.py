@@ -59,7 +59,7 @@ def test_flipped_bytes_raise_only_malformed(case: tuple[Callable[[bytes], Any], 
         assert error.protocol
 
 
-def test_an_option_of_length_zero_is_malformed() -> None:
+def test_neighbor_discovery_option_of_length_zero_is_malformed() -> None:
     with pytest.raises(Malformed):
         icmp6.parse_options(b"\1\0" + bytes(6))
 

@@ -18,7 +18,7 @@ MODULES = ("nb", "sb", "vswitch", "vtep", "ic_nb", "ic_sb", "local_config", "ser
 
 
 @pytest.mark.parametrize("name", MODULES)
-def test_the_declared_schema_is_the_canonical_one(name: str) -> None:
+def test_declared_schema_equals_upstreams_canonical_json(name: str) -> None:
     declared = schema_of(importlib.import_module(f"pyovn.schemas.{name}"))
     assert declared.to_json() == json.loads((CANONICAL / f"{name}.json").read_text())
 
@@ -41,7 +41,7 @@ def test_matching_schema_uses_the_declared_classes() -> None:
     assert made.__columns__ == tuple(given["tables"]["Logical_Switch"]["columns"])
 
 
-def test_schema_files_are_known_by_name() -> None:
+def test_builtin_schema_is_found_by_upstreams_file_name() -> None:
     schema = schema_of_file("/usr/share/ovn/ovn-sb.ovsschema")
     assert schema is not None and schema.name == "OVN_Southbound"
     assert schema_of_file("/usr/share/ovn/other.ovsschema") is None

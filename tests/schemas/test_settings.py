@@ -73,7 +73,7 @@ FAULTS = [
 
 
 @pytest.mark.parametrize(("setting", "text", "fault"), FAULTS)
-def test_invalid_value_gets_a_description(setting, text, fault):
+def test_invalid_value_gets_a_message_that_names_its_fault(setting, text, fault):
     assert setting.fault(text) == fault
 
 
