@@ -21,7 +21,7 @@ def test_each_name_has_one_counter() -> None:
     assert counter("test_only") is counter("test_only") is ALL.pop("test_only")
 
 
-def test_a_counter_includes_its_parts_once() -> None:
+def test_parent_counter_includes_each_child_counter_only_once() -> None:
     counter("test_part", "test_whole").count += 2
     counter("test_part", "test_whole").count += 3
     counter("test_whole").count += 1

@@ -50,7 +50,7 @@ def test_unavailable_socket_is_retried(server: DatabaseServer, tmp_path: Path) -
     assert endpoint.listener is not None and (tmp_path / "folder" / "sock").exists()
 
 
-def test_an_endpoint_follows_its_row(server: DatabaseServer) -> None:
+def test_listener_is_opened_updated_and_closed_as_its_connection_row_changes(server: DatabaseServer) -> None:
     server.add_remote("db:OVN_Northbound,NB_Global,connections")
     database = server.databases()["OVN_Northbound"]
     database.transact([

@@ -88,7 +88,7 @@ def test_levels_are_listed(log: vlog.Log) -> None:
     assert "binding            DBG       INFO       INFO\n" in vlog.list_levels(log)
 
 
-def test_reopening_follows_a_rename(log: vlog.Log) -> None:
+def test_reopen_creates_a_new_log_file_after_a_rename(log: vlog.Log) -> None:
     old = Path(log.file)
     old.rename(old.with_suffix(".1"))
     vlog.reopen(log)

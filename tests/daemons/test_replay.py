@@ -73,7 +73,7 @@ def test_recorded_events_are_replayed(tmp_path: Path) -> None:
     tape.close()
 
 
-def test_diverging_program_gets_an_error(tmp_path: Path) -> None:
+def test_replay_fails_if_the_program_diverges_from_the_recording(tmp_path: Path) -> None:
     recorded(tmp_path)
     tape = Player(str(tmp_path))
     with pytest.raises(TapeError, match="replay diverged: the recording has 'listen', but the program expects 'dial'"):

@@ -76,7 +76,7 @@ def test_invalid_commands_get_errors(call: Callable[..., object], words: list[st
     assert caught.value.error == text
 
 
-def test_replies_in_json_when_asked_for() -> None:
+def test_set_options_switches_replies_to_json_and_invalid_json_closes_the_connection() -> None:
     server = ControlServer(commands())
     server.receive(1, Opened("unix#1"), 0)
     server.receive(1, b'{"id":0,"method":"set-options","params":["--format","json"]}{"id":1,"method":"greet","params":["a"]}', 0)
@@ -93,7 +93,7 @@ def test_socket_path_follows_the_option(option: str, file: str) -> None:
 
 
 @pytest.mark.parametrize("in_json", [False, True])
-def test_a_long_reply_is_sent_in_turns_before_the_next_one(in_json: bool) -> None:
+def test_long_reply_is_sent_over_several_iterations_and_before_the_next_reply(in_json: bool) -> None:
     made, parts = commands(), [f'line "{number}" é\n' for number in range(100)]
     made.register("long", lambda words: Later(done=True, parts=deque(parts)))
     server, turns = ControlServer(made), []

@@ -18,7 +18,7 @@ def offered(log: vlog.Log) -> Commands:
     return commands
 
 
-def test_a_file_is_closed_and_opened_anew(tmp_path: Path) -> None:
+def test_vlog_close_and_reopen_close_and_reopen_the_log_file(tmp_path: Path) -> None:
     log = vlog.Log("prog")
     commands = offered(log)
     with pytest.raises(CommandError, match="not configured"):
@@ -78,7 +78,7 @@ def test_syslog_priority_includes_the_facility(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("module", "word", "written"), [("pinctrl", "enable", 100), ("pinctrl", "disable", 150), ("acl_log", "enable", 150)]
 )
-def test_packets_cannot_flood_the_log(tmp_path: Path, module: str, word: str, written: int) -> None:
+def test_rate_limit_applies_only_to_limited_modules_and_can_be_disabled(tmp_path: Path, module: str, word: str, written: int) -> None:
     log = vlog.Log("prog", patterns={"file": "%m"})
     vlog.open_log_file(log, str(tmp_path / "prog.log"))
     offered(log).call(f"vlog/{word}-rate-limit", [])

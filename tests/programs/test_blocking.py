@@ -37,7 +37,7 @@ def test_reply_is_found_among_notifications(messages: list[dict[str, object]]) -
     assert (b'"id":"echo","result":[1]' in heard) == (ECHO in messages)
 
 
-def test_a_long_answer_comes_in_pieces() -> None:
+def test_long_reply_is_received_completely() -> None:
     client, peer = ends()
     peer.setblocking(False)
     data = written({**ANSWER, "result": ["x" * 100] * 1000})

@@ -93,7 +93,7 @@ def test_a_token_is_usable_or_refused():
 
 
 @pytest.mark.parametrize("message", MESSAGES, ids=lambda message: type(message).__name__)
-def test_a_message_is_well_typed_or_refused(message):
+def test_fuzzed_message_is_either_well_typed_or_refused(message):
     dice, kind = random.Random(2), type(message)
     accepted = [found for _ in range(CASES) if (found := decode(variant(message, dice), kind)) is not None]
     assert CASES / 20 < len(accepted) < CASES / 2

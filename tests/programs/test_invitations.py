@@ -41,7 +41,7 @@ def request_for(folder, name):
     return Path(folder, f"{name}-req.pem").read_text()
 
 
-def test_a_host_gets_tls_and_may_write_only_its_own_rows(central, tmp_path):
+def test_invited_host_gets_a_certificate_once_and_rbac_restricts_its_writes(central, tmp_path):
     token = central.invite("host1")
     remote, (key, certificate, authority) = redeem(token, tmp_path)
     assert pki.name_in(Path(certificate).read_text()) == "host1" and Path(key).stat().st_mode & 0o777 == 0o600
@@ -103,7 +103,7 @@ def test_invitations_are_listed_and_cancelled(central, tmp_path):
         redeem(token, tmp_path)
 
 
-def test_a_name_in_use_needs_replace_and_loses_its_earlier_certificate(central, tmp_path):
+def test_inviting_a_name_in_use_needs_replace_and_revokes_the_earlier_certificate(central, tmp_path):
     token, spare = central.invite("host1"), central.invite("host1")
     first = redeem(token, tmp_path / "first")
     with pytest.raises(ServiceError, match="has been used"):
@@ -161,7 +161,7 @@ BAD_COMMANDS = (
 )  # fmt: skip
 
 
-def test_a_wrong_command_line_gets_one_line_and_changes_nothing(central, tmp_path):
+def test_invalid_command_line_prints_one_error_line_and_changes_nothing(central, tmp_path):
     central.invite("host1")
     before = central.files()
     for line in BAD_COMMANDS:

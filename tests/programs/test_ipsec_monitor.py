@@ -43,7 +43,7 @@ def test_the_policies_cover_the_tunnels_own_port(kind, options, selector):
     assert f"local_ts = dynamic[{selector}]" in text and f"remote_ts = dynamic[{selector}]" in text
 
 
-def test_the_peer_needs_its_name_from_the_authority_or_its_own_certificate():
+def test_peer_is_authenticated_by_remote_name_with_the_ca_or_by_remote_cert():
     for options, files in (({"remote_name": "host2"}, "x509ca CA"), ({"remote_cert": "theirs"}, "x509 THEIRS")):
         made = configuration([tunnel(**options, ipsec_forceencaps="yes")])
         copies = {f"{path.partition('/')[0]} {text}" for path, text in made.files.items() if path.endswith(".pem")}
@@ -82,7 +82,7 @@ def test_a_connection_is_renamed_exactly_when_its_settings_change():
     assert name(psk="x") == name(psk="x", key="5") != name(psk="y")
 
 
-def test_files_are_private_and_only_our_own_are_removed(tmp_path):
+def test_strongswan_files_are_private_and_the_operators_files_are_kept(tmp_path):
     strongswan, folder = StrongSwan(str(tmp_path), PREFIX, 1), tmp_path / "etc/swanctl"
     strongswan.write(configuration([tunnel(remote_name="host2")]).files)
     assert [file.stat().st_mode & 0o777 for file in folder.glob("*/*")] == [0o600] * 4

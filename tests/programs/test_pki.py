@@ -27,7 +27,7 @@ def test_certificates_come_from_their_authority(tmp_path, monkeypatch, capsys):
     assert (tmp_path / "host1-privkey.pem").read_bytes() == before
 
 
-def test_wrong_command_lines_make_nothing(tmp_path, monkeypatch, capsys):
+def test_invalid_command_lines_create_no_files(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     for words in (["-d", "pki", "-B", "1024", "init"], ["-d", "pki", "sign", "x"], ["foo"], [], ["-d", "pki", "req"]):
         assert run(words) == 1

@@ -102,7 +102,7 @@ def test_expiry_is_reported_until_the_certificates_are_renewed(central, tmp_path
     assert not central.accepts(membership)
 
 
-def test_a_damaged_list_of_revocations_lets_no_revoked_host_in(tmp_path):
+def test_revoked_host_stays_refused_when_the_revocation_list_is_damaged(tmp_path):
     settings, file = TlsSettings(ca_cert=f"{tmp_path}/ca.pem"), tmp_path / "ca.pem.revoked"
     old, kept, later, other = (
         Certificate("a", "01", 9, 0),

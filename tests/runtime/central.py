@@ -105,8 +105,8 @@ def is_served(stream):
 def running_central(folder, *, is_started=True):
     folder.mkdir(exist_ok=True)
     made = Central(folder)
-    # Reserve two ports: a bound socket that does not listen keeps other tests off its port, but a server with SO_REUSEADDR can still use
-    # it.
+    # Reserve two ports by binding them without listening. That keeps other tests off the ports, but a server with SO_REUSEADDR can
+    # still use them.
     with socket.socket() as first, socket.socket() as second:
         for holder in (first, second):
             holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

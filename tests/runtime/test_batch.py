@@ -44,7 +44,7 @@ def test_messages_beyond_the_batch_arrive_in_the_next_call():
         assert len(second) == 1 and all(beside for _, beside in first), "each message must have its TTL control message"
 
 
-def test_messages_are_sent_until_one_is_refused():
+def test_send_batch_stops_at_the_first_message_that_the_kernel_refuses():
     near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM)
     with near, far:
         batch, too_long = SendBatch(), bytes(near.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF))

@@ -12,7 +12,7 @@ from tests.waiting import eventually
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root may have GRE")
 @pytest.mark.parametrize(("version", "address"), [(4, "127.0.0.1"), (6, "::1")])
-def test_a_packet_comes_without_its_ip_header(version: int, address: str) -> None:
+def test_received_gre_packet_has_its_ip_header_removed(version: int, address: str) -> None:
     gre = open_gre(version=version)
     sent = b"\0\0\x65\x58hello"
     gre.send(sent, (address, 0), SendOptions(address, ttl=9))

@@ -1,4 +1,4 @@
-"""The event loop: task turns, timers, descriptors, and calls from other threads."""
+"""The event loop: running tasks, timers, file descriptors, and calls from other threads."""
 
 from __future__ import annotations
 
@@ -51,13 +51,13 @@ def test_a_machine_is_ticked_when_due_and_its_effects_carried_out(loop: Loop) ->
     assert rings == [2, 1, 0]
 
 
-def test_a_signal_between_readiness_and_the_first_round_is_not_lost(loop: Loop) -> None:
+def test_stop_requested_before_run_ends_only_the_next_run(loop: Loop) -> None:
     loop.stop()
     assert loop.run(timeout_s=120)
     assert not loop.run(timeout_s=0)  # The stop request applies only to one run.
 
 
-def test_a_task_that_was_removed_gets_no_turn(loop: Loop) -> None:
+def test_removed_task_does_not_run(loop: Loop) -> None:
     rings: list[int] = []
     task = Drive(Alarm(loop.now(), 3), rings.append)
     loop.add(task)

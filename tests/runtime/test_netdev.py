@@ -35,7 +35,7 @@ def test_tap_device_exists_until_it_is_closed() -> None:
     assert read_link(NAME) is None
 
 
-def test_a_device_is_set_and_its_changes_noticed(tap: Tap) -> None:
+def test_device_settings_can_be_changed_and_netlink_reports_the_change(tap: Tap) -> None:
     watch = netlink.Watch(netlink.LINKS)
     assert not watch.changed()
     set_mac(NAME, "02:00:00:00:00:07")
@@ -50,7 +50,7 @@ def test_a_device_is_set_and_its_changes_noticed(tap: Tap) -> None:
     watch.close()
 
 
-def test_frames_cross_from_the_kernel_to_us_and_back(tap: Tap) -> None:
+def test_frames_pass_both_ways_between_a_tap_device_and_a_packet_socket(tap: Tap) -> None:
     set_up(NAME)
     port = open_packet(NAME)
     loop = Loop()

@@ -25,7 +25,7 @@ def test_attributes_round_trip_and_stop_at_truncation():
     assert list(attributes(b"\x01\x00\x01\x00")) == []
 
 
-def test_a_refusal_of_the_kernel_is_an_error():
+def test_netlink_error_reply_raises_oserror():
     netlink = Netlink()
     with pytest.raises(OSError) as refused:
         netlink.request(GET_LINK, struct.pack("=BxHiII", 0, 0, 0x7FFFFFFF, 0, 0))
@@ -34,7 +34,7 @@ def test_a_refusal_of_the_kernel_is_an_error():
 
 
 @pytest.mark.integration
-def test_a_route_names_device_mtu_and_source_until_it_changes(own_namespace):
+def test_route_lookup_returns_device_mtu_and_source_and_notices_an_mtu_change(own_namespace):
     tap, routes, netlink = open_tap(NAME), Routes(), Netlink()
     try:
         link = read_link(NAME)

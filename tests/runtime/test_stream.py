@@ -19,7 +19,7 @@ from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
 
 
 class Ear:
-    """A stream user that records the connection's state, received data and reason for closing."""
+    """A `StreamUser` that records the connection's state, the received data and the reason for closing."""
 
     def __init__(self) -> None:
         self.up = False

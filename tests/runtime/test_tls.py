@@ -142,7 +142,7 @@ def test_files_that_change_are_read_again(loop: Loop, tmp_path: Path, identity: 
     assert server.version == version
 
 
-def test_a_deleted_key_is_withdrawn_unless_it_is_renewed_soon(tmp_path: Path, identity: TlsSettings) -> None:
+def test_deleted_key_stops_being_used_unless_it_is_rewritten_soon(tmp_path: Path, identity: TlsSettings) -> None:
     key = Path(shutil.copy(identity.private_key, tmp_path / "key"))
     client = Tls(replace(identity, private_key=str(key)))
     client.withdraw_deleted(0.0)

@@ -71,7 +71,7 @@ def test_source_address_can_be_chosen():
     two.close()
 
 
-def test_a_taken_port_is_refused():
+def test_opening_a_udp_port_that_is_in_use_fails():
     one = open_udp(0)
     with pytest.raises(UdpError, match="Address already in use"):
         open_udp(one.port)
