@@ -38,6 +38,13 @@ groups:
         annotations:
           summary: "ovn-controller on {{ $labels.instance }} is not connected to the southbound database."
 
+      - alert: OvnHostUnusable
+        expr: ovn_controller_ready == 0 and ovn_controller_connected == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is not a usable chassis. Run ovn-appctl -t ovn-controller chassis-status there for the reason."
+
       # A busy network always has a change in progress, so both rules compare with the number of two minutes ago.
       - alert: OvnNorthdLagging
         expr: ovn_configuration_number{at="southbound"} < ignoring (at) ovn_configuration_number{at="northbound"} offset 2m

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-from pyovn.core.management import LEFT_OUT
+from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, LEFT_OUT
 from pyovn.diagnostics.doctor.daemons import certificate_ends
 from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
 from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
@@ -75,9 +75,13 @@ def certificates(node: Node) -> Iterator[Metric]:
 
 
 def controller(node: Node) -> Iterator[Metric]:
-    """Whether ovn-controller is connected to the southbound database."""
+    """Whether ovn-controller is connected to the southbound database, and whether its host is a usable chassis."""
     is_connected = node.system.ask("ovn-controller", "connection-status").strip() == "connected"
     yield Metric("ovn_controller_connected", "gauge", "Whether ovn-controller has its southbound database.", [({}, is_connected)])
+    # Upstream's ovn-controller lacks this command.
+    with suppress(CannotCheck):
+        is_ready = node.system.ask("ovn-controller", CHASSIS_STATUS).strip() == CHASSIS_READY
+        yield Metric("ovn_controller_ready", "gauge", "Whether the host is a registered chassis that can bind ports.", [({}, is_ready)])
 
 
 def datapath(node: Node) -> Iterator[Metric]:

@@ -120,3 +120,19 @@ def test_bad_arguments_print_a_one_line_error(words, capsys, monkeypatch, tmp_pa
 def test_port_in_the_listen_address_gets_an_error_that_suggests_the_port_option(address, capsys):
     assert main([f"--listen={address}"]) == 1
     assert capsys.readouterr().err == f"pyovn metrics: --listen={address}: give only an IP address here, and the port with --port\n"
+
+
+@pytest.mark.parametrize(
+    ("reply", "value"),
+    [
+        ("ready\n", 1),
+        ("failed: not registered: another machine uses the chassis name node2\n", 0),
+        ("waiting: no OpenFlow connection to br-int\n", 0),
+        (CannotCheck('"chassis-status" is not a valid command'), None),
+    ],
+)
+def test_a_connected_controller_reports_whether_its_host_is_usable(system, reply, value):
+    system.replies["chassis-status"] = reply
+    metrics = values(system)
+    assert metrics.get("ovn_controller_ready") == value
+    assert metrics["ovn_controller_connected"] == metrics['ovn_collector_success{collector="controller"}'] == 1
