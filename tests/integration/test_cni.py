@@ -126,3 +126,18 @@ def test_frozen_database_is_named_in_the_error(runtime):
     answer = runtime.cni("ADD", runtime.a, timeout=1)
     os.kill(server, signal.SIGCONT)
     assert answer["code"] == 11 and answer["msg"].endswith("ovnnb_db.sock: no answer")
+
+
+def test_ports_are_removed_while_the_controller_hangs(runtime):
+    runtime.cni("ADD", runtime.a)
+    controller = int((runtime.place.folder / "ovn-controller.pid").read_text())
+    os.kill(controller, signal.SIGSTOP)
+    try:
+        assert "has not installed the flows" in runtime.cni("ADD", runtime.b, timeout=2)["msg"]
+        assert runtime.cni("DEL", runtime.b, timeout=2) == {}
+        # Without its device, DEL asks ovn-controller whether the logical port may be another machine's.
+        runtime.sh(f"ip -n {runtime.a} link del eth0")
+        assert runtime.cni("DEL", runtime.a, timeout=2) == {}
+    finally:
+        os.kill(controller, signal.SIGCONT)
+    assert runtime.remains() == []

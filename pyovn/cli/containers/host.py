@@ -83,7 +83,7 @@ if TYPE_CHECKING:
             """
 
         def ask(self, daemon: str, command: str, /) -> str | None:
-            """The reply of a daemon to a unixctl command; None if the daemon is not running."""
+            """The reply of a daemon to a unixctl command; None if the daemon is not running, hangs, or lacks the command."""
 
         def lock(self) -> AbstractContextManager[object]:
             """Hold a host-wide lock for the duration of the `with` block. The lock is released if this process dies."""

@@ -37,6 +37,7 @@ usage: ovn-cni reclaim [FILE...]
   FILE is a network's configuration, or a directory of them (default: {CONFIGURATIONS}).
 """
 
+NO_ANSWER = "does not run, or hangs"
 SPARE_S = 5
 """The seconds allowed for ADD in addition to its waits for ovn-northd and ovn-controller."""
 
@@ -147,7 +148,7 @@ class Plugin:
 
     def _outages(self, attachment: Attachment, addresses: set[str], gateways: set[str]) -> Iterator[str]:
         """Describe the faults outside the container. `ovn-installed` stays set when a daemon dies, so the daemons are queried directly."""
-        yield from (f"{daemon} does not run" for daemon in ("ovs-vswitchd", "ovn-controller") if self._host.ask(daemon, "version") is None)
+        yield from (f"{daemon} {NO_ANSWER}" for daemon in ("ovs-vswitchd", "ovn-controller") if self._host.ask(daemon, "version") is None)
         wiring = self._wiring()
         port, device = attachment.port(wiring.chassis.name), attachment.device
         if lacking := addresses - northbound.addresses_of(self._northbound, port):
@@ -165,9 +166,9 @@ class Plugin:
         """Check whether ADD can succeed. Only this host is checked, not ovn-northd."""
         wishes = self._request.wishes
         if self._host.ask("ovs-vswitchd", "version") is None:
-            raise CniError(errors.LIMITED_CONNECTIVITY, "ovs-vswitchd does not run")
+            raise CniError(errors.LIMITED_CONNECTIVITY, f"ovs-vswitchd {NO_ANSWER}")
         if (state := self._host.ask("ovn-controller", "connection-status")) != "connected":
-            raise CniError(errors.NOT_AVAILABLE, f"ovn-controller {'has no southbound database' if state else 'does not run'}")
+            raise CniError(errors.NOT_AVAILABLE, f"ovn-controller {'has no southbound database' if state else NO_ANSWER}")
         try:
             bridge.check_joined(bridge.read_chassis(self._local))
             switch = northbound.find_switch(self._northbound, wishes.switch)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import _signal  # type: ignore[import-not-found]  # `signal` imports `enum`, which is slow.
 import os
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 
 from pyovn.cli.client import CommandError, Target, TimedOut, Unreachable
 from pyovn.core.paths import ovs_paths
@@ -18,6 +18,8 @@ if TYPE_CHECKING:
     from pyovn.cli.client import Client
 
 
+REPLY_TIMEOUT_S = 3.0
+"""How long to wait for a daemon's reply to a management command, so that a hung daemon does not use up the time of a request."""
 SPARE_S = 1.0
 """After the deadline, SIGALRM repeats at this interval. This limits waits during clean-up, such as the query for the reason of a
 failure.
@@ -43,11 +45,13 @@ class ThisHost:
         return self._namespaces[file]
 
     def ask(self, daemon: str, command: str, /) -> str | None:
-        from pyovn.programs.client.appctl import AppctlError, ask, socket_of
+        from pyovn.programs.client.appctl import AppctlError, socket_of
+        from pyovn.programs.client.blocking import CallError, ConnectError, connect
 
         try:
-            return str(ask(socket_of(f"{daemon[:3]}-appctl", daemon, self._env), daemon, "text", [command])).strip()
-        except AppctlError:
+            with closing(connect(f"unix:{socket_of(f'{daemon[:3]}-appctl', daemon, self._env)}")) as client:
+                return str(client.call(command, [], REPLY_TIMEOUT_S)).strip()
+        except (AppctlError, CallError, ConnectError, TimeoutError):
             return None
 
     @contextmanager
