@@ -16,11 +16,12 @@ from pyovn.cli.services.settings import Folders, Settings, ovn_defaults, ovs_def
 from pyovn.core.number import whole_number
 from pyovn.programs.services import commands, invitation_server, invite, renewal, service, systemd
 from pyovn.programs.services.command_line import check_restart, folders, own_folders, run_command, start, stop
-from pyovn.programs.services.commands import ServiceError, say
+from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.database_files import check_backup, replace_file
 from pyovn.programs.services.exclusive import exclusive, uninterrupted
 from pyovn.programs.services.invitation import MAX_TOKEN, parse_token
 from pyovn.programs.services.join import Membership, external_id, redeem, vsctl
+from pyovn.programs.services.plain_text import switch_listener_warnings
 from pyovn.programs.services.remove_host import remove_host
 from pyovn.programs.services.tunnel_endpoint import LOOPBACK, check_options, check_own, choose_endpoint
 from pyovn.runtime.io.folders import make_folders
@@ -277,6 +278,8 @@ class Control:
         commands.run("ovs-ctl", "start", *self._given(FOR_THE_SWITCH))
         if tls_files:
             vsctl(self.settings, "set-ssl", *tls_files)
+            for line in switch_listener_warnings(self.settings):
+                warn(line)
         before = partial(external_id, self.settings)
         remote = remote or before("ovn-remote") or self.settings["ovn-northd-sb-db"]
         kept = before("ovn-encap-ip") if remote == before("ovn-remote") else ""

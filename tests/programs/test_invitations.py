@@ -135,6 +135,27 @@ def test_each_listener_without_tls_is_reported_with_the_way_to_close_it(central)
     assert "Warning" not in central.ctl("invite", "host1", *central.options).stderr
 
 
+def test_the_switch_database_is_reported_if_it_listens_without_tls(central):
+    def warnings():
+        return [line for line in central.ctl("invite", "host1", *central.options).stderr.splitlines() if "Warning" in line]
+
+    central.run("ovs-ctl", "--no-ovs-vswitchd", "--system-id=random", "start").check_returncode()
+    try:
+        central.run("ovs-vsctl", "--no-wait", "set-manager", "ptcp:0:127.0.0.1").check_returncode()
+        (warning,) = warnings()
+        assert "Open_vSwitch accepts anybody at ptcp:0:127.0.0.1" in warning
+        central.run(*warning.partition("run: ")[2].split()).check_returncode()
+        assert warnings() == []
+    finally:
+        central.run("ovs-ctl", "stop")
+
+
+def test_replacing_the_hosts_ca_warns_that_all_hosts_need_invitations(central):
+    assert "Warning" not in central.ctl("invite", "host1", *central.options).stderr
+    (central.folder / "ovn/pki/switchca").rename(central.folder / "ovn/pki/switchca.old")
+    assert "invite all hosts again" in central.ctl("invite", "host1", *central.options).stderr
+
+
 def test_an_invitation_of_an_earlier_release_is_served_whenever_the_database_starts(tmp_path):
     """The sample has the files that `invite host1` of 26.3.3 wrote, with a later expiry, and its token. Its keys are only for this test."""
     sample = json.loads(EARLIER.read_text())

@@ -14,12 +14,13 @@ from pyovn.cli.services.settings import Folders, Settings
 from pyovn.core.number import whole_number
 from pyovn.core.tls_settings import format_time
 from pyovn.programs.services import invitation_server
-from pyovn.programs.services.authorities import Authorities
+from pyovn.programs.services.authorities import CENTRAL, HOSTS, Authorities
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.invitation import HOST_NAME, PORT, Token, fingerprint_of, format_token
 from pyovn.programs.services.invitation_server import Record
 from pyovn.programs.services.open_invitations import Invitation, Invitations
-from pyovn.programs.services.southbound import ROLE, Southbound, bracketed, number_of, plain_text_warnings
+from pyovn.programs.services.plain_text import ovn_listener_warnings, switch_listener_warnings
+from pyovn.programs.services.southbound import ROLE, Southbound, bracketed, number_of
 from pyovn.programs.services.tunnel_endpoint import ANY_OTHER_HOSTS, check_options, source_address
 from pyovn.runtime import pki
 from pyovn.runtime.certificates import read_certificate
@@ -50,6 +51,7 @@ def invite(settings: Settings, folders: Folders) -> None:
         listeners = southbound.tls_listeners(ROLE)
         address = given or address_for_hosts(listeners)
         sb_port = whole_number(listeners[0].split(":")[1]) if listeners else southbound.free_port(address)
+        replaces_ca = authorities.ca_cert(CENTRAL).exists() and not authorities.ca_cert(HOSTS).exists()
         key, certificate = southbound.enable_tls(authorities)
         if read_certificate(certificate).ends < time.time():
             raise ServiceError(f"{certificate} has expired; run `ovn-ctl renew-central` first")
@@ -61,8 +63,10 @@ def invite(settings: Settings, folders: Folders) -> None:
         fingerprint = fingerprint_of(ssl.PEM_cert_to_DER_cert(pki.openssl("x509", "-in", certificate)))
     for target in southbound.tls_listeners(""):
         warn(f"Warning: {target} has no RBAC role, so a host that connects there can write every row.")
-    for line in plain_text_warnings(settings):
+    for line in (*ovn_listener_warnings(settings), *switch_listener_warnings(settings)):
         warn(line)
+    if replaces_ca:
+        warn("Warning: the hosts' CA was missing, so a new one was created. It refuses earlier certificates, so invite all hosts again.")
     if settings.is_on("replace") and (gap := southbound.revocation_gap(authorities)):
         warn(f"Warning: earlier certificates of {host} will go on working: {gap}.")
     warn(f"Within {seconds} s, run `ovn-ctl join TOKEN` on {host}. It connects to port {port} of {address}, and then to {remote}.")
@@ -80,7 +84,7 @@ def _names(host: str, hostnames: dict[str, str], authorities: Authorities, *, ma
     if host in hostnames:
         uses.insert(0, f"the chassis {host} exists, with the hostname {hostnames[host] or '(none)'}")
     if uses and not may_replace:
-        raise ServiceError(f"the name is in use: {uses[0]}. With --replace, the token revokes the name's earlier certificates")
+        raise ServiceError(f"the name is in use: {uses[0]}. Choose another name, or add --replace to revoke its earlier certificates")
     return names
 
 

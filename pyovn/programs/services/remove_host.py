@@ -8,7 +8,8 @@ from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.invitation import HOST_NAME
 from pyovn.programs.services.invite import named_host
 from pyovn.programs.services.open_invitations import Invitations
-from pyovn.programs.services.southbound import Southbound, plain_text_warnings
+from pyovn.programs.services.plain_text import ovn_listener_warnings
+from pyovn.programs.services.southbound import Southbound
 
 
 def remove_host(settings: Settings, folders: Folders) -> None:
@@ -41,5 +42,5 @@ def remove_host(settings: Settings, folders: Folders) -> None:
         say(f"Deleted the chassis {name}.")
     if gap:
         warn(f"Warning: {name} can come back: {gap}.")
-    for line in plain_text_warnings(settings):
+    for line in ovn_listener_warnings(settings):
         warn(line)

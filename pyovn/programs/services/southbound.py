@@ -6,7 +6,6 @@ import json
 import os
 import socket
 import time
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -43,37 +42,17 @@ class Database:
     def __init__(self, settings: Settings, name: str) -> None:
         self.settings, self.name = settings, name
         self.server = ovn.server(name, settings)
-        self.schema, self._top, self._client = ovn.SCHEMAS[name]
+        self.schema, self.global_table, self.client = ovn.SCHEMAS[name]
 
     def ctl(self, *words: str) -> str:
         """Run the database's command-line tool."""
         database = f"--db=unix:{self.settings[f'db-{self.name}-sock']}"
-        return commands.run(self._client, database, "--no-leader-only", f"--timeout={TIMEOUT_S:.0f}", *words)
+        return commands.run(self.client, database, "--no-leader-only", f"--timeout={TIMEOUT_S:.0f}", *words)
 
     def rows(self, table: str, columns: str) -> list[list[Any]]:
         """These columns (comma-separated) of all rows of a table."""
         rows: list[list[Any]] = json.loads(self.ctl("--format=json", f"--columns={columns}", "list", table))["data"]
         return rows
-
-    def plain_listeners(self) -> Iterator[tuple[str, str]]:
-        """The targets at which the server listens without TLS, each with instructions for closing it."""
-        remotes = service.ask(self.server, "ovsdb-server/list-remotes").split()
-        for remote in remotes:
-            if remote.startswith("ptcp:"):
-                yield remote, f"restart the server without --db-{self.name}-create-insecure-remote or --remote"
-        for (_, uuid), target in self.rows("Connection", "_uuid,target") if any(each.startswith("db:") for each in remotes) else ():
-            if target.startswith("ptcp:"):
-                yield target, f"run: {self._client} remove {self._top} . connections {uuid}"
-
-
-def plain_text_warnings(settings: Settings) -> Iterator[str]:
-    """A line for each listener without TLS of the OVN database servers on this machine."""
-    for database in (Database(settings, name) for name in ovn.SCHEMAS):
-        try:
-            for target, remedy in database.plain_listeners() if service.pid_of(database.server) else ():
-                yield f"Warning: {database.schema} accepts anybody at {target}, without TLS. To close that port, {remedy}"
-        except ServiceError as error:
-            yield f"Warning: the listeners of {database.schema} could not be checked: {error}"
 
 
 class Southbound(Database):
