@@ -100,6 +100,7 @@ sort -h
 sort -k1.2
 column
 sed -z p
+sed -n 'n;p'
 printf %q a
 grep -r a
 grep -P 'a\Kb'

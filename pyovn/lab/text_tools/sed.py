@@ -88,7 +88,7 @@ class _Reader:
             end = len(self.text) if end < 0 else end
             command.text = self.text[self.at : end].removeprefix("\\").strip()
             self.at = end
-        elif command.name not in ("d", "p", "q", "=", "n"):
+        elif command.name not in ("d", "p", "q", "="):
             raise ValueError(f"{command.name or 'the end'}: not a command that the lab's sed knows")
         return command
 
