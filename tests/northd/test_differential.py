@@ -40,15 +40,17 @@ from tests.northd.reference import Central, Dump, central, program
 from tests.northd.rows import NB_TABLES, SB_TABLES, fingerprint, normal, row_from_json
 
 SEEDS = int(os.environ.get("PYOVN_SEEDS", "4"))
-"""The number of random northbound histories to compare."""
+"""The number of seeds, each of which gives one random sequence of northbound transactions to compare."""
 
 IN_ONE = 40
-"""The number of transactions in each random history."""
+"""The number of transactions for each seed."""
 
 
 @pytest.fixture(autouse=True)
 def keys_are_not_retired(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Reuse a deleted datapath's key at once, as upstream does. The tests of keys and histories cover pyovn's retiring of keys."""
+    """Reuse a deleted datapath's tunnel key at once, as upstream does. pyovn normally delays the reuse; `test_keys.py` and
+    `tests/histories` cover that.
+    """
     monkeypatch.setattr(Allotments, "_retire", lambda *_: None)
 
 
@@ -138,8 +140,8 @@ def rewritten(before: Dump, after: Dump, northbound: Dump, excuses: Excuses = ON
     tables = [(before[table], after[table]) for table in after]
     changed = {uuid for old, new in tables for uuid in {*old, *new} if old.get(uuid) != new.get(uuid)}
     past = followed([Step(northbound, foreign(after))]).past
-    gone, come = (in_common(normal(dump, changed)) for dump in (before, after))
-    return inexcusable(differences(gone, come), past, excuses)
+    old_rows, new_rows = (in_common(normal(dump, changed)) for dump in (before, after))
+    return inexcusable(differences(old_rows, new_rows), past, excuses)
 
 
 def written(node: Central) -> Dump:

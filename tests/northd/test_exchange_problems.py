@@ -34,6 +34,6 @@ COMPLETE = {
         (switch(other_config=COMPLETE), []),
     ],
 )
-def test_each_problem_has_a_remedy(rows: list[Table], facts: list[str]) -> None:
+def test_invalid_dynamic_routing_and_evpn_options_are_reported(rows: list[Table], facts: list[str]) -> None:
     found = sorted(problem.fact for problem in engine(rows).items(PROBLEMS))
     assert [fact[: len(begin)] for fact, begin in zip(found, facts, strict=True)] == facts

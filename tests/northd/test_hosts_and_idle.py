@@ -1,4 +1,4 @@
-"""Tests of the problems about missing hosts, and about rows that have no effect yet."""
+"""Tests of the problems that `ovn-nbctl problems` reports about missing chassis, and about northbound rows that have no effect yet."""
 
 from __future__ import annotations
 

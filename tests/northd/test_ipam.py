@@ -108,7 +108,7 @@ def test_switch_without_a_subnet_assigns_nothing(config: dict[str, str]) -> None
         ("10.0.0.0/31", "", ""),
     ],
 )
-def test_subnet_offers_only_its_host_addresses(subnet: str, excluded: str, given: str) -> None:
+def test_only_host_addresses_of_the_subnet_that_are_not_excluded_are_assigned(subnet: str, excluded: str, given: str) -> None:
     ports = {str(number): f"00:00:00:00:00:0{number} dynamic" for number in range(6)}
     config = {"subnet": subnet, "exclude_ips": excluded}
     rest = [f" 10.0.0.{number}" for number in given.split()] + [""] * 6
@@ -120,7 +120,7 @@ def test_ipv6_prefix_is_truncated_to_64_bits() -> None:
         check({"ipv6_prefix": text}, {"a": f"{MAC} dynamic"}, {"a": f"{MAC} fd05::200:ff:fe00:1"})
 
 
-def test_full_subnet_assigns_the_other_parts_until_an_address_is_free() -> None:
+def test_port_in_a_full_subnet_gets_only_its_mac_until_an_ip_address_is_free() -> None:
     pair = Pair()
     pair.load([GLOBAL, *switch(port("a", "dynamic"), port("b", f"{MAC} dynamic"), other_config={"subnet": "10.0.0.0/30"})])
     given = {row.name: row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)}
@@ -164,7 +164,7 @@ def ask(pair: Pair, **wishes: str) -> None:
     pair.say(*(Update(nb.LogicalSwitchPort, by_uuid(name), {"addresses": (wish,)}) for name, wish in wishes.items()))
 
 
-def test_waiting_ports_do_not_take_assigned_addresses() -> None:
+def test_ports_waiting_for_an_address_do_not_take_one_from_another_port() -> None:
     pair = with_ports("10.0.0.0/29", *"gfedcba")
     before = ipv4_of(pair)
     assert [name for name, address in sorted(before.items()) if not address] == ["a", "b"]

@@ -59,13 +59,13 @@ def test_existing_keys_are_kept() -> None:
     assert allot(keys, ask("new"), ask("old")) == {"old": 5, "new": 6}
 
 
-def test_requested_key_comes_first_and_a_conflict_is_reported() -> None:
+def test_requested_key_is_granted_first_and_a_second_request_for_it_is_reported() -> None:
     keys = Keys(nothing_known)
     assert allot(keys, ask("a"), ask("b", 1), ask("c", 1)) == {"b": 1, "a": 2, "c": 3}
     assert [problem.row for problem in keys.problems.values()] == ["c"]
 
 
-def test_requested_datapath_key_must_fit_the_tunnel() -> None:
+def test_requested_datapath_key_beyond_24_bits_is_reported() -> None:
     keys = Keys(nothing_known, lowest=True)
     assert allot(keys, ask("transit", 16711683, scope=""), ask("sw", 1 << 24, scope="")) == {"transit": 16711683, "sw": 1}
     assert [problem.row for problem in keys.problems.values()] == ["sw"]
@@ -95,7 +95,7 @@ def test_refused_key_is_granted_when_its_holder_is_deleted() -> None:
     assert [problem.row for problem in keys.problems.values()] == ["c"]
 
 
-def test_holder_keeps_a_key_that_two_rows_request() -> None:
+def test_current_owner_keeps_a_key_that_two_rows_request() -> None:
     keys = Keys(lambda request: {"a": 2, "b": 1}[request.owner])
     assert allot(keys, ask("a", 1), ask("b", 1)) == {"b": 1, "a": 2}
 
@@ -110,14 +110,14 @@ def test_gateway_port_gets_its_key_before_its_chassisredirect_port() -> None:
     assert allot(Keys(nothing_known), ask("cr-out"), ask("out"), ask("z")) == {"out": 1, "cr-out": 2, "z": 3}
 
 
-def test_each_scope_has_its_own_limited_keys() -> None:
+def test_each_datapath_has_its_own_key_range_and_exhaustion_is_reported() -> None:
     keys = Keys(nothing_known)
     assert allot(keys, ask("a", scope="x"), ask("b", scope="y"), highest=1) == {"a": 1, "b": 1}
     assert allot(keys, ask("c", scope="x"), highest=1) == {"c": None}
     assert "all keys exhausted: 1 are taken" in keys.problems["x", "c"].fact
 
 
-def test_waiting_row_gets_the_next_free_key() -> None:
+def test_row_without_a_key_gets_one_when_a_key_becomes_available() -> None:
     keys = Keys(nothing_known)
     assert allot(keys, ask("a"), ask("b"), ask("c"), highest=1) == {"a": 1, "b": None, "c": None}
     assert allot(keys, highest=1) == {}
@@ -139,7 +139,7 @@ def test_mirror_ports_get_their_keys_last() -> None:
     assert allot(Keys(nothing_known), copies, ask("b")) == {"b": 1, "a": 2}
 
 
-def test_deferred_request_waits_one_round() -> None:
+def test_released_key_is_not_reused_until_the_next_allocation_round() -> None:
     keys = Keys(nothing_known, lowest=True, patient=True)
     assert allot(keys, ask("a")) == {"a": 1}
     list(keys.release((ask("a"),)))

@@ -1,4 +1,4 @@
-"""Tests that a switch or router without a tunnel key is left out, and the rest of the network is still compiled."""
+"""Tests that a logical switch or router without a tunnel key gets no southbound rows, and the rest of the network is still compiled."""
 
 from __future__ import annotations
 

@@ -96,7 +96,7 @@ def test_hairpin_traffic_gets_the_vip_as_its_source() -> None:
     check_among(balanced(WEB), Stage.LS_IN_NAT_HAIRPIN, "90 ip && reg0[12] == 1 -> ct_snat;")
 
 
-def test_affinity_is_checked_used_and_learned() -> None:
+def test_affinity_timeout_adds_the_flows_that_check_and_learn_affinity() -> None:
     rows = balanced({"10.0.0.10:80": "10.0.0.2:1"}, options={"affinity_timeout": "60"})
     check_among(rows, Stage.LS_IN_LB_AFF_CHECK, f"100 {TO_WEB.replace('ct.new &&', 'ct.new && ip4 &&')} -> reg9[6] = chk_lb_aff(); next;")
     match = "reg9[6] == 0 && ct.new && ip4 && reg4 == 10.0.0.10 && reg2[0..15] == 80 && ip4.dst == 10.0.0.2 && tcp.dst == 1"

@@ -90,7 +90,7 @@ def test_contradictory_rows_do_not_affect_other_rows(what: str) -> None:
     assert serves(pair)
 
 
-def test_router_port_wins_a_name_shared_with_a_switch_port() -> None:
+def test_router_port_gets_the_binding_if_a_switch_port_has_the_same_name() -> None:
     pair = Pair()
     transact_json(pair.nb_database, CONTRADICTIONS["a name that two kinds of ports share"], elapsed_ms=0)
     pair.northd.tick(0.0)

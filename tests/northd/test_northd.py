@@ -85,7 +85,7 @@ def test_row_changed_by_another_client_is_repaired() -> None:
     assert dump_of(pair.sb_database) == before
 
 
-def test_the_standby_takes_over_and_writes_nothing() -> None:
+def test_standby_takes_over_without_writing_anything() -> None:
     pair = Pair()
     standby = pair.another_northd()
     pair.load(NETWORK)
@@ -127,7 +127,7 @@ def test_unwritable_database_is_retried_later() -> None:
     assert not pair.northd.left_out
 
 
-def test_reactivated_northd_rebuilds_its_assignments() -> None:
+def test_northd_that_regains_the_lock_keeps_the_keys_tags_and_addresses_assigned_meanwhile() -> None:
     def holdings() -> list[object]:
         return [dump_of(pair.nb_database)["Logical_Switch_Port"], dump_of(pair.sb_database)["Port_Binding"]]
 
@@ -187,7 +187,9 @@ def test_long_running_standby_frees_the_state_of_deleted_rows(monkeypatch) -> No
 
 
 def test_replaced_switch_and_its_port_bindings_change_in_one_transaction() -> None:
-    """A restore of the northbound database replaces all rows. A host that saw a state without the port would flush its connections."""
+    """A restore of the northbound database replaces all rows. A chassis that saw an intermediate state without the port would flush the
+    port's conntrack entries.
+    """
     pair = Pair()
     pair.load([*switch(port("vm", f"{MAC} 10.0.0.2")), nb.NBGlobal("global")])
     (old,), counts, transact = pair.southbound(sb.PortBinding), [], pair.northd.sb.transact

@@ -16,7 +16,7 @@ def rows(address: str = "10.0.0.2") -> list[Table]:
     return [nb.NBGlobal("global"), check, *switch(port("vm", f"{MAC} 10.0.0.2 fd00::2", health_checks=("hc",)))]
 
 
-def test_local_address_is_probed_and_its_status_written_back() -> None:
+def test_health_check_of_a_ports_own_address_creates_a_monitor_and_reports_its_status() -> None:
     pair = Pair()
     pair.load(rows())
     (monitor,) = pair.southbound(sb.ServiceMonitor)
@@ -28,7 +28,7 @@ def test_local_address_is_probed_and_its_status_written_back() -> None:
     assert [check.status for check in pair.northbound(nb.LogicalSwitchPortHealthCheck)] == ["error"]
 
 
-def test_foreign_address_is_not_probed() -> None:
+def test_health_check_of_an_address_that_the_port_lacks_creates_no_monitor() -> None:
     for address in ("10.0.0.3", "", "junk"):
         pair = Pair()
         pair.load(rows(address))

@@ -23,7 +23,7 @@ from tests.northd.cells import binding_of, network
 from tests.northd.stores import Pair, differs
 
 SMALL = 4
-"""The number of cells in the smaller network. The larger one has twice as many."""
+"""The number of cells (copies of one sample topology) in the smaller network. The larger network has twice as many."""
 
 
 def update(table: type[Table], uuid: str, **columns: Any) -> list[Operation]:
@@ -98,7 +98,7 @@ CHANGES: dict[str, list[Operation]] = {
     "global option": [Mutate(nb.NBGlobal, by_uuid("global"), [Mutation("options", "insert", {"note": "n"})])],
     "router's balancers": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("load_balancer", "delete", ("lb-0",))])],
 }  # fmt: skip
-"""Northbound changes to the first cell, by description."""
+"""Northbound changes to the first cell (one copy of the sample topology), keyed by description."""
 
 
 class Cost(NamedTuple):
@@ -109,7 +109,7 @@ class Cost(NamedTuple):
     reads: Counter[str]
     """How many reads each query made."""
     looks: int
-    """How many units of collections were checked for changes."""
+    """How many times the query engine checked an entry of a collection for changes."""
     rows: int
     """The number of southbound rows written."""
 
@@ -168,7 +168,8 @@ def _taken_back(changes: list[Change]) -> Iterator[Operation]:
 
 
 def growth(small: Cost, large: Cost) -> dict[str, int]:
-    """The queries that run more often in the larger network, or that read more in as many runs, with the increase.
+    """The queries that run more often in the larger network, or that make more reads in the same number of runs, each with the
+    increase.
 
     If the change writes more rows in the larger network, that many extra runs are allowed.
     """
@@ -181,7 +182,9 @@ def growth(small: Cost, large: Cost) -> dict[str, int]:
 
 
 def grown(measure: Callable[[Pair], Cost]) -> dict[str, int]:
-    """The growth of a change's cost. It is measured twice, because the first use of an index scans all rows."""
+    """How much more a change costs in the larger network; see `growth`. Any growth is measured again, because the first use of an index
+    scans all rows.
+    """
     return growth(*map(measure, networks())) and growth(*map(measure, networks()))
 
 
@@ -201,7 +204,7 @@ LOOKED_AT = {
     "ACL.tier of acl 0": ("contents.switch_port_flows",),
     "ACL.network_function_group of acl 0": (*BY_GROUP, "switch.acl_policy.policy", "contents.redirected"),
 }
-"""The queries that are allowed to grow, by case. These changes affect an ACL that applies on every switch."""
+"""For some test cases, the queries whose cost may grow, because the change affects an ACL that applies on every logical switch."""
 
 
 @pytest.mark.parametrize("change", CHANGES)

@@ -1,4 +1,6 @@
-"""Tests of rows that a database refuses: the other rows are written, the refused ones are reported, and ACLs fail closed."""
+"""Tests of rows that a database rejects: ovn-northd writes the other rows and reports the rejected ones. A logical switch whose ACL
+data is rejected drops packets (fails closed).
+"""
 
 from __future__ import annotations
 
@@ -92,7 +94,7 @@ def test_refused_row_is_retried_only_after_a_relevant_change():
     assert pair.refusals == 2
 
 
-def test_fault_ends_when_its_row_is_no_longer_wanted():
+def test_refusal_is_no_longer_reported_when_its_northbound_row_is_deleted():
     pair = Refusing(of(sb.DNS))
     pair.say(*NEW_RECORD, NEXT_CFG)
     pair.say(Delete(nb.DNS, EVERY))
@@ -187,7 +189,7 @@ def test_table_with_many_refused_rows_is_left_out_entirely(monkeypatch):
     assert (len(pair.northd.left_out), pair.refusals, pair.ports()) == (50, faults.MIN_FAULTS + 1, {"vm", "new"})
 
 
-def test_refused_write_back_delays_only_sb_cfg():
+def test_refused_northbound_column_holds_back_sb_cfg_but_no_southbound_row():
     pair = Refusing(lambda change: getattr(change.new, "dynamic_addresses", None))
     pair.say(*new_port(RED, "dynamic"), NEXT_CFG)
     (line,) = pair.northd.left_out
@@ -198,7 +200,7 @@ def test_refused_write_back_delays_only_sb_cfg():
 
 
 @pytest.mark.parametrize(("results", "culprit"), [([Result(uuid="a")], "b"), ([Result(count=2)], "c")], ids=["a server", "this process"])
-def test_an_operation_that_fails_is_found_by_its_position(results, culprit):
+def test_failed_operation_is_identified_by_the_number_of_results(results, culprit):
     sent = [InsertRows(sb.ACLID, [("a", (1,)), ("b", (2,))]), Delete(sb.DNS, by_uuid("c"))]
     fault = faults.blame(sent, Pending(True, results, OvsdbError("unknown table")), faults.by_subject(sent), [], Pair().sb)
     assert [subject.uuid for subject in fault.operations] == [culprit]

@@ -1,4 +1,4 @@
-"""`ovn-nbctl problems` reports a VLAN switch exactly when its load balancer and ACLs drop routed TCP replies."""
+"""`ovn-nbctl problems` reports a VLAN-backed logical switch exactly when its load balancer and ACLs drop routed TCP replies."""
 
 from __future__ import annotations
 

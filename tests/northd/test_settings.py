@@ -26,6 +26,6 @@ def test_values_are_clamped(value: int, expected: int) -> None:
         ("", False, True),
     ],
 )  # fmt: skip
-def test_flags_have_defaults(text: str, by_default_off: bool, by_default_on: bool) -> None:
+def test_flag_is_case_insensitive_and_falls_back_to_its_default(text: str, by_default_off: bool, by_default_on: bool) -> None:
     assert (flag({"said": text}, "said"), flag({"said": text}, "said", True)) == (by_default_off, by_default_on)
     assert (flag({}, "said"), flag({}, "said", True)) == (False, True)

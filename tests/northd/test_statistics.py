@@ -48,7 +48,9 @@ ADD_ROUTER = [Insert(nb.LogicalRouter, {"name": "lr"})]
         ([Update(nb.LogicalSwitchPort, by_uuid("vm"), {"external_ids": {"a": "b"}})], ("sync_to_sb_pb",), ("lflow", "lr_nat")),
     ],
 )
-def test_node_counts_only_rounds_with_work(said: Sequence[Operation], busy: Sequence[str], idle: Sequence[str]) -> None:
+def test_engine_node_counts_a_compute_only_for_changes_that_affect_it(
+    said: Sequence[Operation], busy: Sequence[str], idle: Sequence[str]
+) -> None:
     pair, statistics = counting()
     statistics.clear()
     pair.say(*said)
@@ -56,7 +58,7 @@ def test_node_counts_only_rounds_with_work(said: Sequence[Operation], busy: Sequ
     assert [numbers(statistics, node) for node in idle] == [("0", "0")] * len(idle)
 
 
-def test_learned_routes_affect_few_nodes() -> None:
+def test_learned_route_counts_only_in_the_engine_nodes_for_routes_and_flows() -> None:
     pair, statistics = counting()
     options = {"dynamic-routing": "true", "dynamic-routing-redistribute": "connected"}
     pair.load([nb.NBGlobal("global"), *router(router_port("lrp", "00:00:00:00:00:01", "10.0.0.1/24"), options=options)])
@@ -69,7 +71,7 @@ def test_learned_routes_affect_few_nodes() -> None:
         assert {numbers(statistics, node) for node in ("northd", "routes", "advertised_route_sync")} == {("0", "0")}
 
 
-def test_only_a_full_comparison_counts_as_a_recompute() -> None:
+def test_recompute_counter_rises_only_on_a_full_recompute() -> None:
     pair, statistics = counting()
     assert {numbers(statistics, node) for node in NODES} == {("1", "0")}
     pair.northd.compare_everything()
@@ -80,7 +82,7 @@ def test_only_a_full_comparison_counts_as_a_recompute() -> None:
     assert {numbers(statistics, node) for node in NODES} == {("0", "0")}
 
 
-def test_queries_count_their_runs() -> None:
+def test_show_stats_reports_the_runs_of_a_single_query() -> None:
     pair, statistics = counting()
     statistics.clear()
     pair.say(Update(nb.LogicalSwitchPort, by_uuid("vm"), {"addresses": ("unknown",)}))
@@ -98,7 +100,7 @@ def test_statistics_are_formatted() -> None:
         statistics.show(["northd", "nope"])
 
 
-def test_every_node_names_existing_queries() -> None:
+def test_every_engine_node_maps_to_existing_queries() -> None:
     names = {
         f"{module.name}.{name}" for module in walk_packages(northd.__path__, "pyovn.northd.") for name in vars(import_module(module.name))
     }

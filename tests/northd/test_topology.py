@@ -42,7 +42,7 @@ def test_port_without_a_switch_is_ignored() -> None:
     assert topology.switch_port(engine([port("stray")]), "stray") is None
 
 
-def test_irrelevant_column_change_leaves_the_parsed_facts_unchanged() -> None:
+def test_change_of_an_unused_column_leaves_the_parsed_switch_and_port_unchanged() -> None:
     vm = port("vm", MAC)
     holder, _ = rows = switch(vm)
     db = engine(rows)

@@ -1,4 +1,6 @@
-"""Tests of invalidation: direct readers become dirty, indirect readers become suspect, and each unit is queued once."""
+"""Tests of invalidation in the query engine. When a `Cell` (a cached value) changes, its direct readers become `DIRTY`, its indirect
+readers become `SUSPECT`, and each affected cell of a collection is queued once.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +8,7 @@ from pyovn.query.cell import CLEAN, DIRTY, FEW, SUSPECT, Cell, invalidate
 
 
 class Waiting:
-    """A fake collection that records the units queued in it."""
+    """A fake collection that records the cells queued in it."""
 
     def __init__(self) -> None:
         self.pending: list[Cell] = []
@@ -26,7 +28,7 @@ def test_dirty_cell_invalidates_its_indirect_readers() -> None:
     assert waiting.pending == [far]
 
 
-def test_invalidated_cell_can_become_dirty() -> None:
+def test_suspect_cell_becomes_dirty_when_a_direct_input_changes() -> None:
     row, other, near, far = Cell(("row",)), Cell(("other",)), Cell((len,)), Cell((len,))
     row.add_reader(near)
     near.add_reader(far)

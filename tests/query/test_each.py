@@ -95,7 +95,7 @@ def test_item_added_and_removed_between_takes_is_no_difference() -> None:
     assert db.take(FACTS) == ((), ())
 
 
-def test_item_stays_while_one_unit_yields_it() -> None:
+def test_item_stays_while_any_row_still_yields_it() -> None:
     db = Engine()
     twin = Switch("t", "S", ("a",))
     db.feed(appeared(A, S, twin))
@@ -118,7 +118,7 @@ def test_cross_pairs_values_with_the_same_key() -> None:
     assert db.take(MEETINGS) == ((), ("A looks at b", "A looks at c"))
 
 
-def test_only_the_unit_of_the_changed_row_runs() -> None:
+def test_only_the_functions_that_depend_on_the_changed_row_run_again() -> None:
     db = Engine()
     ports = [Port(f"p{number}", f"P{number}", {}) for number in range(50)]
     switch = Switch("s", "S", tuple(port.uuid for port in ports))
@@ -168,7 +168,7 @@ def test_incremental_equals_from_scratch(collection: Each[str] | Cross[str], his
     assert after(held, *db.take(collection)) == Counter(scratch.items(collection))
 
 
-def test_rows_that_fail_a_test_have_no_unit() -> None:
+def test_function_does_not_run_for_rows_that_the_filter_rejects() -> None:
     db = Engine()
     ran: list[str] = []
     db.on_run = lambda function, args: ran.append(args[0])

@@ -131,7 +131,7 @@ def test_projection_hides_changes_of_other_columns() -> None:
     assert set(db.take(LABELS).gained) == {"other/port-a", "other/port-b"}
 
 
-def test_a_projection_reads_rows_only() -> None:
+def test_projection_that_calls_another_query_is_refused() -> None:
     @projection
     def shout(db: Engine, port: str) -> str:
         return port_name(db, port).upper()
@@ -179,7 +179,7 @@ def test_exception_skips_the_row_until_it_changes(left_out):
     assert len(left_out) == 2
 
 
-def test_outside_caller_gets_the_cached_exception(left_out):
+def test_exception_of_a_query_is_cached_and_raised_again_until_its_input_changes(left_out):
     db = Engine()
     db.feed(appeared(with_mtu(A, "x")))
     ran = []
@@ -192,7 +192,7 @@ def test_outside_caller_gets_the_cached_exception(left_out):
     assert twice_the_mtu(db, "a") == 14
 
 
-def test_answers_about_deleted_rows_are_dropped() -> None:
+def test_cached_results_for_deleted_rows_are_dropped() -> None:
     db = Engine()
     for number in range(1000):
         port = Port(f"p{number}", "name", {})

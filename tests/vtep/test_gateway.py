@@ -68,7 +68,7 @@ class World:
         return sorted((row.MAC[-2:], switches[row.logical_switch].name, locators[row.locator].dst_ip) for row in found)
 
     def flooded(self):
-        """The hosts' addresses for packets to unknown addresses, by logical switch."""
+        """The tunnel IP addresses to which packets with unknown destinations are flooded, keyed by logical switch."""
         switches, sets, locators = (self.rows(table) for table in (vtep.LogicalSwitch, vtep.PhysicalLocatorSet, vtep.PhysicalLocator))
         return {
             switches[row.logical_switch].name: sorted(locators[ref].dst_ip for ref in sets[row.locator_set].locators)
@@ -102,7 +102,7 @@ def world():
     return made
 
 
-def test_a_physical_switch_is_a_chassis(world, caplog):
+def test_physical_switch_is_registered_and_maintained_as_a_chassis(world, caplog):
     (chassis,) = (row for row in world.rows(sb.Chassis).values() if row.name == "br-vtep")
     (encap,) = (row for row in world.rows(sb.Encap).values() if row.chassis_name == "br-vtep")
     assert (encap.type, encap.ip, encap.options) == ("vxlan", "1.2.3.4", {"csum": "false"})
@@ -117,7 +117,7 @@ def test_a_physical_switch_is_a_chassis(world, caplog):
     assert [row.name for row in world.rows(sb.Chassis).values()] == ["ch0"]
 
 
-def test_a_vlan_joins_the_logical_network(world):
+def test_vlan_binding_binds_the_vtep_port_and_sets_the_tunnel_key(world):
     (network,) = (row for row in world.rows(sb.DatapathBinding).values() if row.external_ids["name"] == "sw0")
     (switch,) = world.rows(vtep.LogicalSwitch).values()
     assert (switch.tunnel_key, switch.replication_mode) == (network.tunnel_key, "source_node")

@@ -60,7 +60,7 @@ def test_refused_edit_is_logged_blocks_no_other_and_is_retried(world, caplog):
     assert "wrong" not in world.names and world.editor.left_out == [] and world.editor.due() == NEVER
 
 
-def test_refused_edit_is_computed_again(world, monkeypatch):
+def test_edit_is_recomputed_from_current_rows_after_a_refused_transaction(world, monkeypatch):
     world.ask(a="a1", b="b1")
     pending = Pending()
     monkeypatch.setattr(world.store, "transact", lambda operations: pending)

@@ -48,7 +48,7 @@ def test_row_is_replaced_in_one_transaction() -> None:
     assert (row.name, row.other_config, names) == ("new", {"c": "3"}, [])
 
 
-def test_singleton_row_is_not_inserted_twice() -> None:
+def test_new_row_is_refused_if_a_row_with_the_same_unique_columns_exists() -> None:
     store = Local(new_database(ic_sb))
     wanted = [new(ic_sb.DatapathBinding, ("tunnel_key",), transit_switch=name, tunnel_key=7) for name in ("a", "b")]
     assert [store.transact(list(operations([edit]))).error is None for edit in wanted] == [True, False]

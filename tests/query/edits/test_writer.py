@@ -31,7 +31,7 @@ def store():
 
 
 def missing(store, *names):
-    """The units to write: inserts for the missing meters in `names`, and a rename that is refused as a duplicate."""
+    """The groups of operations to write: an insert for each missing meter in `names`, and a rename that is refused as a duplicate."""
     wrong = [[Update(sb.Meter, by_uuid(uuid_of(store, "gone")), {"name": "taken"})]] if store.find(sb.Meter, "name", "gone") else []
     return [*(meter(name) for name in names if not store.find(sb.Meter, "name", name)), *wrong]
 
