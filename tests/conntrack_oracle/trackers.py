@@ -22,7 +22,7 @@ from pyovn.vswitch.conntrack import entry
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.datapath import interface
 from pyovn.vswitch.datapath.ebpf.connections import SLOT_SIZE, unpack
-from pyovn.vswitch.datapath.ebpf.kernel import UPLINK_NAME
+from pyovn.vswitch.datapath.ebpf.kernel import UPCALL_TAP_NAME
 from pyovn.vswitch.datapath.ebpf.program.connections import BUSY, CONNECTIONS, SECOND, STAGE, USED, Connection
 from pyovn.vswitch.datapath.interface import Status
 from pyovn.vswitch.datapath.module import conntrack as ctnetlink
@@ -312,7 +312,7 @@ class EbpfDatapath(_Switch):
         super().__init__(lab, host, opened)
         self._command("dpctl/ct-set-maxconns", str(_SLOTS))
         with traffic.inside(f"{lab.name}-{host}"):
-            maps = ingress_programs.maps_at(socket.if_nametoindex(UPLINK_NAME)) if self.is_there else {}
+            maps = ingress_programs.maps_at(socket.if_nametoindex(UPCALL_TAP_NAME)) if self.is_there else {}
         for name, found in maps.items():
             if name.endswith(CONNECTIONS.name):
                 self._slots = SharedArray(found, Connection)

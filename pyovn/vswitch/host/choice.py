@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.netdev import NetdevError
-from pyovn.vswitch.datapath.ebpf.leftovers import UPLINKS, Leftovers
+from pyovn.vswitch.datapath.ebpf.leftovers import UPCALL_TAP_NAMES, Leftovers
 from pyovn.vswitch.datapath.ebpf.provider import EbpfProvider
 from pyovn.vswitch.datapath.module.families import Families
 from pyovn.vswitch.datapath.module.provider import ModuleProvider, delete_datapath, existing_ports
@@ -92,6 +92,6 @@ def _against(wanted: UseDatapath, families: Families) -> str:
     if ports:
         return "the module's datapath has the bridges of another switch"
     # Stay with the eBPF or Python datapath, because the module would recreate the devices of internal ports and lose their addresses.
-    if any(map(netdev.read_link, (*UPLINKS, *wanted.bridges))):
+    if any(map(netdev.read_link, (*UPCALL_TAP_NAMES, *wanted.bridges))):
         return "the host has run without the openvswitch module since it was booted"
     return ""

@@ -87,13 +87,13 @@ class HostDevices:
             if isinstance(device.io, PacketPort) and (changed is None or device.first.ifindex in changed):
                 self._follow(name)
 
-    def release_stale_ports(self, *, has_uplink: bool) -> None:
+    def release_stale_ports(self, *, has_upcall_tap: bool) -> None:
         """Delete the veth pairs that only a previous process used.
 
-        This is done only by the ovs-vswitchd that holds the namespace's `Barrier` or its upcall TAP device (`has_uplink`), so that a
+        This is done only by the ovs-vswitchd that holds the namespace's `Barrier` or its upcall TAP device (`has_upcall_tap`), so that a
         second ovs-vswitchd does not delete the pairs of the first.
         """
-        if self.barrier.open_others() or has_uplink:
+        if self.barrier.open_others() or has_upcall_tap:
             for name in set(self._internal.names()) - set(self.open):
                 self._internal.remove(name)
 

@@ -114,7 +114,7 @@ class UserspaceProvider:
             self._retry_at = self._loop.now() + RETRY_S
 
     def release_stale_ports(self) -> None:
-        self._devices.release_stale_ports(has_uplink=self._leftovers.are_there)
+        self._devices.release_stale_ports(has_upcall_tap=self._leftovers.are_there)
         self._leftovers.remove()
 
     def turn(self, now: float) -> None:

@@ -1,4 +1,4 @@
-"""The eBPF programs and maps, the devices that they are attached to, and the upcall TAP device (`uplink` in the code).
+"""The eBPF programs and maps, the devices that they are attached to, and the upcall TAP device.
 
 All of these stay in the kernel when ovs-vswitchd exits, and the next ovs-vswitchd takes them over if it uses the same map layout. A
 frame on the upcall TAP device has an extra VLAN tag with the index of its *ticket*, a map entry that holds the frame's metadata.
@@ -40,7 +40,7 @@ from pyovn.vswitch.datapath.ebpf.program.settings import (
     PORTS,
     SETTINGS,
     UNDERLAY,
-    UPLINK,
+    UPCALL_TAP,
     Device,
     Port,
     Role,
@@ -48,7 +48,7 @@ from pyovn.vswitch.datapath.ebpf.program.settings import (
 from pyovn.vswitch.datapath.ebpf.program.skb import SHOT, Skb
 from pyovn.vswitch.host.devices import open_tap
 
-UPLINK_NAME = "ovs-uplink"
+UPCALL_TAP_NAME = "ovs-uplink"
 LAYOUT = 7
 """The version of the map layout, which is part of the names of programs and maps.
 
@@ -98,8 +98,8 @@ class Kernel:
             # (CONFIG_PREEMPT_RT_NEEDS_BH_LOCK).
             raise NetdevError("a real-time kernel may interrupt one packet for another")
         with ExitStack() as opened:
-            self.uplink = open_tap(UPLINK_NAME)
-            opened.callback(lambda: self.uplink.close())
+            self.upcall_tap = open_tap(UPCALL_TAP_NAME)
+            opened.callback(lambda: self.upcall_tap.close())
             self.maps = opened.enter_context(closing(self._inherit(connection_slots, flow_slots)))
             self.program, self.upkeep = (self._load(each, opened) for each in (programs.receive, upkeep.upkeep))
             self.settings, self.ports, self.devices = self.maps.array(SETTINGS)[0], self.maps.array(PORTS), self.maps.hash(DEVICES)
@@ -108,7 +108,7 @@ class Kernel:
             self._destinations, self._urgent = self.maps.array(upcall.DESTINATIONS), self.maps.array(upcall.URGENT)[0]
             self.slots, self.flow_slots = self.maps.array(CONNECTIONS).length, self.maps.array(FLOWS).length
             self._configure()
-            self._use_uplink()
+            self._use_upcall_tap()
             self._opened = opened.pop_all()
         self._read: deque[int] = deque()
         self._is_read: set[int] = set()
@@ -129,7 +129,7 @@ class Kernel:
         self._destinations.words[1::2] = self._destinations.words[::2]
 
     def _inherit(self, slots: int, flow_slots: int) -> Maps:
-        prefix, inherited = f"{ingress_programs.FAMILY}{LAYOUT}", ingress_programs.maps_at(netdev.must_read_link(UPLINK_NAME).ifindex)
+        prefix, inherited = f"{ingress_programs.FAMILY}{LAYOUT}", ingress_programs.maps_at(netdev.must_read_link(UPCALL_TAP_NAME).ifindex)
         lengths: dict[Map[Any], int] = {CONNECTIONS: slots, FLOWS: flow_slots}
         existing = {each: inherited[name].entries if (name := prefix + each.name) in inherited else 0 for each in lengths}
         lengths = {each: max(length, existing[each]) for each, length in lengths.items()}
@@ -153,21 +153,21 @@ class Kernel:
         settings.flow_buckets, settings.flow_slots = self.flow_slots // ENTRIES_IN_USE, self.flow_slots
         settings.can_change_family = RELEASE >= [6, 3]
 
-    def _use_uplink(self) -> None:
-        netdev.silence(UPLINK_NAME)
-        netdev.set_queue_length(UPLINK_NAME, upcall.UPCALLS.length)
-        netdev.set_up(UPLINK_NAME)
-        self.settings.uplink = netdev.must_read_link(UPLINK_NAME).ifindex
-        self.attach(self.settings.uplink, Role(UPLINK))
-        ingress_programs.attach(self.program, self.settings.uplink, bpf.EGRESS)
-        self.uplink.persist(True)
+    def _use_upcall_tap(self) -> None:
+        netdev.silence(UPCALL_TAP_NAME)
+        netdev.set_queue_length(UPCALL_TAP_NAME, upcall.UPCALLS.length)
+        netdev.set_up(UPCALL_TAP_NAME)
+        self.settings.upcall_tap = netdev.must_read_link(UPCALL_TAP_NAME).ifindex
+        self.attach(self.settings.upcall_tap, Role(UPCALL_TAP))
+        ingress_programs.attach(self.program, self.settings.upcall_tap, bpf.EGRESS)
+        self.upcall_tap.persist(True)
 
-    def renew_uplink(self) -> None:
+    def renew_upcall_tap(self) -> None:
         """Recreate the upcall TAP device after it has been deleted."""
-        self.devices.remove(Device(self.settings.uplink))
-        self.uplink.close()
-        self.uplink = open_tap(UPLINK_NAME)
-        self._use_uplink()
+        self.devices.remove(Device(self.settings.upcall_tap))
+        self.upcall_tap.close()
+        self.upcall_tap = open_tap(UPCALL_TAP_NAME)
+        self._use_upcall_tap()
 
     def attach(self, ifindex: int, role: Role) -> None:
         """Attach the eBPF program to a device's ingress."""
@@ -208,7 +208,7 @@ class Kernel:
 
     def read(self) -> Iterator[Upcall]:
         """Read a batch of upcalls. Raises `NetdevError` if the upcall TAP device was deleted."""
-        for data in self.uplink.read_raw(_READ_AT_ONCE):
+        for data in self.upcall_tap.read_raw(_READ_AT_ONCE):
             tag_type, number = _TAG.unpack_from(data, HEADER_SIZE + 12)
             # Ignore frames without the tag of an upcall; the host's network stack sends such frames on any TAP device.
             if tag_type != _TAG_TYPE or number >= self._upcalls.length:
@@ -263,13 +263,13 @@ class Kernel:
         number = next(self._sent) % self._executions.length
         self._executions[number] = _TICKET.pack(0, is_single, 0, 0, 0, action, mru, key.to_bytes(keys.SIZE))
         tagged = frame[:12] + _TAG.pack(_TAG_TYPE, number) + frame[12:]
-        return self.uplink.write(tagged, offload and offload._replace(start=offload.start + _TAG.size))
+        return self.upcall_tap.write(tagged, offload and offload._replace(start=offload.start + _TAG.size))
 
     def close(self, *, is_final: bool) -> None:
         """Close the file descriptors. Unless `is_final`, the eBPF program stays attached and keeps forwarding with its installed flows."""
         if is_final:
             for device, _ in list(self.devices.items()):
                 self.detach(device.ifindex)
-            self.uplink.persist(False)
+            self.upcall_tap.persist(False)
         self._opened.close()
         self.upkeep = -1

@@ -1,7 +1,7 @@
 """The state that an eBPF datapath has left in the kernel, whether from a previous process, an earlier release, or this process before
 it changed providers.
 
-The maps are found through the eBPF program that is attached to the upcall TAP device (`uplink` in the code). Connections and their
+The maps are found through the eBPF program that is attached to the upcall TAP device. Connections and their
 limits are taken over from any map layout.
 """
 
@@ -21,13 +21,13 @@ from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.vswitch.conntrack import record
 from pyovn.vswitch.datapath.ebpf import old_slots
 from pyovn.vswitch.datapath.ebpf.connections import pack, zones_with
-from pyovn.vswitch.datapath.ebpf.kernel import UPLINK_NAME
+from pyovn.vswitch.datapath.ebpf.kernel import UPCALL_TAP_NAME
 from pyovn.vswitch.datapath.ebpf.program.connections import CONNECTIONS, ZONES, Connection, Zone
 from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS, Settings
 from pyovn.vswitch.datapath.module.vports import delete_device
 from pyovn.vswitch.host.devices import open_tap
 
-UPLINKS = UPLINK_NAME, "ovs-ebpf"
+UPCALL_TAP_NAMES = UPCALL_TAP_NAME, "ovs-ebpf"
 """The names of the upcall TAP device: the current name, and the name in map layout 1."""
 _TUNNEL_DEVICE = re.compile(r"(genev|vxlan)_sys_\d+")
 
@@ -36,12 +36,12 @@ class Leftovers:
     """The eBPF datapath state left in this network namespace. Empty while another ovs-vswitchd has the upcall TAP device open."""
 
     def __init__(self, now: float) -> None:
-        self._uplinks = [name for name in UPLINKS if _is_abandoned(name)]
+        self._upcall_taps = [name for name in UPCALL_TAP_NAMES if _is_abandoned(name)]
         self._now = now
         self._tables: dict[str, bpf.Map] = {}
         self.limits: dict[int | None, int] = {}
         """The limits by conntrack zone; None is the key of the default."""
-        for name in self._uplinks:
+        for name in self._upcall_taps:
             with suppress(OSError, NetdevError):
                 self._keep_tables(ingress_programs.maps_at(netdev.must_read_link(name).ifindex))
 
@@ -67,7 +67,7 @@ class Leftovers:
     @property
     def are_there(self) -> bool:
         """Whether an upcall TAP device exists that no process has open, so that `remove` has work to do."""
-        return bool(self._uplinks)
+        return bool(self._upcall_taps)
 
     def take_connections(self, *, is_wanted: bool = True) -> bytes:
         """A copy of the entries of the old connection table. Later calls return no entries."""
@@ -86,7 +86,7 @@ class Leftovers:
         """Delete the kernel tunnel devices that have a pyovn eBPF program attached, unless it is the program with file descriptor
         `but`.
         """
-        for ifindex, name in socket.if_nameindex() if self._uplinks else ():
+        for ifindex, name in socket.if_nameindex() if self._upcall_taps else ():
             if _TUNNEL_DEVICE.fullmatch(name) and ingress_programs.detach(ifindex, but):
                 delete_device(name)
 
@@ -94,12 +94,12 @@ class Leftovers:
         """Remove the leftover programs and their devices. The program with descriptor `but` and its devices stay."""
         self.take_connections(is_wanted=False)
         self.remove_tunnel_devices(but)
-        for ifindex, name in socket.if_nameindex() if self._uplinks else ():
-            if name not in self._uplinks:
+        for ifindex, name in socket.if_nameindex() if self._upcall_taps else ():
+            if name not in self._upcall_taps:
                 ingress_programs.detach(ifindex, but)
-            elif but < 0 or name != UPLINK_NAME:
+            elif but < 0 or name != UPCALL_TAP_NAME:
                 delete_device(name)
-        self._uplinks = []
+        self._upcall_taps = []
 
 
 def _is_abandoned(name: str) -> bool:

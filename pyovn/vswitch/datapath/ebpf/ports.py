@@ -64,7 +64,7 @@ class Ports:
         tags, has_filters = self._users[name] = self._devices.users.tags(link.ifindex), ingress_programs.has_others(link.ifindex)
         for tag in tags:
             kernel.devices.put(Device(link.ifindex, tag), Role(HOST_VLAN))
-        is_forwarded = has_filters and self._devices.barrier.forward(io.name, tags, kernel.settings.uplink)
+        is_forwarded = has_filters and self._devices.barrier.forward(io.name, tags, kernel.settings.upcall_tap)
         kernel.attach(link.ifindex, Role(FILTERED_PORT if is_forwarded else PORT, kernel.numbers[name]))
         self._attached.add(link.ifindex)
         if not is_forwarded:
@@ -109,7 +109,7 @@ class Ports:
             else:
                 self._follow(name)
 
-    def follow_uplink(self) -> None:
+    def follow_upcall_tap(self) -> None:
         """Update the nftables rules after the upcall TAP device was recreated."""
         for name in [name for name, (_, has_filters) in self._users.items() if has_filters]:
             self._follow(name)
@@ -157,7 +157,7 @@ class Ports:
                 kernel.detach(device.ifindex)
         for name in {*kernel.numbers} - {*self._devices.open, *tunnels}:
             kernel.remove_port(name)
-        self._devices.release_stale_ports(has_uplink=True)
+        self._devices.release_stale_ports(has_upcall_tap=True)
 
     def close(self, *, is_final: bool) -> None:
         """Close all devices. With `is_final`, also delete the ports."""

@@ -16,7 +16,7 @@ from pyovn.runtime.linux.netdev import LinkState, NetdevError
 from pyovn.vswitch.conntrack import entry
 from pyovn.vswitch.datapath.ebpf.connections import SLOT_SIZE, pack
 from pyovn.vswitch.datapath.ebpf.datapath import EbpfDatapath
-from pyovn.vswitch.datapath.ebpf.kernel import UPLINK_NAME, Kernel, Upcall
+from pyovn.vswitch.datapath.ebpf.kernel import UPCALL_TAP_NAME, Kernel, Upcall
 from pyovn.vswitch.datapath.ebpf.leftovers import Leftovers
 from pyovn.vswitch.datapath.ebpf.ports import Ports
 from pyovn.vswitch.datapath.ebpf.program.counters import COUNTERS, Reason
@@ -82,7 +82,7 @@ class EbpfProvider:
         self._takeover = Takeover(
             self._switch.ofproto, self._loop.now(), self.datapath.inherited_flows if self.datapath.inherited else None
         )
-        self._intake.watch(kernel.uplink.fileno(), self._read)
+        self._intake.watch(kernel.upcall_tap.fileno(), self._read)
 
     def _flow_slots(self) -> int:
         """The size that the flow table needs: 25% above `flow-limit`, because a deleted flow's entry cannot be reused for some seconds."""
@@ -94,11 +94,11 @@ class EbpfProvider:
                 queue = URGENT if upcall.reason is Reason.UPCALL_PROTOCOL else upcall.port
                 self._intake.put(queue, upcall.destination, upcall, self._serve)
         except NetdevError:
-            log.warning("%s was deleted; recreating it", UPLINK_NAME)
-            self._intake.forget(self._kernel.uplink.fileno())
-            self._kernel.renew_uplink()
-            self._ports.follow_uplink()
-            self._intake.watch(self._kernel.uplink.fileno(), self._read)
+            log.warning("%s was deleted; recreating it", UPCALL_TAP_NAME)
+            self._intake.forget(self._kernel.upcall_tap.fileno())
+            self._kernel.renew_upcall_tap()
+            self._ports.follow_upcall_tap()
+            self._intake.watch(self._kernel.upcall_tap.fileno(), self._read)
 
     def _serve(self, upcall: Upcall, now: float) -> None:
         lost = self._switch.ofproto.lost
@@ -152,9 +152,9 @@ class EbpfProvider:
             self._chores.popleft()
 
     def _repair(self, now: float) -> None:
-        if (state := netdev.read_link(UPLINK_NAME)) is not None and not state.up:
-            log.warning("%s was set down; bringing it up again", UPLINK_NAME)
-            netdev.set_up(UPLINK_NAME)
+        if (state := netdev.read_link(UPCALL_TAP_NAME)) is not None and not state.up:
+            log.warning("%s was set down; bringing it up again", UPCALL_TAP_NAME)
+            netdev.set_up(UPCALL_TAP_NAME)
         self._tunnels.repair()
         self._ports.check_some()
         if now >= self._paths_at:
@@ -189,7 +189,7 @@ class EbpfProvider:
         self._takeover.close()
         self._tracker.limits.clear()
         _copy_limits(self.datapath.connections, self._switch.userspace.connections)
-        self._intake.forget(self._kernel.uplink.fileno())
+        self._intake.forget(self._kernel.upcall_tap.fileno())
         self._intake.drop_waiting()
         self._ports.close(is_final=is_final)
         self._tunnels.close(is_final=is_final)

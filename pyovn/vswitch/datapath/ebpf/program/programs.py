@@ -18,7 +18,7 @@ from pyovn.vswitch.datapath.ebpf.program.settings import (
     SETTINGS,
     TUNNEL_DEVICE,
     UNDERLAY,
-    UPLINK,
+    UPCALL_TAP,
     Device,
 )
 from pyovn.vswitch.datapath.ebpf.program.skb import NEXT_PROGRAM, SHOT, Skb, redirect, redirect_neigh
@@ -45,7 +45,7 @@ def receive(skb: Skb) -> int:
     if role is None or (role.kind == FILTERED_PORT) != is_late:
         return SHOT if is_late else NEXT_PROGRAM
     _reset(packet)
-    outcome = _resume(skb, packet) if role.kind == UPLINK else _arrive(skb, packet, role.kind, role.port)
+    outcome = _resume(skb, packet) if role.kind == UPCALL_TAP else _arrive(skb, packet, role.kind, role.port)
     if outcome == GO_ON:
         outcome = _rounds(skb, packet)
     if packet.datagram != NOWHERE:

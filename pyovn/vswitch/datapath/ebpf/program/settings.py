@@ -15,7 +15,7 @@ class Settings(Struct):
 
     secret: i64
     """The seed of all hashes, so that an attacker cannot provoke collisions."""
-    uplink: i64
+    upcall_tap: i64
     """The ifindex of the upcall TAP device, through which frames reach ovs-vswitchd."""
     generation: i64
     """The generation of this daemon's flows (`Key.generation`)."""
@@ -86,10 +86,10 @@ class Device(Struct):
     """The TPID in the high 16 bits and the VLAN id in the low bits; 0 for the device itself."""
 
 
-PORT, FILTERED_PORT, TUNNEL_DEVICE, UNDERLAY, IP_UNDERLAY, UPLINK, HOST_VLAN = range(7)
+PORT, FILTERED_PORT, TUNNEL_DEVICE, UNDERLAY, IP_UNDERLAY, UPCALL_TAP, HOST_VLAN = range(7)
 """The values of `Role.kind`.
 
-UPLINK is the upcall TAP device. The frames of a FILTERED_PORT pass other tools' filters first, and return to the program at the
+UPCALL_TAP is the upcall TAP device. The frames of a FILTERED_PORT pass other tools' filters first, and return to the program at the
 egress of the upcall TAP device. UNDERLAY and IP_UNDERLAY devices receive tunnel datagrams for `encap`, with and without an Ethernet
 header. HOST_VLAN marks a tag that belongs to one of the host's VLAN devices.
 """

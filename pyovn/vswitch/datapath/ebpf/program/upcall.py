@@ -1,4 +1,4 @@
-"""Upcalls: the path to ovs-vswitchd ("the daemon") and back through the upcall TAP device (`uplink` in the code).
+"""Upcalls: the path to ovs-vswitchd ("the daemon") and back through the upcall TAP device.
 
 A frame on that device has an outer VLAN tag whose 16 bits are the index of a *ticket*, an entry in shared memory that holds the
 packet's metadata. Each input port has a limit on waiting upcalls, its *budget*, which the packets' destinations share. So a flood
@@ -139,9 +139,9 @@ def _charge(backlog: Backlog, ticket: Ticket, times: int) -> None:
 def _send(skb: Skb, packet: Packet, number: int) -> bool:
     if skb.vlan_push(swap16(ETH_QINQ), number):
         return False
-    uplink = SETTINGS[0].uplink
+    upcall_tap = SETTINGS[0].upcall_tap
     packet.is_going_up = True
-    failed = skb.clone_redirect(uplink, 0)
+    failed = skb.clone_redirect(upcall_tap, 0)
     packet.is_going_up = False
     skb.vlan_pop()
     return not failed
