@@ -111,7 +111,7 @@ pure:
 check-compiled: $(VENV)/.developing
 	@command -v $(CC) >/dev/null || { echo "there is no C compiler here: the compiled modules are not tried"; exit 0; }; \
 	$(MAKE) compiled || exit 1; \
-	$(PYTEST) tests/test_tidy.py::test_compiled_modules_are_those_of_the_sources $(COMPILED_TESTS); status=$$?; $(MAKE) pure; exit $$status
+	$(PYTEST) tests/test_tidy.py::test_compiled_extensions_are_not_older_than_their_sources $(COMPILED_TESTS); status=$$?; $(MAKE) pure; exit $$status
 
 lint: $(VENV)/.developing
 	$(BIN)/ruff check pyovn tests bench setup.py tools/setup.py

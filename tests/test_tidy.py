@@ -224,7 +224,7 @@ def check_name(path: Path) -> Iterator[str]:
         yield f"lies more than {MAX_FOLDERS} folders deep"
 
 
-def test_compiled_modules_are_those_of_the_sources() -> None:
+def test_compiled_extensions_are_not_older_than_their_sources() -> None:
     made = max((path.stat().st_mtime for path in (ROOT / "pyovn").glob("compiled__mypyc.*.so")), default=0.0)
     sources = [path.with_name(f"{path.name.partition('.')[0]}.py") for path in (ROOT / "pyovn").rglob("*/*.so")]
     stale = [name_of(path) for path in sources if not path.exists() or path.stat().st_mtime > made]

@@ -119,7 +119,7 @@ def test_caller_can_run_guests_with_the_old_interface():
     assert (a.namespace, b.namespace, connection.state.name) == ("left", "right", "REFUSED")
 
 
-def test_old_tutorial_module_plays_a_page():
+def test_old_tutorial_module_parses_and_runs_a_page():
     steps = tutorial.parse("```console\nnode1# echo a \\\n  b\na …\nnode1# false\n```\n")
     assert steps == [tutorial.Step("node1", "echo a b", ("a …",), 2), tutorial.Step("node1", "false", (), 5)]
     assert [each.as_written for each in tutorial.play(steps, load("hosts = 1").sh)] == [True, False]

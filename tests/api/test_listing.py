@@ -34,7 +34,7 @@ def python(*words):
     return subprocess.run([sys.executable, *words], capture_output=True, text=True, timeout=300, cwd=ROOT)
 
 
-def test_every_promised_name_takes_its_parameters():
+def test_every_promised_name_still_accepts_its_listed_parameters():
     faults = [f"{line} {fault}" for line in stored() if (fault := broken(line))]
     assert not faults, "programs rely on these (docs/api.md); keep them, or leave a forward (pyovn/forwards):\n" + "\n".join(faults)
 
@@ -72,7 +72,7 @@ def test_promised_commands_and_fixtures_exist():
         *((f"programs.{program.replace('-', '_')}", program) for program in INSTALLED),
     ],
 )
-def test_python_runs_the_module_of_a_command(module, program):
+def test_each_command_runs_with_python_m(module, program):
     done = python("-m", f"pyovn.{module}", "--help")
     assert (done.returncode, program in done.stdout) == (0, True), done.stderr
 
@@ -87,7 +87,7 @@ def test_command_imports_no_compatibility_module():
     assert "pyovn.cli.nbctl" in loaded and "pyovn.forwards" not in loaded
 
 
-def test_the_version_has_one_source_and_names_the_commit(capsys, tmp_path):
+def test_version_option_prints_the_package_version_and_the_git_commit(capsys, tmp_path):
     assert "version" in PROJECT["dynamic"] and run(["--version"]) == 0
     first, *rest = capsys.readouterr().out.splitlines()
     assert first.endswith(f"(pyovn {pyovn.__version__})") and rest == [f"commit {commit()}"] * bool(commit())

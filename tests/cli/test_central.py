@@ -60,7 +60,7 @@ def test_remote_with_a_role_serves_only_its_database(place):
     assert place.run("ovn-nbctl", "--db=unix:chassis.sock", "ls-add", "sw0").returncode == 1
 
 
-def test_northd_databases_cannot_be_removed_and_a_backup_is_not_written(place):
+def test_ovn_central_refuses_to_remove_its_databases_and_goes_standby_while_it_is_a_backup(place):
     start(place)
     assert "Cannot remove" in place.appctl("ovsdb-server/remove-db", "OVN_Southbound", target="ovn-central")
     place.appctl("ovsdb-server/set-active-ovsdb-server", "unix:nowhere", target="ovn-central")
@@ -69,7 +69,7 @@ def test_northd_databases_cannot_be_removed_and_a_backup_is_not_written(place):
         assert place.appctl("status", target="ovn-central") == f"Status: {status}\n"
 
 
-def test_another_northd_takes_over_during_a_pause(place: Place) -> None:
+def test_a_separate_northd_takes_over_while_ovn_central_is_paused(place: Place) -> None:
     start(place)
     assert place.appctl("pause", target="ovn-central") == ""
     assert place.appctl("status", target="ovn-central") == "Status: paused\n"
@@ -83,7 +83,7 @@ def test_another_northd_takes_over_during_a_pause(place: Place) -> None:
     assert place.run("ovn-nbctl", "--timeout=120", "--wait=sb", "ls-add", "sw1").returncode == 0
 
 
-def test_an_older_file_is_converted_and_a_newer_one_refused(place: Place) -> None:
+def test_database_file_with_an_older_schema_is_converted_and_with_a_newer_schema_is_refused(place: Place) -> None:
     schema = schema_of(nb).to_json()
     schema["version"] = "5.0.0"
     del schema["tables"]["Logical_Switch"]["columns"]["other_config"]

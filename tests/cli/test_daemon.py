@@ -57,7 +57,7 @@ def test_unsupported_daemon_options_are_refused(words: list[str], message: str) 
     assert err.getvalue() == f"ovn-nbctl: {message}\n"
 
 
-def test_a_daemon_waits_for_its_database_answers_and_ends(tmp_path: Path) -> None:
+def test_nbctl_daemon_waits_for_its_database_and_then_runs_the_pending_command(tmp_path: Path) -> None:
     environment = os.environ | {"OVN_RUNDIR": str(tmp_path), "OVN_NB_DB": f"unix:{tmp_path}/nosuch"}
     pidfile = tmp_path / "pid"
 

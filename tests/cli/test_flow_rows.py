@@ -30,7 +30,7 @@ def trace(sh, address):
     return sh(f"ovn-trace --rows '{packet}'")
 
 
-def test_trace_names_only_the_acls_of_its_own_switch(sh):
+def test_trace_with_rows_option_names_only_the_acls_that_apply_to_the_traced_switch(sh):
     sh("ovn-nbctl pg-add servers vm1")
     for holder in ("web", "db", "servers"):
         sh(f"ovn-nbctl acl-add {holder} from-lport 7 ip4 drop")
@@ -44,14 +44,14 @@ def test_trace_names_only_the_acls_of_its_own_switch(sh):
     assert 'dp="r1"' in trace(sh, "10.0.2.9")
 
 
-def test_the_flow_of_an_ecmp_group_names_all_routes(sh):
+def test_trace_with_rows_option_names_all_routes_of_an_ecmp_group(sh):
     for prefix in ("10.9.0.0/16", "10.8.0.0/16"):
         sh(f"ovn-nbctl --wait=sb --ecmp lr-route-add r1 {prefix} 10.0.2.8 -- --ecmp lr-route-add r1 {prefix} 10.0.2.9")
     step = trace(sh, "10.8.0.1").split("lr_in_ip_routing (")[1].split("lr_in_")[0]
     assert sorted(re.findall(r'ip_prefix="(.*?)".*nexthop="(.*?)"', step)) == [("10.8.0.0/16", "10.0.2.8"), ("10.8.0.0/16", "10.0.2.9")]
 
 
-def test_every_flow_names_its_rows_and_its_source_line(sh):
+def test_detrace_with_rows_option_names_the_northbound_rows_and_source_line_of_every_flow(sh):
     sh("ovn-nbctl lr-add r2 -- lrp-add r2 r2-web 02:00:00:00:09:09 10.0.1.99/24 -- lsp-add-router-port web web-r2 r2-web")
     sh("ovn-nbctl --wait=hv lb-add lb 10.0.9.9:80 10.0.2.9:80 -- ls-lb-add web lb")
     explained = sh("ovs-ofctl dump-flows br-int | ovn-detrace --rows")

@@ -57,7 +57,7 @@ def test_launcher_passes_arguments_and_exit_status_through(tmp_path: Path) -> No
     assert (done.returncode, done.stderr) == (1, "ovn-nbctl: unknown command 'no such'; use --help for help\n")
 
 
-def test_a_status_that_the_program_returns_is_the_exit_status(tmp_path):
+def test_launcher_exits_with_the_return_value_of_main(tmp_path):
     file = launcher(tmp_path, str(ROOT))
     file.write_text(file.read_text().replace("ovn_nbctl", "ovn_ctl"))
     assert subprocess.run([file, "no-such"], capture_output=True, check=False).returncode == 1

@@ -160,7 +160,7 @@ def test_a_backup_can_be_served_and_restored(place: Place, tmp_path: Path) -> No
     assert after != before and plain(place, after) == plain(place, before)
 
 
-def test_a_file_in_use_can_be_restored(place):
+def test_restore_accepts_the_database_file_of_a_running_server(place):
     assert shown(place, "restore", text=place.run("ovsdb-client", "backup").stdout) == ""
     file, before = (place.folder / "nb.db").read_text(), shown(place, "dump")
     place.run("ovsdb-client", "transact", DELETE)
@@ -177,7 +177,7 @@ def test_invalid_backup_changes_nothing(place):
     assert place.run("ovsdb-client", "dump").stdout == before
 
 
-def test_a_backup_that_cannot_be_written_fails_in_one_line(place):
+def test_backup_to_a_full_device_fails_with_one_error_line(place):
     done = place.program(["sh", "-c", '"$@" >/dev/full', "sh", *command("ovsdb-client"), "backup"])
     assert (done.returncode, done.stderr) == (1, "ovsdb-client: write to stdout failed (No space left on device)\n")
 
@@ -186,7 +186,7 @@ def test_missing_schema_file_falls_back_to_the_built_in_schema(place):
     assert shown(place, "needs-conversion", "none/ovn-nb.ovsschema") == "no\n"
 
 
-def test_wait_waits_for_the_server_too(place):
+def test_wait_command_retries_until_the_server_listens(place):
     waiting = subprocess.Popen([*command("ovsdb-client"), "wait", "unix:later.sock", NB, "connected"], env=place.env, cwd=place.folder)
     try:
         assert place.run("ovsdb-client", "list-dbs", "unix:later.sock").returncode == 1

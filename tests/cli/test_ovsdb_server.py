@@ -63,7 +63,7 @@ def test_remotes_are_read_from_the_database_and_followed(place: Place, reserved_
         there.call("echo", [])
 
 
-def test_managers_are_remotes_too(place: Place, reserved_port: int) -> None:
+def test_server_listens_on_a_manager_target_and_reports_its_status(place: Place, reserved_port: int) -> None:
     began = time.monotonic()
     connection = insert("Manager", target=f"ptcp:{reserved_port}:127.0.0.1") | {"uuid-name": "c"}
     client(place).call("transact", ["Open_vSwitch", connection, insert("Open_vSwitch", manager_options=["named-uuid", "c"])])
@@ -155,7 +155,7 @@ def test_string_of_50_mb_does_not_affect_other_clients(place: Place) -> None:
     bad.close()
 
 
-def test_a_wait_of_one_client_ends_with_a_commit_of_another(place: Place) -> None:
+def test_wait_operation_of_one_client_completes_when_another_client_commits(place: Place) -> None:
     waiting, other = client(place), client(place)
     wait = {"op": "wait", "table": "Logical_Switch", "where": [], "columns": ["name"], "until": "==", "rows": [{"name": "x"}]}
     waiting._send({"id": 0, "method": "transact", "params": [NB, wait]})

@@ -63,7 +63,7 @@ def test_show_mentions_problems_only_on_a_terminal() -> None:
     assert (out.getvalue(), err.getvalue()) == (plain.out, "3 problems: `ovn-nbctl problems` lists them\n")
 
 
-def test_host_problems_need_the_southbound_database() -> None:
+def test_problems_reports_an_unbound_port_only_with_the_matching_southbound_database() -> None:
     made = Databases(ROUTED)
     made.run("ovn-nbctl lsp-add web vm4")
     found = made.bench.run("ovn-nbctl", "problems")

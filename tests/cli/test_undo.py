@@ -72,7 +72,7 @@ def test_a_deleted_switch_comes_back_with_ports_acls_and_group_members(central):
     assert central.rows() == without
 
 
-def test_later_commits_stay_and_the_sequence_number_only_grows(central):
+def test_undo_keeps_later_commits_and_does_not_decrease_nb_cfg(central):
     central.commit("ls-add web")
     first = central.commit("lsp-add web vm1 -- set Logical_Switch web external_ids:a=1")
     central.commit("lsp-add web vm2 -- set Logical_Switch web external_ids:b=2")
@@ -82,7 +82,7 @@ def test_later_commits_stay_and_the_sequence_number_only_grows(central):
     assert central.nbctl("get NB_Global . nb_cfg") == number
 
 
-def test_conflicting_commit_is_named(central):
+def test_undo_refuses_a_conflict_and_names_the_later_commit(central):
     first, second = central.commit("ls-add web"), central.commit("lsp-add web vm1")
     before = central.rows()
     text = central.undo(first, status=1)
@@ -93,7 +93,7 @@ def test_conflicting_commit_is_named(central):
     assert central.nbctl("show") == ""
 
 
-def test_a_name_that_is_in_use_again_is_refused(central):
+def test_undo_refuses_to_restore_a_row_whose_name_is_in_use_again(central):
     central.commit("pg-add servers")
     deleted = central.commit("pg-del servers")
     central.commit("pg-add servers")
@@ -123,7 +123,7 @@ def test_undo_refuses_an_outdated_copy_of_the_database_file(central, tmp_path):
     assert "vm1" in central.nbctl("show")
 
 
-def test_a_compaction_ends_the_history(central):
+def test_commits_before_a_compaction_cannot_be_undone(central):
     name = central.commit("ls-add web")
     central.place.appctl("ovsdb-server/compact", target="ovn-central")
     assert central.commits() == []

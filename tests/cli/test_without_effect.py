@@ -29,7 +29,7 @@ def source():
 
 
 @pytest.mark.parametrize("program", DAEMONS, ids=lambda program: program.name)
-def test_a_daemon_reads_each_of_its_options(program):
+def test_each_daemon_option_is_used_in_the_source_or_documented_as_ignored(program):
     accepted = {option.name for group in (program.options, *shared_options(program).values()) for option in group}
     assert idle(program.name) <= accepted
     assert not [name for name in accepted - idle(program.name) if f'"{name}"' not in source()]
@@ -72,7 +72,7 @@ OVS_OWN = {
     ],
     ids=["ovn-ctl", "ovs-ctl"],
 )
-def test_each_option_of_a_script_changes_how_a_daemon_is_started(program, defaults, daemons, bases, own):
+def test_each_option_of_ovn_ctl_and_ovs_ctl_changes_how_a_daemon_is_started(program, defaults, daemons, bases, own):
     def matters(name):
         tries = ((base, f"--{name}={value}") for base in bases for value in ("yes", "no"))
         return any(daemons(parse([*base, word], defaults)) != daemons(parse(base, defaults)) for base, word in tries)
@@ -80,7 +80,7 @@ def test_each_option_of_a_script_changes_how_a_daemon_is_started(program, defaul
     assert {name for name in defaults if not matters(name)} == own | (idle(program) & defaults.keys())
 
 
-def test_script_reports_ignored_options(tmp_path):
+def test_ovs_ctl_reports_ignored_options(tmp_path):
     done = Place(tmp_path).run("ovs-ctl", "--no-mlockall", "--ulimit-core=5", "version")
     assert done.returncode == 0
     assert re.findall(r"ovs-ctl: (\S+) has no effect: \w", done.stderr) == ["--mlockall", "--ulimit-core"]

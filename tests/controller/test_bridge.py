@@ -99,7 +99,7 @@ def test_networks_stay_isolated_when_fail_mode_is_cleared(command):
 
 
 @pytest.mark.parametrize("remake", ["del-br br-int", "del-br br-int -- add-br br-int", "set open . external_ids:ovn-bridge=br-new"])
-def test_recreated_bridge_serves_its_vms(remake):
+def test_ports_come_up_after_the_integration_bridge_is_recreated_or_renamed(remake):
     net = apart()
     net.must("n1", f"ovs-vsctl {remake}")
     net.world.run(1)
@@ -112,7 +112,7 @@ def test_recreated_bridge_serves_its_vms(remake):
     assert net.must("n1", "ovn-nbctl lsp-get-up p3") == "up\n"
 
 
-def test_a_limit_on_vlan_tags_is_removed_again():
+def test_vlan_limit_is_reset_to_0_after_an_administrator_sets_it():
     net = apart()
     net.must("n1", "ovs-vsctl set open . other_config:vlan-limit=1")
     net.world.run(1)

@@ -170,7 +170,7 @@ def guarded(far):
     return sum(place[1] == 77 for place in far.switch.rules)
 
 
-def test_a_host_copies_no_port_or_set_of_other_datapaths(far):
+def test_host_monitors_no_ports_or_address_sets_of_other_datapaths(far):
     far.sb.transact([*guard(far, "vm-a", "a", ("10.0.0.1",)), *guard(far, "vm-b", "b", ("10.0.0.2",))])
     far.near.plug("tap1", "vm-b", 5)
     far.run()
@@ -202,7 +202,7 @@ def test_flow_stays_until_the_address_set_of_its_replacement_arrives(far, cut_at
     assert (set(seen), seen[-1]) == ({1, 2}, 2)
 
 
-def test_ports_that_are_plugged_in_without_a_pause_do_not_delay_changes(far):
+def test_continuously_plugged_ports_do_not_delay_other_changes(far):
     far.near.plug("tap1", "vm-a", 5)
     far.run()
     for key in range(10, 50):
@@ -271,7 +271,7 @@ CHANGES = [new_set, new_group, new_router, foreign_router]
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_an_acl_and_a_port_take_effect_while_changes_go_on(far, change):
+def test_acl_and_new_port_take_effect_during_continuous_changes(far, change):
     far.near.plug("tap1", "vm-a", 5)
     far.run()
     list(busy_turns(far, change, 5))
@@ -300,7 +300,7 @@ def test_routers_of_other_tenants_delay_a_start_only_briefly(far):
     assert not list(far.replica.find(sb.DatapathBinding, "tunnel_key", 2))
 
 
-def test_a_start_amid_changes_waits_for_the_end_of_a_long_chain(far):
+def test_startup_during_changes_waits_for_all_routers_of_a_long_chain(far):
     last = binding_of(far, "vm-a").datapath
     for key in range(1000, 1014):
         ends = ((last, f"to{key}", f"from{key}", 1000), (Named("r"), f"from{key}", f"to{key}", 1))
@@ -342,7 +342,7 @@ def test_other_datapaths_and_port_claims_do_not_wait_for_a_missing_address_set(b
     assert (has_flow(both, 88), has_flow(both, 99), both.agent.sb.count) == (False, True, written + 1)
 
 
-def test_datapath_waits_with_another_that_shares_its_new_flow(both):
+def test_datapath_is_held_with_a_waiting_datapath_that_shares_its_flow(both):
     a, b = (binding_of(both, name).datapath for name in ("vm-a", "vm-b"))
     commit(both, Insert(sb.LogicalDPGroup, {"datapaths": (a, b)}, uuid_name="g"), flow(Named("g"), 50), flow(b, 88))
     both.run()
@@ -352,7 +352,7 @@ def test_datapath_waits_with_another_that_shares_its_new_flow(both):
     assert (sum(place[1] == 88 for place in both.switch.rules), has_flow(both, 99)) == (1, False)
 
 
-def test_a_new_port_gets_no_flows_before_the_set_of_its_acl(both):
+def test_new_port_gets_no_flows_before_the_address_set_of_its_acl_arrives(both):
     both.near.plug("tap3", "new", 7)
     both.run()
     before = both.switch.bundled
@@ -488,7 +488,7 @@ def test_a_transaction_is_held_as_a_whole_across_provider_networks(both):
     [{"port_security": ()}, {"parent_port": "vm-a"}, {"tag": 8}, {"options": {"peer": "other"}}],
     ids=lambda columns: min(columns),
 )
-def test_the_settings_of_a_port_change_with_the_acl_of_their_transaction(both, columns):
+def test_port_settings_take_effect_together_with_the_acl_from_the_same_transaction(both, columns):
     port = {"logical_port": "old", "datapath": binding_of(both, "vm-a").datapath, "tunnel_key": 9, "tag": 7}
     commit(both, Insert(sb.PortBinding, {**port, "port_security": ("02:00:00:00:00:01",)}))
     both.run()
@@ -498,7 +498,7 @@ def test_the_settings_of_a_port_change_with_the_acl_of_their_transaction(both, c
     assert seen == {(0, False), (1, True)}
 
 
-def test_a_host_stops_copying_all_sets_when_the_changes_have_ended(both):
+def test_host_stops_monitoring_all_address_sets_after_the_changes_have_ended(both):
     commit(both, Insert(sb.AddressSet, {"name": "foreign"}))
     list(busy_turns(both, new_set, 6))
     assert list(both.replica.find(sb.AddressSet, "name", "foreign"))
@@ -528,7 +528,7 @@ def test_stale_igmp_group_of_this_host_is_deleted_even_on_a_nonlocal_datapath(fa
     assert not far.sb.rows(sb.IGMPGroup)
 
 
-def test_host_that_needs_many_sets_monitors_the_whole_table(far):
+def test_host_that_needs_many_address_sets_monitors_the_whole_table(far):
     far.near.plug("tap1", "vm-a", 5)
     far.sb.transact([each for number in range(MAX_CLAUSES + 1) for each in guard(far, "vm-a", f"a{number}", ("10.0.0.1",))])
     far.sb.transact(guard(far, "vm-b", "b", ()))
@@ -536,7 +536,7 @@ def test_host_that_needs_many_sets_monitors_the_whole_table(far):
     assert (len(far.replica.rows(sb.AddressSet)), far.agent.interest.met) == (MAX_CLAUSES + 2, True)
 
 
-def test_a_host_that_no_longer_copies_everything_keeps_its_flows(far):
+def test_toggling_ovn_monitor_all_changes_no_flows(far):
     far.sb.transact(guard(far, "vm-a", "a", ("10.0.0.1",)))
     far.near.plug("tap1", "vm-a", 5)
     (top,) = far.near.ovs.rows(vswitch.OpenvSwitch).values()

@@ -98,7 +98,7 @@ def test_client_that_does_not_read_gets_no_more_replies(server: Flooded) -> None
         stranger.close()
 
 
-def test_idle_connections_cost_the_others_nothing(server: Flooded) -> None:
+def test_idle_connections_do_not_increase_the_cpu_cost_of_other_clients(server: Flooded) -> None:
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     if most < 2 * IDLE:
         pytest.skip(f"needs {2 * IDLE} open files, {most} are allowed")

@@ -81,7 +81,7 @@ class Users:
         assert self.loop.run(until=holds, timeout_s=120)
 
 
-def test_replicas_follow_each_others_transactions(loop: Loop, remote: str) -> None:
+def test_replica_sees_another_replicas_transactions_and_cannot_write_without_the_lock(loop: Loop, remote: str) -> None:
     users = Users(loop, remote)
     one, two = users.add(lock="a_lock"), users.add(lock="a_lock")
     users.until(lambda: one.has_lock)
@@ -100,7 +100,7 @@ def test_replicas_follow_each_others_transactions(loop: Loop, remote: str) -> No
     assert [change.old for change in two.take_changes() if change.table is SWITCH] == [None, switch]
 
 
-def test_a_probe_is_answered(loop: Loop, remote: str) -> None:
+def test_server_answers_an_inactivity_probe(loop: Loop, remote: str) -> None:
     users = Users(loop, remote)
     replica = users.add()
     loop.clock = lambda: time.monotonic() + PATIENCE_S
@@ -109,7 +109,7 @@ def test_a_probe_is_answered(loop: Loop, remote: str) -> None:
     assert replica.reconnect.state is State.ACTIVE and replica.connected
 
 
-def test_conditions_change_on_a_live_connection(loop: Loop, remote: str) -> None:
+def test_monitor_conditions_can_change_on_a_live_connection(loop: Loop, remote: str) -> None:
     users = Users(loop, remote)
     writer = users.add()
     written = [writer.transact([Insert(SWITCH, {"name": name})]) for name in ("a", "b")]
@@ -135,7 +135,7 @@ def server(loop: Loop, place: Place) -> Iterator[DatabaseServer]:
     made.close()
 
 
-def test_a_client_that_never_reads_costs_a_bounded_backlog(loop: Loop, place: Place, server: DatabaseServer) -> None:
+def test_output_backlog_stays_bounded_for_a_client_that_does_not_read(loop: Loop, place: Place, server: DatabaseServer) -> None:
     database = server.databases()["OVN_Northbound"]
     deaf = socket.socket(socket.AF_UNIX)
     deaf.connect(str(place.folder / "db.sock"))

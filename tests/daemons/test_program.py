@@ -24,7 +24,7 @@ def place(tmp_path: Path) -> Iterator[Place]:
     made.end()
 
 
-def test_a_detached_daemon_serves_when_its_parent_leaves(place: Place) -> None:
+def test_detached_daemon_is_ready_when_its_parent_exits(place: Place) -> None:
     assert place.start("ovsdb-server", "--no-dbs", "--remote=punix:db.sock").returncode == 0
     pid = int((place.folder / "ovsdb-server.pid").read_text())
     assert (place.folder / f"ovsdb-server.{pid}.ctl").exists()
@@ -108,12 +108,12 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("words", "line"), REFUSED)
-def test_startup_error_has_one_line(place: Place, words: list[str], line: str) -> None:
+def test_startup_error_prints_one_line(place: Place, words: list[str], line: str) -> None:
     done = place.run("ovsdb-server", "-vconsole:off", *words)
     assert (done.returncode, done.stderr.splitlines()) == (1, [f"ovsdb-server: {line}"])
 
 
-def test_detached_daemon_fails_with_the_same_line(place: Place) -> None:
+def test_detached_daemon_reports_a_startup_error_on_stderr_and_leaves_no_pid_file(place: Place) -> None:
     done = place.start("ovsdb-server", "nothing.db")
     assert done.returncode == 1
     assert done.stderr.splitlines()[-1] == "ovsdb-server: I/O error: nothing.db: open failed (No such file or directory)"
@@ -121,7 +121,7 @@ def test_detached_daemon_fails_with_the_same_line(place: Place) -> None:
 
 
 @pytest.mark.parametrize(("command", "status"), [("exit 0", 0), ("exit 3", 1), ("kill -9 $$", 1)])
-def test_run_option_ends_the_server_with_the_command(place: Place, command: str, status: int) -> None:
+def test_server_with_run_option_exits_when_the_command_ends(place: Place, command: str, status: int) -> None:
     done = place.run("ovsdb-server", "--no-dbs", f"--run={command}")
     assert done.returncode == status
 

@@ -153,7 +153,7 @@ def test_replayed_server_reaches_the_same_state_without_sockets(tmp_path: Path) 
     assert not (tmp_path / "db.sock").exists()
 
 
-def test_restarted_daemon_draws_different_uuids() -> None:
+def test_forked_process_generates_different_uuids_than_its_parent() -> None:
     read, write = os.pipe()
     if (pid := os.fork()) == 0:
         os.write(write, new_uuid().encode())

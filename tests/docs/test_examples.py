@@ -51,7 +51,7 @@ def test_readme_lab_example_works(capsys):
     assert (received, "ACL" in why, "icmp4" in why) == ("1", True, True)
 
 
-def test_the_diagnosis_changes_nothing(net):
+def test_readme_diagnosis_commands_work_and_leave_the_northbound_unchanged(net):
     _, block = blocks("README.md", "Diagnose an existing OVN")
     before = net.nbctl("show")
     why, problems, preview = (net.must("node1", line) for line in block.splitlines())

@@ -18,7 +18,7 @@ from tests.histories.seeds import seeds
 
 
 @pytest.mark.parametrize("seed", seeds(6))
-def test_seeded_history_keeps_the_invariants(seed):
+def test_random_changes_and_faults_keep_the_invariants(seed):
     HISTORIES.check(seed)
 
 
@@ -58,7 +58,7 @@ def test_invariants_hold_when_daemons_work_in_tiny_batches(monkeypatch):
 REPLAY = "from random import Random; from tests.histories.cloud import draw, play; print(play(2, draw(Random(2), 40)))"
 
 
-def test_a_history_does_not_depend_on_the_order_of_sets():
+def test_outcome_does_not_depend_on_the_python_hash_seed():
     other = "2" if os.environ.get("PYTHONHASHSEED") == "1" else "1"
     environment = os.environ | {"PYTHONHASHSEED": other}
     done = subprocess.run([sys.executable, "-c", REPLAY], env=environment, capture_output=True, text=True, check=True)

@@ -17,7 +17,7 @@ FOUND = (282, 358, 816, 899)
 
 
 @pytest.mark.parametrize("seed", [*seeds(72), *FOUND])
-def test_seeded_history_keeps_the_invariants(seed):
+def test_random_edits_and_faults_keep_the_invariants(seed):
     HISTORIES.check(seed)
 
 
@@ -36,7 +36,7 @@ SHORT = {
 
 
 @pytest.mark.parametrize("name", SHORT)
-def test_short_histories_keep_the_invariants(name):
+def test_specific_fault_sequences_keep_the_invariants(name):
     assert HISTORIES.failure(*SHORT[name]) is None
 
 
@@ -49,7 +49,7 @@ print(history.site.simulation.now, hashlib.sha256(repr(rows).encode()).hexdigest
 """
 
 
-def test_a_history_does_not_depend_on_the_order_of_sets():
+def test_outcome_does_not_depend_on_the_python_hash_seed():
     def digest(hash_seed):
         environment = os.environ | {"PYTHONHASHSEED": hash_seed}
         return subprocess.run([sys.executable, "-c", DIGEST, "10"], env=environment, capture_output=True, text=True, check=True).stdout

@@ -14,7 +14,7 @@ from tests.histories.seeds import seeds
 
 
 @pytest.mark.parametrize("seed", seeds(200))
-def test_seeded_history_keeps_the_invariants(seed):
+def test_random_transactions_and_faults_keep_the_invariants(seed):
     HISTORIES.check(seed)
 
 
@@ -56,7 +56,7 @@ def test_past_failures_stay_fixed(name, seed):
         raise error
 
 
-def test_a_history_does_not_depend_on_how_python_hashes():
+def test_outcome_does_not_depend_on_the_python_hash_seed():
     code = "from random import Random; from tests.histories.databases import *; print([play(n, draw(Random(n))) for n in range(4)])"
     printed = {
         subprocess.check_output([sys.executable, "-c", code], env={**os.environ, "PYTHONHASHSEED": salt}, cwd=Path(__file__).parents[2])

@@ -97,7 +97,7 @@ def in_linux(own_namespace):
 
 
 @pytest.mark.parametrize("name", ["python", "in_ebpf", "in_linux"])
-def test_table_walks_find_matches_and_yield(request, name):
+def test_dump_count_and_flush_find_the_matching_entries_and_a_dump_pauses_regularly(request, name):
     tracker, now = request.getfixturevalue(name), time.monotonic()
     left = list(connections(now))
     assert max(len(list(run)) for is_pause, run in groupby(tracker.dump(None, now), lambda each: each is None) if not is_pause) <= MAX_SLICE
@@ -117,7 +117,7 @@ def test_a_flush_pauses_before_it_has_deleted_everything(request, name):
 
 
 @pytest.mark.parametrize(("name", "provider"), [("in_ebpf", ebpf), ("in_linux", module)])
-def test_kernel_filters_a_flush(request, monkeypatch, name, provider):
+def test_flush_filter_is_evaluated_in_the_kernel_not_in_python(request, monkeypatch, name, provider):
     tracker, compared = request.getfixturevalue(name), []
     monkeypatch.setattr(provider, "matches", lambda *arguments: compared.append(arguments))
     list(tracker.flush(CtFlush(4, TCP, None, CtTuple(dst=SERVERS[4] + 77, dst_port=80))))

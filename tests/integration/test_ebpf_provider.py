@@ -171,7 +171,7 @@ def test_daemon_with_a_newer_map_layout_takes_over_the_connections_and_zone_limi
         assert ask(pair, "dpctl/dump-conntrack") == before != ""
     assert ask(pair, "dpctl/ct-get-limits") == "default limit=99\nzone=3,limit=77,count=1\n"
     with traffic.inside(f"{pair.name}-a"):
-        for device in ("g1", kernel.UPLINK_NAME):
+        for device in ("g1", kernel.UPCALL_TAP_NAME):
             (number,) = bpf.attached(socket.if_nametoindex(device))
             with open(bpf.open_program(number)) as program:
                 assert bpf.name_of(program.fileno()) == f"ov_{kernel.LAYOUT}receive"
@@ -183,15 +183,15 @@ def test_an_update_from_the_first_release_keeps_devices_and_connections(pair):
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false")
     stop_switch(pair, "a")
     pair.vsctl("a", "--no-wait", "remove", "open_vswitch", ".", "other_config", "fast-path")
-    with traffic.inside(f"{pair.name}-a"), closing(open_tap(kernel.UPLINK_NAME)) as uplink:
-        uplink.persist(True)
+    with traffic.inside(f"{pair.name}-a"), closing(open_tap(kernel.UPCALL_TAP_NAME)) as upcall_tap:
+        upcall_tap.persist(True)
         records = bpf.create_map(bpf.HASH, *RESTART["maps"]["ovs_connections"], 10, "ovs_connections")
         records.put(bytes(8), bytes.fromhex(stored["record"]))
         code = struct.pack("<BBhi8xBBhiB7x", 0x18, 0x11, 0, records.descriptor, 0xB7, 0, 0, 2, 0x95)
         with open(records.descriptor), open(bpf.load_program(code, "ovs_ports")) as program:
-            for device in ("g1", "lo", kernel.UPLINK_NAME):
+            for device in ("g1", "lo", kernel.UPCALL_TAP_NAME):
                 bpf.attach(program.fileno(), socket.if_nametoindex(device))
-        uplink.close()
+        upcall_tap.close()
         pair.start_switch("a")
         eventually(lambda: not bpf.attached(socket.if_nametoindex("lo")))
         assert len(bpf.attached(socket.if_nametoindex("g1"))) == 1
@@ -205,14 +205,14 @@ def test_an_update_from_layout_6_keeps_the_connections(pair, provider):
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false")
     stop_switch(pair, "a")
     pair.vsctl("a", "--no-wait", "set", "open_vswitch", ".", "other_config:fast-path=true", f"other_config:datapath-provider={provider}")
-    with traffic.inside(f"{pair.name}-a"), closing(open_tap(kernel.UPLINK_NAME)) as uplink:
-        uplink.persist(True)
+    with traffic.inside(f"{pair.name}-a"), closing(open_tap(kernel.UPCALL_TAP_NAME)) as upcall_tap:
+        upcall_tap.persist(True)
         table = bpf.create_map(bpf.ARRAY, 4, 128, 64, "ov_6ct_slots")
         for number, slot in enumerate(slots_of_layout_6(time.monotonic())):
             table.put(struct.pack("=I", number), slot)
         code = struct.pack("<BBhi8xBBhiB7x", 0x18, 0x11, 0, table.descriptor, 0xB7, 0, 0, 2, 0x95)
         with open(table.descriptor), open(bpf.load_program(code, "ov_6receive")) as program:
-            bpf.attach(program.fileno(), socket.if_nametoindex(kernel.UPLINK_NAME))
+            bpf.attach(program.fileno(), socket.if_nametoindex(kernel.UPCALL_TAP_NAME))
     pair.start_switch("a")
     expected = sorted(LAYOUT_6["dump"])
     eventually(lambda: sorted(ask(pair, "dpctl/dump-conntrack", "-m").splitlines()) == expected)
@@ -223,7 +223,7 @@ def test_damaged_internal_devices_are_repaired(pair):
     for number, host in enumerate("ab", 1):
         ip(pair, host, f"addr add 192.0.2.{number}/24 dev wire", "link set wire up")
         tunnel(pair, host, f"192.0.2.{3 - number}")
-    damages = [f"set {kernel.UPLINK_NAME} down", f"del {kernel.UPLINK_NAME}", f"set {near_end('m2')} down"]
+    damages = [f"set {kernel.UPCALL_TAP_NAME} down", f"del {kernel.UPCALL_TAP_NAME}", f"set {near_end('m2')} down"]
     if "vxlan_sys_4789" in pair.run("ip", "link", host="a"):
         damages += ["set vxlan_sys_4789 down", "del vxlan_sys_4789"]
     for damage in damages:

@@ -8,7 +8,7 @@ from contextlib import closing
 
 import pytest
 
-from pyovn.vswitch.datapath.ebpf.kernel import UPLINK_NAME
+from pyovn.vswitch.datapath.ebpf.kernel import UPCALL_TAP_NAME
 from pyovn.vswitch.host import takeover
 from pyovn.vswitch.host.devices import open_packet
 from tests.integration import traffic
@@ -137,7 +137,7 @@ def test_inherited_megaflows_are_removed_if_no_openflow_flows_arrive_in_time(vet
 
 
 def test_inherited_megaflows_are_removed_if_all_bridges_were_deleted(veths, connection):
-    if UPLINK_NAME not in veths.run("ip", "-brief", "link", host="a"):
+    if UPCALL_TAP_NAME not in veths.run("ip", "-brief", "link", host="a"):
         pytest.skip("without a bridge, the module's datapath cannot be told from that of another switch")
     assert traffic.answered(*connection, PATIENCE_S)
     veths.vsctl("a", "--no-wait", "del-br", "br0", "--", "del-br", "unused")

@@ -23,7 +23,7 @@ esac
 """
 
 
-def test_peers_are_unpacked_and_nothing_is_removed_or_started(tmp_path):
+def test_make_system_unpacks_debians_ovs_and_ovn_without_removing_packages_or_starting_services(tmp_path):
     need("unshare", "make", "dpkg-deb")
     for name in ("Makefile", "tests/integration/system.sh"):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)

@@ -48,7 +48,7 @@ def add_routes(zones: Zones, first: int, count: int) -> None:
     zones.settle()
 
 
-def test_cost_of_a_new_route_is_constant() -> None:
+def test_adding_a_route_runs_the_same_number_of_queries_in_small_and_large_tables() -> None:
     zones, runs = start("az1", "az2"), Counter[int]()
     for total in (50, 200):
         add_routes(zones, sum((50, 200)[: (50, 200).index(total)]), total)

@@ -148,7 +148,7 @@ def test_two_routers_of_one_zone_learn_from_each_other() -> None:
     assert len(router.static_routes) == 1
 
 
-def test_route_from_an_older_release_is_learned_only_by_other_zones() -> None:
+def test_route_without_a_router_id_is_learned_only_by_other_zones() -> None:
     zones = start("az1", "az2")
     (zone,) = [row.uuid for row in zones.rows("az1", ic_sb.AvailabilityZone) if row.name == "az1"]
     zones.zones["az1"].ic.paused = True
@@ -161,7 +161,7 @@ def test_route_from_an_older_release_is_learned_only_by_other_zones() -> None:
     assert learned(zones, "az1") == [] and learned(zones, "az2") == []
 
 
-def test_dynamically_learned_routes_are_advertised_and_take_precedence() -> None:
+def test_routes_from_a_routing_protocol_are_advertised_and_preferred_to_those_of_other_zones() -> None:
     zones = start("az1", "az2")
     for number in (1, 2):
         zones.run(

@@ -62,7 +62,7 @@ def test_transit_router_is_created_in_every_zone() -> None:
     assert zones.said("az2", ic_sb.DatapathBinding, "transit_switch") == [("ts1",)]
 
 
-def test_local_port_survives_the_loss_of_its_interconnection_row() -> None:
+def test_transit_router_port_is_kept_when_its_ic_southbound_binding_is_deleted() -> None:
     zones = Zones("az1", "az2")
     zones.run(*chassis("gw1", "az1", "192.0.2.1"), *chassis("gw2", "az2", "192.0.2.2"), f"az1: ovn-ic-nbctl {PORT}gw1")
     (before,) = [row.uuid for row in zones.rows("az1", nb.LogicalRouterPort)]

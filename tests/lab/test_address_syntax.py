@@ -30,7 +30,7 @@ def test_port_security_is_enforced_or_reported_as_off(addresses, is_enforced):
 
 
 @pytest.mark.parametrize("further", [" 10.0.1.9", ",10.0.1.9", " 10.0.1.9/255.255.255.0"])
-def test_check_follows_every_address_of_a_port(further):
+def test_pyovn_check_considers_every_address_of_a_port(further):
     net = load(TOPOLOGY)
     net.must("node1", f"ovn-nbctl lsp-set-addresses vm2 '{mac_of(net, 'vm2')} 10.0.1.3{further}'")
     net.must("node1", "ovn-nbctl --wait=hv acl-add web to-lport 10 'outport == \"vm2\" && ip4.dst != 10.0.1.9' drop")

@@ -25,7 +25,7 @@ def test_controller_cleanup_on_exit_follows_its_setting(net, cleanup, left):
     assert net.sh("node2", "ovn-ctl status_controller").status == 1
 
 
-def test_a_setting_for_one_chassis_names_the_southbound_database(net):
+def test_controller_uses_the_chassis_specific_ovn_remote_setting(net):
     remote = net.must("node2", "ovs-vsctl get open . external_ids:ovn-remote").strip()
     net.must("node2", "ovs-vsctl remove open . external_ids ovn-remote")
     assert net.must("node2", "ovn-appctl connection-status") == "not connected\n"

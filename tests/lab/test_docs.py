@@ -20,7 +20,7 @@ PAGE = Path(__file__).resolve().parents[2] / "docs/guides/testing.md"
 LAB = (PAGE.parents[1] / "reference/lab.md").read_text()
 
 
-def test_the_example_runs(tmp_path):
+def test_pytest_examples_of_the_testing_guide_pass(tmp_path):
     files = dict(re.findall(r"^```python\n# (\w+\.py)\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL))
     assert set(files) == {"tenants.py", "test_tenants.py", "test_network.py", "own_hosts.py"}
     for name, text in files.items():

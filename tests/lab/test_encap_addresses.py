@@ -70,7 +70,7 @@ def test_removed_encap_ip_is_no_longer_used() -> None:
     assert {address for way in ways for address in way} == {"192.168.1.1", "192.168.0.2"}
 
 
-def test_a_gateway_is_reached_at_its_default_address() -> None:
+def test_tunnel_to_a_gateway_chassis_uses_its_default_encap_ip() -> None:
     net, ways = network()
     net.must("node1", "ovn-nbctl lr-add r -- lrp-add r in 02:00:00:00:01:01 10.0.0.254/24 -- lsp-add-router-port net0 to-in in")
     net.must("node1", "ovn-nbctl ls-add up -- lrp-add r out 02:00:00:00:01:02 192.0.2.1/24 -- lsp-add-router-port up to-out out")

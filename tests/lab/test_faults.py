@@ -141,7 +141,7 @@ def test_gateway_fails_over_and_fails_back() -> None:
     assert vm.ping(outside).received == 1 and gateway() == "node2"
 
 
-def test_a_host_that_is_off_runs_nothing(ends: Ends) -> None:
+def test_stopped_host_refuses_commands_and_works_again_after_a_start(ends: Ends) -> None:
     net, _, server = ends
     net.nodes["node2"].stop()
     assert net.sh("node2", "ovs-vsctl show").err == "host node2 is off\n"

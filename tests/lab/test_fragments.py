@@ -60,7 +60,7 @@ def served() -> Served:
 
 @pytest.mark.parametrize(("vip", "backend"), [("172.16.1.20", "172.16.1.2"), ("172.16.1.20:4242", "172.16.1.2:4242")])
 @pytest.mark.parametrize(("kind", "place"), [("lr", "lr"), ("ls", "public")])
-def test_both_fragments_arrive(served: Served, kind: str, place: str, vip: str, backend: str) -> None:
+def test_both_fragments_of_a_datagram_to_a_vip_reach_the_backend(served: Served, kind: str, place: str, vip: str, backend: str) -> None:
     protocol = "udp" if ":" in vip else ""
     served.ask(f"lb-add lb1 {vip} {backend} {protocol} -- {kind}-lb-add {place} lb1")
     arrived = served.ends()

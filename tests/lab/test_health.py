@@ -48,7 +48,7 @@ def test_backends_that_do_not_answer_get_no_connections() -> None:
     assert states(net) == {"10.0.0.1": "offline", "10.0.0.2": "offline"}
 
 
-def test_a_route_is_used_while_its_next_hop_answers() -> None:
+def test_bfd_route_is_used_only_while_its_next_hop_answers() -> None:
     """The next hops are ports of gateway routers, so that ovn-controller runs both ends of each BFD session."""
     net = two_hosts()
     for number in (1, 2):

@@ -23,7 +23,7 @@ def test_failed_ping_gives_the_reason(ovn):
     assert a.ping(c).why == "the cable of c is down"
 
 
-def test_connections_are_balanced(ovn):
+def test_load_balancer_spreads_requests_over_both_backends(ovn):
     a, b, c = ovn.vms.values()
     b.serve(80)
     c.serve(80)

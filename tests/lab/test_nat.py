@@ -91,7 +91,7 @@ def test_nat_addresses_reach_each_other_with_bridged_redirection(first, second):
         assert answers(net, "vm2", "192.0.2.21") == ("vm1", "vm1 192.0.2.22")
 
 
-def test_port_forwarding_with_bridged_redirection():
+def test_port_forwarding_and_floating_ip_work_with_bridged_redirection():
     net = bridged_network()
     net.must("node1", f"ovn-nbctl {FLOATING}")
     forward(net, "192.0.2.30:2222", "10.0.0.2:80")

@@ -21,7 +21,7 @@ def net():
     return load(TOPOLOGY)
 
 
-def test_every_installed_program_is_known(net):
+def test_every_installed_program_is_available_in_the_labs_shell(net):
     scripts = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["scripts"]
     launchers = re.findall(r'"([\w-]+)": "pyovn\.programs', (ROOT / "setup.py").read_text())
     assert {*scripts, *launchers} - net.nodes["node2"].shell.programs.keys() == set()

@@ -60,7 +60,7 @@ def write(folder: Path, data: bytes, name: str = "page.md") -> str:
     return str(file)
 
 
-def test_page_is_played_and_compared(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_page_is_run_and_each_command_gets_a_verdict(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--json", write(tmp_path, PAGE.encode())]) == 1
     (page,) = json.loads(capsys.readouterr().out)
     assert page["hosts"] == ["node1", "node2"]
@@ -196,7 +196,7 @@ def test_undeclared_encodings_are_detected(text, encodings):
         ("x=a; for n in $(seq 19); do x=$x$x; done; echo ${x//a/$x}", (20, 200), "it needs more than 200 MB of memory"),
     ],
 )
-def test_a_command_beyond_the_limits_ends_the_page(line, limits, why, *, tmp_path, capsys, monkeypatch):
+def test_command_that_exceeds_the_cpu_or_memory_limit_stops_the_page(line, limits, why, *, tmp_path, capsys, monkeypatch):
     monkeypatch.setattr(lab_pages, "LIMITS", limits)
     assert main([write(tmp_path, f"[root@a ~]# {line}\n[root@a ~]# echo later".encode())]) == 1
     printed = capsys.readouterr().out

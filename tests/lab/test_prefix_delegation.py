@@ -52,7 +52,7 @@ def prefix(net, port):
 
 
 @pytest.mark.parametrize("gateway", ["port", "router"])
-def test_ports_get_prefixes_and_keep_them(gateway):
+def test_router_ports_get_delegated_prefixes_and_renew_them(gateway):
     net = provider_network()
     if gateway == "router":
         net.must("node1", "ovn-nbctl clear logical_router_port r1-up gateway_chassis -- set logical_router r1 options:chassis=node1")

@@ -50,7 +50,7 @@ def test_next_hop_of_either_family_is_resolved_and_gets_the_packet(route, packet
 
 
 @pytest.mark.parametrize("translated", [False, True])
-def test_the_first_hop_of_a_path_from_outside_is_the_router(translated):
+def test_router_answers_an_expired_ttl_from_outside_with_its_external_address(translated):
     net = provider_network()
     if translated:
         net.must("node1", "ovn-nbctl --wait=hv lr-nat-add r1 dnat_and_snat 192.0.2.50 10.0.0.1")
@@ -124,7 +124,7 @@ def test_unicast_arp_request_for_the_router_is_not_flooded_to_vms():
     assert len(replies) == 1 and not flooded
 
 
-def test_announcements_beyond_the_rate_reach_only_the_physical_network():
+def test_garps_over_the_rate_limit_reach_only_the_physical_network():
     net, ports = provider_network(), range(40)
     for port in ports:
         net.must("node1", f"ovs-vsctl add-port br-int v{port} -- set interface v{port} type=internal external_ids:iface-id=v{port}")

@@ -71,7 +71,7 @@ FAILING = [
 
 
 @pytest.mark.parametrize(("line", "status", "message"), FAILING)
-def test_a_line_that_cannot_run_has_one_message(line: str, status: int, message: str) -> None:
+def test_failing_command_line_prints_one_error_and_sets_the_exit_status(line: str, status: int, message: str) -> None:
     outcome = Network().machine("host").shell.run(line)
     assert (outcome.status, outcome.err, outcome.out) == (status, f"{message}\n", "")
 

@@ -70,7 +70,7 @@ def test_invalid_match_is_refused() -> None:
         compile_match("nosuch == 1", Lookups())
 
 
-def test_cost_of_a_complement_is_proportional_to_its_flows() -> None:
+def test_time_to_compile_a_negated_address_set_is_proportional_to_its_flows() -> None:
     draw = random.Random(5)
     text = "ip4 && ip4.src != {" + ", ".join(".".join(str(draw.randrange(256)) for _ in range(4)) for _ in range(500)) + "}"
     rules: list[int] = []

@@ -46,6 +46,6 @@ def test_normalization_preserves_the_meaning(text: str, flow: PacketFields) -> N
 
 @settings(deadline=None)
 @given(expressions())
-def test_prerequisite_fields_have_one_value_in_each_clause(text: str) -> None:
+def test_fields_like_eth_type_have_one_value_in_each_normalized_clause(text: str) -> None:
     for clause in form(text):
         assert all(len(values) == 1 for symbol, values in clause.items() if symbol.crossed)

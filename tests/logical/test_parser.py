@@ -31,7 +31,7 @@ def test_printed_expressions_parse_back(text: str) -> None:
     assert format_expression(parse(printed, NETWORK)) == printed
 
 
-def test_depth_is_limited() -> None:
+def test_deeply_nested_parentheses_are_refused() -> None:
     assert read("(" * MAX_DEPTH + "ip4" + ")" * MAX_DEPTH) == "ip4"
     assert read("(" * (MAX_DEPTH + 1) + "ip4" + ")" * (MAX_DEPTH + 1)) == "Parentheses nested too deeply."
     with pytest.raises(LogicalError):

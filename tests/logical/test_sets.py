@@ -28,7 +28,7 @@ def within(found: Sequence[tuple[int, int]]) -> set[int]:
 
 @settings(deadline=None)
 @given(cubes)
-def test_absorption_preserves_the_members(found: list[Cube]) -> None:
+def test_removing_covered_cubes_keeps_the_same_set_of_numbers(found: list[Cube]) -> None:
     assert members(absorb(found)) == members(found)
 
 
@@ -59,7 +59,7 @@ def test_top_bit_of_a_contiguous_mask_is_found() -> None:
     assert [top_of(mask) for mask in (0b1, 0b1100, 0b1010, 0xFF)] == [1, 4, -1, 8]
 
 
-def test_large_sets_are_intersected_as_ranges() -> None:
+def test_intersecting_large_sets_takes_linear_time() -> None:
     draw = random.Random(7)
     left, right = ([(draw.getrandbits(32), 0xFFFFFFFF) for _ in range(5000)] for _ in range(2))
     assert intersect(left, [*right, left[0]])[0][1]

@@ -44,7 +44,7 @@ def test_simplification_preserves_the_meaning(text: str, flow: PacketFields) -> 
 
 
 @pytest.mark.parametrize("count", [500])
-def test_excluding_many_addresses_is_cheap(count: int) -> None:
+def test_excluding_many_addresses_takes_linear_time_and_space(count: int) -> None:
     draw = random.Random(3)
     addresses = [".".join(str(draw.randrange(256)) for _ in range(4)) for _ in range(count)]
     expression = annotate(parse("ip4.src != {" + ", ".join(addresses) + "}"))

@@ -7,7 +7,7 @@ from pyovn.schemas import sb
 
 
 @pytest.mark.parametrize("setting", ["Load_Balancer lb options:event=true", "NB_Global . options:controller_event=true"])
-def test_an_event_names_the_vip(setting):
+def test_packet_to_a_vip_without_backends_creates_an_event_that_names_the_vip(setting):
     net = load("switch: {web: {subnet: 10.0.0.0/24, vms: [vm1, vm2]}}")
     net.must("node1", "ovn-nbctl lb-add lb 10.0.0.3:80 '' -- ls-lb-add web lb")
     net.vms["vm1"].request("10.0.0.3", 80)

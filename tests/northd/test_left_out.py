@@ -42,7 +42,7 @@ def test_row_without_a_key_gets_no_southbound_rows(name: str) -> None:
     assert not [row for row in db.items(ROWS) if f"'{name}'" in repr(row)]
 
 
-def test_row_appears_when_a_key_becomes_free() -> None:
+def test_switch_without_a_key_gets_its_datapath_when_a_key_becomes_free() -> None:
     pair = Pair()
     config = {"ic-vxlan_mode": "true"}
     names = [f"{number:08}-0000-0000-0000-000000000000" for number in range(MAX_VXLAN_TUNNEL_ID_OF_ZONE + 1)]

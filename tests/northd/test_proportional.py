@@ -250,7 +250,7 @@ def test_cost_of_any_column_change_does_not_grow_with_the_network(table: type[Ta
     assert {each: more for each, more in found.items() if each[1] not in LOOKED_AT.get(each[0], ())} == {}
 
 
-def test_result_is_right_after_all_changes() -> None:
+def test_southbound_database_equals_a_full_compilation_after_all_measured_changes() -> None:
     for pair in networks():
         pair.say(now=5.0)
         assert not differs(pair)

@@ -58,7 +58,7 @@ def test_port_group_acl_is_reported_only_if_shadowed_on_all_its_switches():
     assert problem.remedy.endswith(" priority=10")
 
 
-def test_shadowing_respects_tiers_and_equal_verdicts():
+def test_shadowing_considers_tiers_and_is_harmless_if_both_acls_deny():
     assert shadowed("--tier=1 acl-add web to-lport 9 udp drop", "acl-add web to-lport 1 ip pass")[1] == []
     (problem,) = shadowed("--tier=1 acl-add web to-lport 9 udp drop", "acl-add web to-lport 1 ip allow")[1]
     assert problem.remedy.endswith(" tier=0 priority=2")

@@ -37,7 +37,7 @@ def check(data: bytes) -> None:
 
 
 @pytest.mark.parametrize("part", range(4))
-def test_wrong_length_fields_are_handled(part: int) -> None:
+def test_wrong_length_fields_raise_only_openflow_errors(part: int) -> None:
     """Treat every aligned 16-bit word as a length, and replace it by extreme and off-by-one values."""
     for data in ENCODED[part::4]:
         for at in range(8, len(data) - 1, 2):
@@ -47,7 +47,7 @@ def test_wrong_length_fields_are_handled(part: int) -> None:
 
 
 @pytest.mark.parametrize("part", range(4))
-def test_undefined_enum_values_are_handled(part: int) -> None:
+def test_undefined_enum_values_raise_only_openflow_errors(part: int) -> None:
     """Treat every byte as an enumeration, and replace it by values that are likely to be undefined."""
     for data in ENCODED[part::4]:
         for at in range(len(data)):

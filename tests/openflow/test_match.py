@@ -37,7 +37,7 @@ def test_match_round_trips_through_its_fields(match: Match) -> None:
 
 
 @given(matches())
-def test_match_selects_the_right_packets(match: Match) -> None:
+def test_match_accepts_equal_fields_and_rejects_a_packet_that_differs_in_one(match: Match) -> None:
     flow = empty_flow()
     for field, (value, _) in match.items():
         write(flow, field, value)

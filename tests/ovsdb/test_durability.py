@@ -171,7 +171,7 @@ def survivors(storage: CrashStorage) -> set[str]:
     return found
 
 
-def test_every_call_of_the_file_system_may_fail_once() -> None:
+def test_no_acknowledged_commit_is_lost_when_any_file_system_call_fails() -> None:
     for storage, history in faults(Fault.ERROR):
         found = survivors(storage.after_kill())
         # A commit whose sync failed was not acknowledged, but may still be in the file.
@@ -182,7 +182,7 @@ def test_every_call_of_the_file_system_may_fail_once() -> None:
 
 
 @pytest.mark.parametrize("fault", [Fault.KILL_BEFORE, Fault.KILL_WITHIN])
-def test_the_process_may_be_killed_anywhere(fault: Fault) -> None:
+def test_no_acknowledged_commit_is_lost_when_the_process_is_killed_at_any_step(fault: Fault) -> None:
     for storage, history in faults(fault):
         where = (storage.fault_at, storage.steps[storage.fault_at])
         found = survivors(storage.after_kill())
@@ -191,7 +191,7 @@ def test_the_process_may_be_killed_anywhere(fault: Fault) -> None:
             assert history.sure <= survivors(disk) <= set(history.asked), where
 
 
-def test_surviving_commits_are_a_prefix_of_the_history() -> None:
+def test_commits_that_survive_a_power_cut_have_no_gaps() -> None:
     for storage, history in faults(Fault.KILL_WITHIN):
         for disk in storage.after_power_cut():
             found = survivors(disk)

@@ -31,7 +31,7 @@ def test_maps_can_be_index_keys() -> None:
 
 
 @given(st.lists(st.tuples(st.integers(0, 4), st.none() | st.sampled_from("abc"))))
-def test_index_follows_replaced_rows(steps: list[tuple[int, str | None]]) -> None:
+def test_index_stays_correct_when_rows_are_inserted_replaced_and_deleted(steps: list[tuple[int, str | None]]) -> None:
     index = Index(keys_of_columns(("name",)))
     rows: dict[str, House] = {}
     for number, name in steps:

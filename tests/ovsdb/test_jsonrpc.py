@@ -116,7 +116,7 @@ def test_invalid_messages_are_refused(frame: bytes) -> None:
 
 
 @given(st.data())
-def test_a_long_message_in_large_pieces_is_one_message(data: st.DataObject) -> None:
+def test_long_messages_fed_in_large_pieces_are_framed_whole(data: st.DataObject) -> None:
     odd = [{"a": [{}, {"b": '"}{'}]}, "\\", '\\"', "{" * 50, {"c": {"d": {"e": {"f": {"g": {"h": {"i": 1}}}}}}}, "x" * 3000]
     pieces = data.draw(st.lists(st.sampled_from(odd), min_size=20, max_size=60))
     stream = json.dumps({"rows": pieces}).encode() * 2

@@ -23,7 +23,7 @@ def tool(*words):
 
 @pytest.mark.parametrize("name", FILES)
 @pytest.mark.parametrize("release", ["first_release"])
-def test_all_rows_are_there_before_and_after_conversion(release, name, tmp_path):
+def test_files_of_earlier_releases_keep_all_rows_when_read_and_converted(release, name, tmp_path):
     file, schema = shutil.copy(DATA / release / f"{name}.db", tmp_path), tmp_path / f"{name}.ovsschema"
     write(tmp_path)
     tables = [json.loads(line) for line in (DATA / release / f"{name}.json").read_bytes().splitlines()]

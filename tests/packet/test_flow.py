@@ -39,7 +39,7 @@ def test_fields_are_parsed(frame: bytes, fields: dict[int, int]) -> None:
 
 @settings(max_examples=300)
 @given(st.sampled_from(FRAMES), st.data())
-def test_no_frame_raises_an_exception(frame: bytes, data: st.DataObject) -> None:
+def test_parsing_corrupted_or_truncated_frames_raises_no_exception(frame: bytes, data: st.DataObject) -> None:
     broken = bytearray(frame)
     for _ in range(data.draw(st.integers(0, 3))):
         broken[data.draw(st.integers(0, len(broken) - 1))] = data.draw(st.integers(0, 255))

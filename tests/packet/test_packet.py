@@ -63,7 +63,7 @@ BY_KIND = {
 
 @settings(max_examples=300)
 @given(st.sampled_from(sorted(RIGHT)), st.data())
-def test_set_fields_reach_the_frame_with_valid_checksums(kind: str, data: st.DataObject) -> None:
+def test_changed_fields_are_written_to_the_frame_with_valid_checksums(kind: str, data: st.DataObject) -> None:
     packet = Packet(RIGHT[kind], in_port=7)
     fields = SETTABLE | BY_KIND[kind]
     for at in data.draw(st.sets(st.sampled_from(sorted(fields)), min_size=1)):
@@ -122,7 +122,7 @@ def test_zero_udp_checksum_stays_zero() -> None:
 
 @settings(max_examples=200)
 @given(st.sampled_from(FRAMES), st.data())
-def test_any_frame_can_be_written_to(frame: bytes, data: st.DataObject) -> None:
+def test_setting_fields_of_any_frame_keeps_flow_and_frame_consistent(frame: bytes, data: st.DataObject) -> None:
     packet = Packet(frame, vlan_limit=2)
     for at in (slot.ETH_SRC, slot.VLAN_TCI, slot.NW_SRC, slot.TP_SRC, slot.IPV6_DST, slot.ARP_SHA, slot.MPLS_LSE, slot.NW_TTL):
         if data.draw(st.booleans()):

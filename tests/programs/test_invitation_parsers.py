@@ -77,7 +77,7 @@ def variant(message, dice):
     return json.dumps(values).encode() if dice.randrange(2) else damaged(encode(message), dice)
 
 
-def test_a_token_is_usable_or_refused():
+def test_fuzzed_token_is_either_valid_or_refused():
     dice, accepted = random.Random(1), []
     for _ in range(CASES):
         inside = "ovn1." + base64.urlsafe_b64encode(variant(TOKEN, dice)).decode()

@@ -55,7 +55,7 @@ def test_name_is_used_verbatim(name, authorities, tmp_path, monkeypatch):
     assert f"CN={name}\n" in described(name) and f"DNS:{name}\n" in described(name)
 
 
-def test_a_request_is_signed_by_itself_or_by_the_authoritys_configuration(authorities, tmp_path, monkeypatch, capsys):
+def test_request_can_be_self_signed_or_signed_by_openssl_ca_with_the_generated_ca_cnf(authorities, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("sys.stdin", io.StringIO())
     assert run(["-u", "req", "host1"]) == 0

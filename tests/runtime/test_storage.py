@@ -70,7 +70,7 @@ except OSError as error:
 """
 
 
-def test_a_lock_keeps_out_other_processes_and_this_one(tmp_path: Path) -> None:
+def test_file_lock_excludes_other_processes_and_a_second_lock_in_this_process(tmp_path: Path) -> None:
     path = str(tmp_path / "db")
     unlock = Disk().lock(path)
     assert (tmp_path / ".db.~lock~").exists()

@@ -27,7 +27,7 @@ def damaged(dice):
     return bytes(dice.choice((data, data, data[: dice.randrange(len(data))], data + dice.randbytes(dice.randrange(9000)))))
 
 
-def test_a_frame_is_a_valid_bpdu_or_refused():
+def test_damaged_frame_is_either_refused_or_parsed_to_a_valid_bpdu():
     dice, accepted = random.Random(1), []
     for _ in range(5 * CASES):
         with suppress(Malformed):

@@ -57,7 +57,7 @@ def test_negotiated_bond_acts_as_one_link(far, mode):
     assert not fabric.outside["x"] and not fabric.outside["y"] and fabric.row(db.Interface, "a1").error is None
 
 
-def test_connections_are_divided_by_a_few_megaflows():
+def test_balance_tcp_spreads_connections_with_few_megaflows():
     fabric = two_bridges()
     before = fabric.board.switch.ofproto.misses
     shares = spread(fabric, 600)

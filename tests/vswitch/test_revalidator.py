@@ -168,7 +168,7 @@ def test_all_affected_megaflows_are_modified_and_none_misses():
     assert board.switch.ofproto.misses == misses
 
 
-def test_a_barrier_waits_for_the_megaflows_but_other_sessions_do_not():
+def test_barrier_reply_waits_for_revalidation_only_in_the_session_that_changed_flows():
     board = board_with_megaflows(500)
     channel, other = board.channel(), board.switch.open_channel("br0")
     board.settle()
@@ -185,7 +185,7 @@ def test_a_barrier_waits_for_the_megaflows_but_other_sessions_do_not():
     assert not any(megaflow.actions for megaflow in megaflows(board))
 
 
-def test_the_reply_to_a_bundle_waits_for_the_megaflows():
+def test_bundle_commit_reply_waits_for_revalidation():
     board = board_with_megaflows(500)
     channel = board.channel()
     channel.send(of.BundleAdd(1, parse_rule("table=1,priority=40000,metadata=7 actions=drop")))
@@ -196,7 +196,7 @@ def test_the_reply_to_a_bundle_waits_for_the_megaflows():
     assert not any(megaflow.actions for megaflow in megaflows(board))
 
 
-def test_overlong_sweep_deletes_the_remaining_affected_megaflows():
+def test_revalidation_that_takes_too_long_deletes_the_remaining_affected_megaflows():
     board = board_with_megaflows(500)
     board.channel().send(parse_rule("table=1,priority=40000,metadata=7 actions=3"))
     board.switch.tick(board.now)
@@ -236,7 +236,7 @@ def test_megaflows_that_wait_for_their_deletion_send_nothing_to_a_deleted_port()
     assert not board.switch.take()
 
 
-def test_purge_deletes_megaflows_in_slices():
+def test_purge_deletes_megaflows_in_batches():
     board = board_with_megaflows(2000)
     assert len(list(purge(board.switch, [], board.now))) >= 9
     assert not megaflows(board)
@@ -292,7 +292,7 @@ def test_megaflows_of_a_learn_action_respect_its_flow_limit():
     assert not any(megaflow.actions for megaflow in megaflows(board))
 
 
-def test_expiring_flows_share_rounds(monkeypatch):
+def test_many_expiring_flows_cause_only_a_few_revalidator_rounds(monkeypatch):
     board = board_with_megaflows(2 * FEW_MEGAFLOWS)
     datapath, dumps = board.switch.ofproto.datapath, []
     monkeypatch.setattr(datapath, "dump", lambda now: dumps.append(now) or iter(()))

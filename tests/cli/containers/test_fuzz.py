@@ -57,7 +57,7 @@ def is_one_short_line(text):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_each_part_of_a_request_is_read_or_refused_in_one_line(seed):
+def test_each_field_of_a_fuzzed_request_is_parsed_or_refused_with_a_one_line_error(seed):
     random, refusals = Random(seed), []
     for _ in range(500):
         env, data = mutated(random)
@@ -70,7 +70,7 @@ def test_each_part_of_a_request_is_read_or_refused_in_one_line(seed):
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_each_command_answers_in_json_and_a_refusal_changes_nothing(host, seed):
+def test_fuzzed_commands_answer_in_json_and_change_nothing_when_they_fail(host, seed):
     random, statuses = Random(seed), set()
     for _ in range(60):
         (env, data), command, out = mutated(random), random.choice(["ADD", "ADD", *plugin.COMMANDS, "VERSION"]), StringIO()

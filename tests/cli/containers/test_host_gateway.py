@@ -21,14 +21,14 @@ def test_each_host_is_the_gateway_of_its_containers():
     one.sh("ovn-nbctl problems")
 
 
-def test_gc_leaves_the_gateway(host):
+def test_cni_gc_keeps_the_host_gateway_port(host):
     result = cni(host, "ADD", hostGateway=True)
     assert cni(host, "GC", **{"cni.dev/valid-attachments": [{"containerID": "a", "ifname": "eth0"}]}) == {}
     assert cni(host, "CHECK", prevResult=result) == {}
 
 
 @pytest.mark.parametrize("line", ["ip link del gw-net0", "ip link set gw-net0 down", "ip address flush dev gw-net0"])
-def test_check_notices_a_broken_gateway_and_add_repairs_it_with_the_same_addresses(host, line):
+def test_cni_check_reports_a_broken_gateway_and_the_next_add_repairs_it_with_the_same_addresses(host, line):
     cni(host, "ADD", "b")
     result = cni(host, "ADD", hostGateway=True)
     cni(host, "DEL", "b")

@@ -24,7 +24,7 @@ def test_a_container_on_another_host_is_found_by_name_alias_and_address_until_de
     assert resolved(two, "web") == [] and len(remains(one)) == 1
 
 
-def test_a_container_takes_the_name_of_the_one_that_it_replaces(host):
+def test_a_replacement_container_takes_over_the_dns_name_of_the_old_one(host):
     pod = {"CNI_ARGS": "K8S_POD_NAMESPACE=shop;K8S_POD_NAME=web"}
     cni(host, "ADD", "a", pod, domain="internal")
     new = cni(host, "ADD", "b", pod, domain="internal")
@@ -34,12 +34,12 @@ def test_a_container_takes_the_name_of_the_one_that_it_replaces(host):
     assert resolved(host, "web.shop.internal") == addresses(new)[:1]
 
 
-def test_without_a_domain_there_are_no_records(host):
+def test_no_dns_records_are_created_without_a_domain(host):
     cni(host, "ADD", "a", WEB)
     assert host.sh("ovn-nbctl list DNS") == ""
 
 
-def test_the_tools_show_the_name(host):
+def test_nbctl_show_graph_and_why_print_the_container_name(host):
     cni(host, "ADD", "a", WEB)
     cni(host, "ADD", "b", {"CNI_ARGS": "K8S_POD_NAME=db"})
     port = next(name for name in remains(host) if name.startswith("b-"))

@@ -12,7 +12,7 @@ from pyovn.cli.containers.request import Attachment
 from tests.cli.containers.hosts import NETWORK, Faulty, Killed, addresses, cni, network, reaches, remains, remote
 
 
-def test_the_first_packets_pass_in_both_families_and_del_leaves_nothing(host):
+def test_added_containers_can_ping_over_ipv4_and_ipv6_at_once_and_del_removes_everything(host):
     first, second = cni(host, "ADD", "a", dns={"nameservers": ["10.5.0.53"]}), cni(host, "ADD", "b")
     assert all(reaches(host, "b", address) for address in (*addresses(first), "10.5.0.1", "fd05::1"))
     outer, inner = first["interfaces"]
@@ -48,7 +48,7 @@ def test_same_container_id_works_on_two_hosts_and_gc_is_per_host():
 
 
 @pytest.mark.parametrize("fault", ["killed", "refused", "lost"])
-def test_del_cleans_up_after_an_interrupted_add(host, fault):
+def test_cni_del_cleans_up_after_an_add_interrupted_at_any_step(host, fault):
     for step in count():
         faulty, answer = Faulty(host, step, fault), None
         with suppress(Killed):
@@ -121,7 +121,7 @@ def test_requested_addresses_are_assigned_only_once(host, env, fields, wanted):
 
 
 @pytest.mark.parametrize(("key", "versions"), [("subnet", [6]), ("ipv6_prefix", [4])])
-def test_a_switch_may_have_one_family_and_no_router(host, key, versions):
+def test_add_works_on_a_logical_switch_with_one_ip_version_and_no_router(host, key, versions):
     host.sh(f"ovn-nbctl remove Logical_Switch net0 other_config {key} -- lsp-del net0-r0")
     first, second = cni(host, "ADD", "a"), cni(host, "ADD", "b")
     assert [6 if ":" in each else 4 for each in addresses(first)] == versions and second["routes"] == []
@@ -227,7 +227,7 @@ OUTAGES = [
 
 
 @pytest.mark.parametrize(("line", "words", "status"), OUTAGES)
-def test_outage_gives_try_again_later_and_fails_status(host, line, words, status):
+def test_during_an_outage_add_returns_try_again_later_and_status_reports_the_outage(host, line, words, status):
     assert cni(host, "STATUS") == {}
     host.sh(f"{line}; sleep 1")
     before, answer = remains(host), cni(host, "ADD", timeout=3)
@@ -252,7 +252,7 @@ DAMAGES = [
 
 
 @pytest.mark.parametrize(("line", "words"), DAMAGES)
-def test_check_names_the_damage(host, line, words):
+def test_cni_check_names_the_broken_part_of_an_attachment(host, line, words):
     result = cni(host, "ADD")
     port, device, _ = remains(host)
     host.sh(line.format(port=port, device=device))

@@ -27,7 +27,7 @@ def reclaim(tmp_path, capsys):
     return run
 
 
-def test_add_gets_the_address_of_a_container_whose_del_has_failed(host):
+def test_add_reuses_the_address_of_a_container_whose_del_failed(host):
     cni(host, "ADD", "a", FIXED, domain="internal")
     assert cni(host, "DEL", "a", northbound="tcp:127.0.0.1:1")["code"] == 11
     assert addresses(cni(host, "ADD", "b", FIXED))[0] == "10.5.0.61"
@@ -46,7 +46,7 @@ def test_the_first_add_after_a_power_cut_reclaims_the_ports_of_all_networks():
     assert len(remains(one)) == 1 and two.sh("ovs-vsctl list-ports br-int").count("cni") == 1
 
 
-def test_the_command_reclaims_only_its_hosts_dead_containers(reclaim):
+def test_reclaim_command_deletes_only_the_ports_of_dead_containers_on_its_own_host(reclaim):
     one, two = network(2)
     running = cni(one, "ADD", "a")
     before = remains(one)
@@ -66,7 +66,7 @@ def test_a_running_container_keeps_its_ports_in_an_outage(host, reclaim, line):
     assert reclaim(host) == [] and remains(host) == before
 
 
-def test_a_plugin_that_does_not_see_the_devices_leaves_running_containers_alone(host, reclaim):
+def test_reclaim_in_the_wrong_network_namespace_keeps_the_ports_of_running_containers(host, reclaim):
     cni(host, "ADD")
     host.sh("sleep 1")
     before, astray = remains(host), Faulty(host, -1, None)
@@ -108,7 +108,7 @@ MISTAKES = [
 ]
 
 
-def test_bad_input_to_the_command_gets_one_line_and_changes_nothing(host, tmp_path, monkeypatch, capsys):
+def test_reclaim_command_with_bad_input_prints_one_error_line_and_changes_nothing(host, tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "good").write_text('{"type": "ovn-cni"}')
     cni(host, "ADD")

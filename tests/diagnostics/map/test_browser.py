@@ -68,7 +68,7 @@ def page(tmp_path_factory):
         yield made
 
 
-def test_a_cloud_is_shown_in_parts(page):
+def test_large_network_can_be_navigated_group_by_group(page):
     network = cloud(6)
     fetches = [fetch_in(store, tables_of(module)) for store, module in ((network.nb, nb), (network.sb, sb))]
     with serving(View(network.nb, network.sb), partial(answer, *fetches)) as (_, address):

@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 from tests.waiting import PATIENCE_S
 
 
-def test_map_follows_the_lab_prompt_and_ends_with_it():
+def test_map_shows_changes_made_at_the_lab_prompt_and_ends_with_the_lab():
     command = [Path(sys.executable).parent / "pyovn", "lab", "--json"]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as lab:
 

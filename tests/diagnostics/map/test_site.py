@@ -81,7 +81,7 @@ def test_state_is_updated_when_the_databases_change(site, network):
     assert problem["text"].startswith("Logical_Switch web: other_config:mcast_snop has no effect")
 
 
-def test_answer_lists_the_places_on_the_path(site, network):
+def test_why_request_returns_an_answer_or_asks_for_both_endpoints(site, network):
     found = json.loads(Browser(site).get("/why?from=vm1&to=vm2&traffic=icmp")[1])
     assert not found["reached"]
     assert "vm2" in found["sentence"]
@@ -164,7 +164,7 @@ def test_fragmented_and_pipelined_requests_are_answered(site):
     assert [data.split()[1] for data in answers] == [b"200", b"200"]
 
 
-def test_watchers_get_changes_and_idle_connections_are_closed(site, network):
+def test_event_streams_get_changes_and_idle_connections_are_closed(site, network):
     watcher, silent = Browser(site), Browser(site, 2)
     (head,) = watcher.send("GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
     assert b"text/event-stream" in head

@@ -7,7 +7,7 @@ from tests.histories.seeds import seeds
 
 
 @pytest.mark.parametrize("seed", seeds(5))
-def test_answers_agree_with_packets(seed):
+def test_answers_agree_with_packets_in_random_networks(seed):
     results, wrong, _ = ask(seed, 60)
     assert not wrong
     assert results["yes"] and results["no"]

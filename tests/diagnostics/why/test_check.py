@@ -34,7 +34,7 @@ def test_met_expectations_exit_with_0(net):
     ]
 
 
-def test_a_failure_names_the_pairs_and_the_row(net):
+def test_failed_expectation_lists_the_endpoint_pairs_and_the_deciding_row(net):
     type_in(net, "acl-add db to-lport 5 'ip4.src == 10.0.1.3' drop -- lr-nat-add r1 dnat_and_snat 172.16.0.5 10.0.2.2")
     outcome = run(net, EXPECTED, "--json")
     missing, exposed, fine = json.loads(outcome.out)["results"]
@@ -68,7 +68,7 @@ DROP = "acl-add db to-lport 1 ip drop"
         (f"lb-add lb 10.0.2.99:80 10.0.2.2:80 -- lr-lb-add r1 lb -- {DROP}", "never vm1 10.0.2.99 tcp", "ok"),
     ],
 )  # fmt: skip
-def test_unknown_result_is_not_ok(net, change, line, result):
+def test_expectation_is_reported_as_ok_failed_or_unclear_with_its_exit_status(net, change, line, result):
     type_in(net, change)
     outcome = run(net, line, "--json")
     (found,) = json.loads(outcome.out)["results"]
@@ -92,7 +92,7 @@ SHUT = """acl-add db to-lport 1 'outport == "vm2" && ip' drop -- acl-add db to-l
         ("", "any,-web,-db db", "icmp from 172.16.0.254", "ok"), ("", "vm2 64.0.0.0/2", "icmp to 64.0.0.0", "failed"),
     ],
 )  # fmt: skip
-def test_never_covers_spoofed_packets(net, change, line, shown, if_behaved):
+def test_never_line_fails_for_spoofed_or_unusual_packets(net, change, line, shown, if_behaved):
     type_in(net, change)
     (found,), (trusting,) = (json.loads(run(net, f"never {line}", f"--json {option}").out)["results"] for option in ("", "--well-behaved"))
     assert (found["result"], found["example"]["traffic"], trusting["result"]) == ("failed", shown, if_behaved)

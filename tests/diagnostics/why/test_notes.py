@@ -24,11 +24,11 @@ def test_small_underlay_mtu_gets_a_note(net):
     assert with_tunnel(net, mtu=1558).notes == ()
 
 
-def test_bfd_state_is_read_without_our_controller(net):
+def test_bfd_state_is_read_from_the_local_tunnel_interface(net):
     assert with_tunnel(net, bfd_status={"state": "down"}).sentence.startswith("BFD is down on the tunnel between node1")
 
 
-def test_bridges_are_read_without_our_controller(net):
+def test_missing_bridge_is_detected_from_the_local_interfaces(net):
     network, interfaces = read(net), [{"name": "vm1", "external_ids": {"iface-id": "vm1"}}]
     found = explain(Question(network, find_end(network, "vm1"), INTERNET, PacketKind(), interfaces=interfaces))
     assert found.sentence == "node1 has no bridge br-ex for the physical network physnet1"

@@ -148,7 +148,7 @@ def test_changed_rows_and_flows_are_listed(net, ordinary_only):
     assert "Logical flows: 1 gained, 0 lost\n  + router r1: lr_in_policy 7  udp  ⇒ drop;\n" in output
 
 
-def test_an_address_set_changes_no_flow(net, ordinary_only):
+def test_address_set_change_alters_reachability_but_no_logical_flow(net, ordinary_only):
     type_in(net, "create Address_Set name=banned -- acl-add db to-lport 3 'ip4.src == $banned && udp.dst == 53' drop")
     output = net.must("node1", "ovn-nbctl --preview add Address_Set banned addresses 10.0.1.3")
     assert "0 gained, 0 lost" in output and reachability(output)[1:] == ["lost vm3 → vm2 udp/53"]
@@ -185,7 +185,7 @@ EXPECTED = "must web db tcp/5432\\nmust vm1 internet\\nnever internet any\\nneve
         ("lsp-add web vm4 -- lsp-set-addresses vm4 '02:00:00:00:01:04 10.0.1.4'", "4  FAILED"),
     ],
 )
-def test_check_commits_only_changes_that_break_no_expectation(net, commands, said):
+def test_check_option_commits_only_changes_that_break_no_expectation(net, commands, said):
     before, outcome = rows_of(net), net.sh("node1", f"printf '{EXPECTED}' > expected; ovn-nbctl --check=expected {commands}")
     assert (outcome.status, outcome.out, rows_of(net) == before) == (bool(said), "", bool(said)), outcome.err
     assert said in outcome.err and outcome.err.endswith("1 line of expected would newly fail; nothing was committed\n") == bool(said)
@@ -231,7 +231,7 @@ def test_check_option_refuses_only_new_requirements_on_the_path_of_a_must_line(n
 
 
 @pytest.mark.parametrize(("meanwhile", "status"), [("acl-add db to-lport 1 tcp drop", 1), ("ls-add other", 0)])
-def test_check_is_repeated_after_a_concurrent_commit(net, monkeypatch, meanwhile, status):
+def test_check_option_checks_again_after_a_concurrent_commit(net, monkeypatch, meanwhile, status):
     type_in(net, "pg-add g vm2 -- acl-add g to-lport 2 tcp allow")
     others, guards = [meanwhile], foresight._unchanged
     monkeypatch.setattr(

@@ -99,7 +99,7 @@ def test_every_command_reads_database_files(tmp_path, capsys, damage, warning):
 
 
 @pytest.mark.parametrize("archive", RELEASES, ids=lambda path: path.name)
-def test_problems_reads_the_files_of_each_release(archive, tmp_path):
+def test_ovn_nbctl_problems_reads_the_files_of_each_release(archive, tmp_path):
     out, files = io.StringIO(), unpacked(archive, tmp_path)
     assert nbctl.run([f"--db={files[0]}", "problems"], {"OVN_SB_DB": str(files[1])}, out=out, err=out, connect=connect) == 0, out.getvalue()
 

@@ -44,7 +44,7 @@ def test_preview_shows_the_gain_for_spoofing_senders(net):
     assert any("vm3" in line and "from 10.0.1.2" in line for line in asked(net, "--preview vm1 vm2 tcp/80")["opens"])
 
 
-def test_one_port_is_published_without_the_others(net):
+def test_fix_for_an_external_sender_publishes_only_the_requested_l4_port(net):
     found = asked(net, "internet vm2 tcp/80")
     assert found["remedy"] == ["ovn-nbctl lb-add vm2-tcp-80 172.16.0.2:80 10.0.2.2:80 tcp -- lr-lb-add r1 vm2-tcp-80"]
     type_in(net, f"node1# {found['remedy'][0]}")

@@ -81,7 +81,7 @@ NOT_COMPARED = re.compile(r"note|meter=|ip6.src\[|learn|probability")
 
 
 @pytest.mark.slow
-def test_open_vswitch_parses_the_recorded_bytes() -> None:
+def test_ovs_ofctl_prints_the_encoded_actions_as_recorded_from_upstream() -> None:
     differ = []
     groups = Numbers()
     for text, expected, _ in ENCODED:

@@ -38,7 +38,7 @@ def test_printed_actions_parse_back(text: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["clone { " * 20 + "output;" + " };" * 20])
-def test_depth_is_limited(text: str) -> None:
+def test_deeply_nested_action_blocks_are_refused(text: str) -> None:
     with pytest.raises(LogicalError, match="nested too deeply"):
         parse_actions(text)
 

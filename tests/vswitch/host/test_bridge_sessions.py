@@ -21,7 +21,7 @@ def session(host):
     return connection
 
 
-def test_sessions_end_with_their_bridge(tmp_path):
+def test_sessions_are_closed_when_their_bridge_is_deleted(tmp_path):
     host = Host(tmp_path / "a")
     try:
         host.boot()
@@ -36,7 +36,7 @@ def test_sessions_end_with_their_bridge(tmp_path):
         host.end()
 
 
-def test_incoming_controllers_get_the_versions_of_the_bridge(tmp_path):
+def test_passive_controller_socket_offers_the_openflow_versions_of_the_bridge(tmp_path):
     host = Host(tmp_path / "a")
     try:
         host.boot()

@@ -42,7 +42,7 @@ class Sender:
         os.close(self._descriptor)
 
 
-def test_ports_that_compete_get_equal_time_and_one_alone_gets_all():
+def test_busy_ports_get_equal_time_and_a_single_busy_port_gets_all_of_it():
     board = make_board(*FRAME_S, "target")
     board.ask(parse_rule("actions=output:4"))
     ports = {name: board.switch.ofproto.ingress_ports[name].port for name in FRAME_S}

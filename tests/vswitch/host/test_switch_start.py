@@ -35,14 +35,14 @@ def kill(host: Host, pidfile: str) -> None:
         daemon.kill()
 
 
-def test_bridges_exist_when_the_start_returns(host: Host) -> None:
+def test_bridges_exist_when_detach_returns(host: Host) -> None:
     kill(host, f"{SWITCH}.pid")
     assert host.run(SWITCH, *OTHER).returncode == 0
     assert "bridge br0: added interface p2 on port 2" in (host.folder / "other.log").read_text()
     host.started[-1] = f"{host.folder}/other.ctl"
 
 
-def test_a_second_switch_waits_until_the_first_is_gone(host: Host) -> None:
+def test_second_vswitchd_waits_until_the_first_has_exited(host: Host) -> None:
     started = host.run(SWITCH, *OTHER)
     control = f"{host.folder}/other.ctl"
     host.started.append(control)

@@ -20,7 +20,7 @@ TALKS = {
 
 @pytest.mark.parametrize("protocol", TALKS)
 @pytest.mark.parametrize("family", [4, 6])
-def test_cache_key_covers_every_deciding_bit(family, protocol):
+def test_flipping_any_bit_of_a_cached_packet_gives_the_same_result_as_without_the_cache(family, protocol):
     warm, cold = pair = make_pair()
     for board in pair:
         board.ask(*map(parse_rule, (*FIREWALL, *beginning())))
