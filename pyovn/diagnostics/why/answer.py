@@ -94,7 +94,7 @@ def _by_family(question: Question, first: Answer) -> Answer:
 def explain(question: Question) -> Answer:
     """Trace the packet and its reply, and explain the result."""
     network, start = question.network, question.start
-    if start.port is question.goal.port and start.addresses == question.goal.addresses:
+    if start.port is question.goal.port and (start.addresses == question.goal.addresses or _is_to_own_address(question)):
         raise Unclear(f"the source and the destination are both {start.name}")
     check_sender(network, start)
     goal = question.goal if start.port else seen_from_outside(network, question.goal)
@@ -107,6 +107,11 @@ def explain(question: Question) -> Answer:
         result = _yes([each for each, reasons in attempts if not reasons], [reasons[0] for _, reasons in attempts if reasons])
     unverified = dict.fromkeys(line for each, _ in attempts for line in unverified_features(each))
     return replace(result, notes=(*result.notes, *unverified), certain=False) if unverified else result
+
+
+def _is_to_own_address(question: Question) -> bool:
+    """Whether a VM with several addresses sends to one of them. Such packets do not leave the VM."""
+    return question.start.port is not None and not set(question.start.addresses).isdisjoint(question.goal.addresses)
 
 
 def _sent(question: Question) -> list[Question]:

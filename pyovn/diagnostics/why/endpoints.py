@@ -80,7 +80,8 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
         ports = [each for each in ports if far.get(each.datapath, len(far)) == nearest_links]
     if len(ports) > 1:
         fits = "is the address of" if address else "fits"
-        raise Unclear(f"{text} {fits} {len(ports)} ports; name one of them: {some_of([each.name for each in ports])}")
+        names = [each.name if each.friendly in ("", text, each.name) else f"{each.name} ({each.friendly})" for each in ports]
+        raise Unclear(f"{text} {fits} {len(ports)} ports; name one of them: {some_of(names)}")
     end = end_of(network, ports[0]) if ports else None
     return End(end.key if end else address, address, end.port if end else None, (address,)) if address else end
 

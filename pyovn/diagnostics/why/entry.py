@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
 from pyovn.diagnostics.reach.balancers import vips_of, without_port
 from pyovn.diagnostics.reach.links import links
@@ -11,6 +13,8 @@ from pyovn.diagnostics.reach.outside import physical_ports
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
 from pyovn.diagnostics.why.endpoints import INTERNET, End, plain_address
 from pyovn.schemas.sb_settings import DatapathIds
+
+FIRST_EPHEMERAL_PORT = 32768
 
 
 def entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
@@ -153,6 +157,20 @@ def is_inside_address(network: ReadNetwork, end: End) -> bool:
 def _addresses_of_routers(network: ReadNetwork) -> set[str]:
     translated = (plain_address(row["external_ip"]) for row in network.northbound.where("NAT", columns="external_ip"))
     return {*translated, *(str(own) for _, own in _router_addresses(network))}
+
+
+@remembered
+def node_ports(network: ReadNetwork) -> int:
+    """The bit set of the ports of VIPs on a router's own or NAT addresses, without the ports that Linux gives to clients.
+
+    If SNAT keeps such a source port, the router takes the reply for a request to the VIP.
+    """
+    own, vips = (
+        _addresses_of_routers(network),
+        (vip for row in network.northbound.where("Load_Balancer") for vip, _ in vips_of(network, row)),
+    )
+    found = (re.search(r"[.\]]\d*:(\d{1,5})$", vip.strip()) for vip in vips if without_port(vip) in own)
+    return sum(1 << port for port in {int(each[1]) for each in found if each} if 0 < port < FIRST_EPHEMERAL_PORT)
 
 
 def aliases(network: ReadNetwork, end: End) -> list[End]:

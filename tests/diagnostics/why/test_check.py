@@ -156,3 +156,16 @@ def test_only_affected_lines_are_checked_again(net):
     assert network.steps == steps
     last = after("add Address_Set banned addresses 10.0.1.3")
     assert last[0].result == "failed" and last[1] is first[1]
+
+
+def test_node_port_on_the_snat_address_does_not_fail_a_must_line(net):
+    type_in(net, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1")
+    line, node_port = "must vm1 internet tcp/80", "lb-add {0} 172.16.0.1:{1} 10.0.2.2:80 tcp -- lr-lb-add r1 {0}".format
+    assert run(net, line).status == 0
+    net.must("node1", f"ovn-nbctl --wait=hv --check=expected {node_port('low', 30080)}")
+    outcome = run(net, line)
+    assert outcome.status == 0 and "for `must`, connections from source ports" in outcome.out
+    # Linux can choose this source port, and then the reply is lost.
+    type_in(net, node_port("high", 40000))
+    outcome = run(net, line)
+    assert outcome.status == 1 and "40000)" in outcome.out

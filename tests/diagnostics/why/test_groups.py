@@ -87,6 +87,12 @@ def test_unbound_port_is_unreachable_unless_hosts_are_ignored(net):
         ("", "wbe db", "there is no port, VM or address wbe; did you mean web?"),
         ("", "outside db", "there is no VM in outside"),
         ("", "vm1 10.0.1.2", "the source and the destination are both vm1"),
+        ("lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2'", "vm1 fd00::2", "the source and the destination are both vm1"),
+        (
+            "lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.1.2' -- set Logical_Switch_Port vm2 'external_ids:\"neutron:port_name\"=shop'",
+            "internet 10.0.1.2",
+            "10.0.1.2 is the address of 2 ports; name one of them: vm1, vm2 (shop)",
+        ),
         ("lsp-set-options vm1 hostname=www -- lsp-set-options vm3 hostname=www", "www vm2", "www fits 2 ports; name one of them: vm1, vm3"),
         (
             "lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.1.2'",

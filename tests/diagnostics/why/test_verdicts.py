@@ -110,3 +110,16 @@ OTHER_TENANT = "ls-add blue -- lsp-add blue twin -- lsp-set-addresses twin '02:0
 def test_answer_names_the_relevant_rows(net, commands, question, said):
     type_in(net, commands)
     assert said in net.sh("node1", f"pyovn why {question}").out
+
+
+def test_drop_after_an_untracked_reply_is_unknown_on_the_userspace_datapath(net):
+    """Linux finds a client's ACK invalid if it has not seen the SYN-ACK, but the conntrack of upstream's userspace datapath accepts it."""
+    type_in(net, "acl-add db to-lport 1 tcp allow-related -- acl-add db from-lport 1 tcp allow-stateless")
+    outcome = net.sh("node1", "pyovn why vm1 vm2 tcp/80")
+    assert outcome.status == 1 and "as invalid from the second packet on" in outcome.out
+    try:
+        type_in(net, "node2# ovs-vsctl set Bridge br-int datapath_type=netdev")
+        outcome = net.sh("node1", "pyovn why vm1 vm2 tcp/80")
+        assert outcome.status == 2 and "userspace datapath" in outcome.out
+    finally:
+        type_in(net, "node2# ovs-vsctl set Bridge br-int datapath_type='\"\"'")

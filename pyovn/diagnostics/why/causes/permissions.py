@@ -27,6 +27,7 @@ from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, PacketFields
 from pyovn.schemas.nb_settings import ACLOptions
+from pyovn.schemas.sb_settings import ChassisConfig
 
 ALIKE = ("priority", "direction", "action", "tier")
 HIGHEST = 32767
@@ -86,7 +87,10 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Cause:
             f"{subject} it as invalid from the second packet on: the reply has bypassed conntrack, "
             "for example through an allow-stateless ACL"
         )
-        return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
+        chassis = question.network.chassis(last.host)
+        is_lenient = chassis is not None and ChassisConfig.datapath_type(chassis["other_config"]) == "netdev"
+        fact += "; but that host uses the userspace datapath, whose conntrack may accept the packet" if is_lenient else ""
+        return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound), certain=not is_lenient)
     if is_invalid:
         fact = f"{subject} the reply from {leg.seen_source} as invalid: it matches no request that conntrack has seen at this port"
         return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
