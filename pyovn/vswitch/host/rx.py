@@ -47,6 +47,8 @@ LATE_S, MAX_LATE = 0.5, 512
 """A packet is late after waiting `LATE_S` in its socket. `MAX_LATE` late packets in a row are still served, so that a brief stall of the
 daemon loses little.
 """
+MAX_LATE_S = 0.75
+"""Late packets in a row are served for at most this long, because `MAX_LATE` expensive packets can take many seconds."""
 URGENT = -1
 """The pseudo port number of the queue for BFD, LACP and the spanning trees."""
 
@@ -86,6 +88,8 @@ class Queue:
     drops_late: bool = False
     late: int = 0
     """The number of late packets in a row."""
+    late_since: float = 0.0
+    """The time at which the first of those was read."""
 
 
 _SERVED = attrgetter("served_s")
@@ -252,14 +256,22 @@ class Intake:
         self._waiting.add(queue)
 
     def _read_timely(self, source: Source, queue: Queue) -> Sequence[bytes | OffloadedFrame | Datagram]:
-        """Read a batch of packets. After `MAX_LATE` late packets, further late packets are dropped, for at most one slice at a time."""
+        """Read a batch of packets. After `MAX_LATE` late packets or `MAX_LATE_S`, further late packets are dropped.
+
+        Dropping lasts at most one slice at a time. Then one packet is served, so that the port never stops entirely.
+        """
         packets, began = source.read(), None
         while len(packets) >= MANY and packet_age(source.fileno()) > LATE_S:
-            queue.late += len(packets)
             now = self._loop.now()
+            if not queue.late:
+                queue.late_since = now
+            queue.late += len(packets)
             began = now if began is None else began
-            if queue.late <= MAX_LATE or now >= began + queue.slice_s:
+            if queue.late <= MAX_LATE and now < queue.late_since + MAX_LATE_S:
                 return packets
+            if now >= began + queue.slice_s:
+                count_lost(self._switch.ofproto, queue.name, len(packets) - 1)
+                return packets[-1:]
             count_lost(self._switch.ofproto, queue.name, len(packets))
             packets = source.read()
         queue.late = 0

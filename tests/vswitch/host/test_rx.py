@@ -109,6 +109,25 @@ def test_only_a_long_backlog_of_late_frames_is_dropped(monkeypatch, count, age_s
     assert port.rx_dropped == board.switch.ofproto.lost == count - port.rx_packets
 
 
+@pytest.mark.parametrize("drop_s", [0.0, 0.00001], ids=["dropping is free", "dropping takes many slices"])
+def test_backlog_of_very_expensive_frames_is_gone_within_seconds(monkeypatch, drop_s):
+    """A frame can take over 10 ms, such as an ARP packet that changes a MAC binding and so causes revalidation."""
+    board = make_board("p1", "p2")
+    board.ask(parse_rule("actions=output:2"))
+    port, count = board.switch.ofproto.ingress_ports["p1"].port, 20_000
+    with closing(Loop()) as loop, closing(Intake(loop, board.switch, board.switch.take)) as intake, closing(Backlog(count)) as source:
+        loop.clock = lambda: board.now + port.rx_packets * 0.015 + port.rx_dropped * drop_s
+        arrived = loop.now()
+        monkeypatch.setattr(rx, "packet_age", lambda descriptor: loop.now() - arrived)
+        intake.add(source, "p1")
+        while port.rx_packets + port.rx_dropped < count and loop.now() < arrived + 4:
+            board.now += 0.0001
+            loop.run(lambda: True)
+            intake.turn(loop.now())
+            board.switch.tick(loop.now())
+    assert port.rx_packets + port.rx_dropped == count
+
+
 def test_a_socket_reports_the_age_of_its_last_packet():
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
         sock.bind(("127.0.0.1", 0))
