@@ -6,7 +6,7 @@ from statistics import fmean
 
 LONG = (
     "tests/cli/containers/test_concurrency.py",
-    "tests/cli/containers/test_plugin.py::test_gc_cleans_up_after",
+    "tests/cli/containers/test_plugin.py::test_cni_gc_cleans_up_after",
     "tests/cli/test_ovsdb_server_models.py",
     "tests/cli/test_wrong.py",
     "tests/controller/test_hostile.py",
@@ -30,9 +30,9 @@ LONG = (
     "tests/vswitch/datapath/python/test_exact_match.py",
     "tests/vswitch/datapath/python/test_firewalls.py",
     "tests/vswitch/datapath/python/test_ovn_features.py",
-    "tests/vswitch/test_forwarding.py::test_forwarding_equals",
+    "tests/vswitch/test_forwarding.py::test_forwarding_matches_upstream",
     "tests/vswitch/test_megaflow_histories.py",
-    "tests/vswitch/test_mirrors.py::test_mirroring_equals",
+    "tests/vswitch/test_mirrors.py::test_mirroring_matches_upstream",
     "tests/vswitch/test_spanning_trees.py",
 )
 """The prefixes of the ids of long tests. Tests that are marked both `integration` and `slow` are long too, except those in
@@ -40,7 +40,7 @@ LONG = (
 """
 WHOLE_NETWORKS = (
     "tests/integration/test_getting_started.py",
-    "tests/integration/test_two_hosts.py::test_network_works_with_only",
+    "tests/integration/test_two_hosts.py::test_vms_communicate_with_only_pyovn",
 )
 FIRST_SEEDS = {
     "tests/histories/test_compiler.py": 4,

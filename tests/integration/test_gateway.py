@@ -33,7 +33,7 @@ def check_balanced(printed: str) -> None:
         assert replies == {f"{client} heard: i am vm1", f"{client} heard: i am vm3"}, balanced
 
 
-def test_gateway_works_with_only_our_programs(tmp_path: Path) -> None:
+def test_gateway_routes_and_load_balances_with_only_pyovn_daemons(tmp_path: Path) -> None:
     need("curl")
     printed = run_script(tmp_path, AFTER=str(HERE / "gateway.sh"))
     check_routed(printed)
@@ -41,7 +41,7 @@ def test_gateway_works_with_only_our_programs(tmp_path: Path) -> None:
 
 
 @pytest.mark.reference
-def test_gateway_works_with_our_controller(tmp_path: Path) -> None:
+def test_gateway_routes_and_load_balances_with_pyovns_controller_among_upstream_daemons(tmp_path: Path) -> None:
     need("curl")
     programs = mixed(tmp_path, ("ovn-controller",))
     printed = run_script(tmp_path, programs, DATAPATH="netdev", AFTER=str(HERE / "gateway.sh"))

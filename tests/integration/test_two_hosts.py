@@ -68,7 +68,7 @@ def check(printed: str) -> None:
     assert all(f"bound to 10.0.0.{host}" in printed for host in (11, 12, 13))
 
 
-def test_network_works_with_only_our_programs(tmp_path: Path) -> None:
+def test_vms_communicate_with_only_pyovn_daemons(tmp_path: Path) -> None:
     need()
     check(run_script(tmp_path))
 

@@ -61,7 +61,7 @@ def test_a_group_that_is_too_large_lists_its_boxes_with_problems_first(cluster, 
     assert drawn(content(cluster, tiles[0]["view"])) == ["cluster", "node9"]
 
 
-def test_path_view_lists_its_endpoints_and_deciding_row_in_crowded_boxes(cluster):
+def test_path_view_shows_endpoints_and_matching_acl_when_switch_lists_are_truncated(cluster):
     view = content(cluster, {"way": "s3", "ends": "10.0.3.7\npod-5-11", "row": "acl33"})
     assert drawn(view) == ["node3", "node5"]
     assert {"pod-3-7", "pod-5-11", "49 ACLs"} < set(drawn(view, "name")) and "tcp.dst == 33" in drawn(view, "detail")
