@@ -1,4 +1,4 @@
-"""--help, --version, --commands and --options."""
+"""--help, --version, --commands, --options and invalid arguments."""
 
 from __future__ import annotations
 
@@ -52,3 +52,9 @@ def test_usage_line_is_converted_for_completion(usage: str, completion: str) -> 
 
 def test_schema_versions_match_the_schemas() -> None:
     assert {module.SCHEMA: module.VERSION for module in (nb, sb, ic_nb, ic_sb, vswitch, vtep)} == SCHEMA_VERSIONS
+
+
+def test_lrp_add_with_may_exist_names_the_port_of_an_invalid_network() -> None:
+    bench, command = Bench(), ("lrp-add", "r0", "rp", "00:00:00:00:00:01")
+    bench.run("ovn-nbctl", "lr-add", "r0", "--", *command, "10.0.0.1/24")
+    assert bench.run("ovn-nbctl", "--may-exist", *command, "nope").err == "ovn-nbctl: rp: invalid network address: nope\n"

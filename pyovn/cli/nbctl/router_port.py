@@ -17,13 +17,13 @@ if TYPE_CHECKING:
 family = Family("Logical router port commands")
 
 
-def networks_of(networks: list[str]) -> list[str]:
-    """The networks in canonical form, for comparison."""
+def networks_of(port: str, networks: list[str]) -> list[str]:
+    """The networks of a router port in canonical form, for comparison. Raises if one is invalid."""
     canonical = []
     for network in networks:
         interface = parse_interface(network)
         if interface is None:
-            raise CommandError(f"{network}: invalid network address: {network}")
+            raise CommandError(f"{port}: invalid network address: {network}")
         canonical.append(str(interface))
     return sorted(canonical)
 
@@ -42,9 +42,7 @@ def lrp_add(nb: Rows, router: str, port: str, mac: str, *rest: str, may_exist: b
             raise CommandError(f"{port}: a port with this name already exists")
         check_same(nb, row, existing, port, (mac, networks, settings))
         return
-    for network in networks:
-        if parse_interface(network) is None:
-            raise CommandError(f"{port}: invalid network address: {network}")
+    networks_of(port, networks)
     made = nb.new("Logical_Router_Port", name=port, mac=mac, networks=sorted(set(networks)))
     for setting in settings:
         assign(nb, made, setting)
@@ -59,7 +57,7 @@ def check_same(nb: Rows, router: Row, existing: Row, port: str, wanted: tuple[st
         raise CommandError(f"{port}: port already exists but in router {home['name'] or home.uuid}")
     if parse_mac(existing["mac"]) != parse_mac(mac):
         raise CommandError(f"{port}: port already exists with mac {existing['mac']}")
-    if networks_of(existing["networks"]) != networks_of(networks):
+    if networks_of(port, existing["networks"]) != networks_of(port, networks):
         raise CommandError(f"{port}: port already exists with different network")
     peer = next((word.partition("=")[2] for word in settings if word.startswith("peer=")), None)
     if (existing["peer"] or None) != peer:
