@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
 from pyovn.diagnostics.reach.balancers import vips_of, without_port
 from pyovn.diagnostics.reach.links import links
@@ -12,6 +10,7 @@ from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
 from pyovn.diagnostics.why.endpoints import INTERNET, End, plain_address
+from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.schemas.sb_settings import DatapathIds
 
 FIRST_EPHEMERAL_PORT = 32768
@@ -165,12 +164,11 @@ def node_ports(network: ReadNetwork) -> int:
 
     If SNAT keeps such a source port, the router takes the reply for a request to the VIP.
     """
-    own, vips = (
-        _addresses_of_routers(network),
-        (vip for row in network.northbound.where("Load_Balancer") for vip, _ in vips_of(network, row)),
-    )
-    found = (re.search(r"[.\]]\d*:(\d{1,5})$", vip.strip()) for vip in vips if without_port(vip) in own)
-    return sum(1 << port for port in {int(each[1]) for each in found if each} if 0 < port < FIRST_EPHEMERAL_PORT)
+    own = _addresses_of_routers(network)
+    vips = (vip for row in network.northbound.where("Load_Balancer") for vip, _ in vips_of(network, row))
+    endpoints = (parse_endpoint(vip.strip()) for vip in vips if without_port(vip) in own)
+    ports = {endpoint.port for endpoint in endpoints if endpoint}
+    return sum(1 << port for port in ports if 0 < port < FIRST_EPHEMERAL_PORT)
 
 
 def aliases(network: ReadNetwork, end: End) -> list[End]:
