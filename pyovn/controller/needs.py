@@ -147,12 +147,12 @@ def _of_host_gateways(db: Engine, _: str) -> Iterator[Need]:
         yield from (_equal(NOBODY, sb.PortBinding, "ha_chassis_group", ref) for ref in db.find(sb.HAChassisGroup, "ha_chassis", member))
 
 
-def _crowded(db: Engine, datapath: str) -> Iterator[tuple[str, bool]]:
+def _has_many_links(db: Engine, datapath: str) -> Iterator[tuple[str, bool]]:
     if len(LINKS(db, datapath)) > MANY:
         yield "", True
 
 
-CROWDED = index((LOCAL, _crowded))
+HAS_MANY_LINKS = index((LOCAL, _has_many_links))
 """Under the key "", whether any local datapath has more than `MANY` ports that link it to others. The host then monitors such ports on
 all datapaths.
 """
@@ -174,7 +174,7 @@ def _of_links(db: Engine, datapath: str) -> Iterator[Need]:
     its Datapath_Binding and its gateway port.
     """
     reason = Reason(datapath, False)
-    if CROWDED(db, "") or db.get(Restless, RESTLESS) is not None:
+    if HAS_MANY_LINKS(db, "") or db.get(Restless, RESTLESS) is not None:
         yield from (_equal(reason, sb.PortBinding, "type", kind) for kind in LINK_TYPES)
         yield reason, all_rows(sb.DatapathBinding)
         return

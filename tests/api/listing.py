@@ -137,7 +137,7 @@ def changed(text, thing):
             bound = inspect.Signature(current).bind(*positional, **{keyword: keyword for keyword in keywords})
         except TypeError as error:
             return f"is {written('', thing)}: {error}"
-        # A positional argument may land in a parameter of another name only if its own name still works as a keyword-only parameter.
+        # A promised positional parameter may be renamed only if its old name remains as a keyword-only parameter.
         kept = [p.name for p in current if p.kind is p.KEYWORD_ONLY]
         moved = [
             p.name for p in current if p.kind is p.POSITIONAL_OR_KEYWORD and bound.arguments.get(p.name, p.name) not in (p.name, *kept)

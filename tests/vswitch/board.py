@@ -119,7 +119,7 @@ class Board:
 
 
 def make_board(*ports: str | PortSpec, fail_mode: str | None = "secure") -> Board:
-    """A `Board` with one bridge br0. A port that is given only by name is a dummy port. Ports are numbered from 1 in this order."""
+    """A `Board` with one bridge br0. A port that is given only by name is a dummy port. `Board.numbers` gives the port numbers."""
     store = new_database()
     board = Board(store, Switch(Local(store.database)))
     specs: Sequence[PortSpec] = [(port, "dummy", {}) if isinstance(port, str) else port for port in ports]

@@ -30,7 +30,7 @@ def symbolic(number: int, own: Bits, boxes: list[Box]) -> Bits:
 
 @effect(fields.Load)
 def load(walk: SetWalk, packets: PacketSet, action: fields.Load) -> None:
-    """`FIELD = CONSTANT;`"""
+    """`FIELD = CONSTANT;`: set a field."""
     target, receiver = _subfield(action.target), walk.context.receiver
     at = target.field.slot
     if isinstance(action.value, str):
@@ -47,13 +47,13 @@ def load(walk: SetWalk, packets: PacketSet, action: fields.Load) -> None:
 
 @effect(fields.Move)
 def move(walk: SetWalk, packets: PacketSet, action: fields.Move) -> None:
-    """`FIELD = FIELD;`"""
+    """`FIELD = FIELD;`: copy one field into another."""
     write(packets.fields, _subfield(action.target), read(packets.fields, _subfield(action.source)))
 
 
 @effect(fields.Exchange)
 def exchange(walk: SetWalk, packets: PacketSet, action: fields.Exchange) -> None:
-    """`FIELD <-> FIELD;`"""
+    """`FIELD <-> FIELD;`: swap two fields."""
     left, right = _subfield(action.left), _subfield(action.right)
     one, other = read(packets.fields, left), read(packets.fields, right)
     write(packets.fields, left, other)
@@ -62,13 +62,13 @@ def exchange(walk: SetWalk, packets: PacketSet, action: fields.Exchange) -> None
 
 @effect(fields.Push)
 def push(walk: SetWalk, packets: PacketSet, action: fields.Push) -> None:
-    """`push(FIELD);`"""
+    """`push(FIELD);`: save a field on the stack."""
     packets.stack = (*packets.stack, read(packets.fields, _subfield(action.source)))
 
 
 @effect(fields.Pop)
 def pop(walk: SetWalk, packets: PacketSet, action: fields.Pop) -> None:
-    """`pop(FIELD);`"""
+    """`pop(FIELD);`: restore a field from the stack."""
     if packets.stack:
         write(packets.fields, _subfield(action.target), packets.stack[-1])
         packets.stack = packets.stack[:-1]
@@ -76,7 +76,7 @@ def pop(walk: SetWalk, packets: PacketSet, action: fields.Pop) -> None:
 
 @effect(fields.DecTtl)
 def dec_ttl(walk: SetWalk, packets: PacketSet, action: fields.DecTtl) -> None:
-    """`ip.ttl--;`"""
+    """`ip.ttl--;`: decrement the TTL."""
     ttl = packets.fields[slot.NW_TTL]
     packets.fields[slot.NW_TTL] = max(ttl - 1, 0) if isinstance(ttl, int) else _one_less(ttl)
 

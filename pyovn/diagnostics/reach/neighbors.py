@@ -218,7 +218,7 @@ def _asker(context: WalkContext, waiting: PacketSet, side: LogicalPort, source: 
 
 @effect(neighbors.GetFdb)
 def get_fdb(walk: SetWalk, packets: PacketSet, action: neighbors.GetFdb) -> Sequence[PacketSet] | None:
-    """`PORT = get_fdb(MAC);`"""
+    """`PORT = get_fdb(MAC);`: look up the port on which the MAC address was learned."""
     learned, target = {} if action.keyword == "get_remote_fdb" else walk.network.fdb(packets.datapath.uuid), subfield_of(action.target)
     parts, (known, others) = [], looked_up(read(packets.fields, subfield_of(action.mac)), learned, packets.boxes)
     for mac, boxes in [*known, (-1, tidy(others))] if others else known:

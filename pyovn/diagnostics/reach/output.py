@@ -34,13 +34,13 @@ def to_table(walk: SetWalk, packets: PacketSet, action: flow.Next) -> None:
 
 @effect(flow.Clone)
 def clone(walk: SetWalk, packets: PacketSet, action: flow.Clone) -> None:
-    """`clone { … };`"""
+    """`clone { … };`: apply the nested actions to a copy."""
     walk.act(packets.onward(), action.actions)
 
 
 @effect(flow.Output)
 def output(walk: SetWalk, packets: PacketSet, action: flow.Output) -> None:
-    """`output;`"""
+    """`output;`: send the packet to its `outport`."""
     (_to_outport if packets.pipeline is Pipeline.INGRESS else _leave)(walk, packets.onward())
 
 
@@ -72,7 +72,7 @@ def forward_to_group(walk: SetWalk, packets: PacketSet, action: balance.FwdGroup
 
 @effect(balance.Select)
 def select(walk: SetWalk, packets: PacketSet, action: balance.Select) -> None:
-    """`R = select(…);`"""
+    """`R = select(…);`: choose one of the values."""
     for (value, _), further in zip(action.choices, alternatives(packets, len(action.choices))):
         write(further.fields, subfield_of(action.target), value)
         walk.go_on(further)

@@ -129,14 +129,14 @@ def _commit(packets: PacketSet, zone: Zone, sent: Ends, mark: int = 0) -> Commit
 
 @effect(conntrack.CtNext)
 def ct_next(walk: SetWalk, packets: PacketSet, action: conntrack.CtNext) -> None:
-    """`ct_next(ZONE);`"""
+    """`ct_next(ZONE);`: pass through conntrack, and continue in the next table."""
     for further in _look_up(packets, _zone(walk, packets, action.zone), nat=False):
         walk.go_on(further)
 
 
 @effect(conntrack.CtClear)
 def ct_clear(walk: SetWalk, packets: PacketSet, action: conntrack.CtClear) -> None:
-    """`ct_clear;`"""
+    """`ct_clear;`: clear the conntrack state."""
     for at in ct.CT_SLOTS:
         packets.fields[at] = 0
 

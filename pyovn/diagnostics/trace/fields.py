@@ -41,7 +41,7 @@ def assign_result(step: Step, target: FieldRef, value: int) -> None:
 
 @simulates(fields.Load)
 def load(step: Step, action: fields.Load) -> None:
-    """`FIELD = CONSTANT;`"""
+    """`FIELD = CONSTANT;`: set a field."""
     target = subfield_of(action.target)
     if isinstance(action.value, str):
         assign(step, action.target, step.port_key(action.value) or 0, f'"{action.value}"')
@@ -54,7 +54,7 @@ def load(step: Step, action: fields.Load) -> None:
 
 @simulates(fields.Move)
 def move(step: Step, action: fields.Move) -> None:
-    """`FIELD = FIELD;`"""
+    """`FIELD = FIELD;`: copy one field into another."""
     source = subfield_of(action.source)
     value = read_bits(step.flow, source)
     assign(step, action.target, value, _value(source, value))
@@ -62,7 +62,7 @@ def move(step: Step, action: fields.Move) -> None:
 
 @simulates(fields.Exchange)
 def exchange(step: Step, action: fields.Exchange) -> None:
-    """`FIELD <-> FIELD;`"""
+    """`FIELD <-> FIELD;`: swap two fields."""
     left, right = subfield_of(action.left), subfield_of(action.right)
     left_value, right_value = read_bits(step.flow, left), read_bits(step.flow, right)
     assign(step, action.left, right_value, _value(right, right_value))
@@ -71,13 +71,13 @@ def exchange(step: Step, action: fields.Exchange) -> None:
 
 @simulates(fields.Push)
 def push(step: Step, action: fields.Push) -> None:
-    """`push(FIELD);`"""
+    """`push(FIELD);`: save a field on the stack."""
     step.stack.append(read_bits(step.flow, subfield_of(action.source)))
 
 
 @simulates(fields.Pop)
 def pop(step: Step, action: fields.Pop) -> None:
-    """`pop(FIELD);`"""
+    """`pop(FIELD);`: restore a field from the stack."""
     if not step.stack:
         step.add_node(Kind.REMARK, "/* empty stack */")
         return
@@ -88,7 +88,7 @@ def pop(step: Step, action: fields.Pop) -> None:
 
 @simulates(fields.DecTtl)
 def dec_ttl(step: Step, action: fields.DecTtl) -> None:
-    """`ip.ttl--;`"""
+    """`ip.ttl--;`: decrement the TTL."""
     if step.flow[slot.NW_TTL]:
         step.flow[slot.NW_TTL] -= 1
     step.add_node(Kind.CHANGE, "ip.ttl--")
@@ -96,5 +96,5 @@ def dec_ttl(step: Step, action: fields.DecTtl) -> None:
 
 @simulates(fields.OvnFieldLoad)
 def load_note(step: Step, action: fields.OvnFieldLoad) -> None:
-    """`icmp4.frag_mtu = N;`"""
+    """`icmp4.frag_mtu = N;`: set the MTU in an ICMP error."""
     step.add_node(Kind.CHANGE, action.format().removesuffix(";"))

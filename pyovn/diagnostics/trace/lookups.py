@@ -32,7 +32,7 @@ def _neighbor(step: Step, port: FieldRef, address: FieldRef) -> str | None:
 
 @simulates(neighbors.GetMac)
 def get_mac(step: Step, action: neighbors.GetMac) -> None:
-    """`get_arp(PORT, IP);`"""
+    """`get_arp(PORT, IP);`: set `eth.dst` from the address's MAC binding."""
     mac = _neighbor(step, action.port, action.address)
     step.add_node(Kind.ACTION, f"/* MAC binding to {mac}. */" if mac else "/* No MAC binding. */")
     step.flow[slot.ETH_DST] = parse_mac(mac) or 0 if mac else 0
@@ -41,7 +41,7 @@ def get_mac(step: Step, action: neighbors.GetMac) -> None:
 
 @simulates(neighbors.LookupMac)
 def lookup_mac(step: Step, action: neighbors.LookupMac) -> None:
-    """`R = lookup_arp(PORT, IP, MAC);`"""
+    """`R = lookup_arp(PORT, IP, MAC);`: test whether this MAC binding exists."""
     mac = _neighbor(step, action.port, action.address)
     known = mac is not None and parse_mac(mac) == read_bits(step.flow, subfield_of(action.mac))
     step.add_node(Kind.ACTION, f"/* MAC binding to {mac} found. */" if known else "/* lookup failed - No MAC binding. */")
@@ -50,7 +50,7 @@ def lookup_mac(step: Step, action: neighbors.LookupMac) -> None:
 
 @simulates(neighbors.LookupMacIp)
 def lookup_mac_ip(step: Step, action: neighbors.LookupMacIp) -> None:
-    """`R = lookup_arp_ip(PORT, IP);`"""
+    """`R = lookup_arp_ip(PORT, IP);`: test whether the address has a MAC binding."""
     known = _neighbor(step, action.port, action.address) is not None
     step.add_node(Kind.ACTION, "/* MAC binding found. */" if known else "/* lookup failed - No MAC binding. */")
     write_bits(step.flow, subfield_of(action.target), known)
@@ -58,7 +58,7 @@ def lookup_mac_ip(step: Step, action: neighbors.LookupMacIp) -> None:
 
 @simulates(neighbors.GetFdb)
 def get_fdb(step: Step, action: neighbors.GetFdb) -> None:
-    """`PORT = get_fdb(MAC);`"""
+    """`PORT = get_fdb(MAC);`: look up the port on which the MAC address was learned."""
     if action.keyword == "get_remote_fdb":
         step.add_node(Kind.ACTION, "/* The remote FDB table is different per each chassis. */")
         return
@@ -71,7 +71,7 @@ def get_fdb(step: Step, action: neighbors.GetFdb) -> None:
 
 @simulates(neighbors.LookupFdb)
 def lookup_fdb(step: Step, action: neighbors.LookupFdb) -> None:
-    """`R = lookup_fdb(PORT, MAC);`"""
+    """`R = lookup_fdb(PORT, MAC);`: test whether the MAC address was learned on the port."""
     mac = format_mac(read_bits(step.flow, subfield_of(action.mac)))
     key = step.trace.network.fdb(step.datapath, mac)
     known = key is not None and key == read_bits(step.flow, subfield_of(action.port))
@@ -128,7 +128,7 @@ def put_dhcp_options(step: Step, action: dhcp.PutDhcpOptions | dhcp.PutDhcpv6Opt
 
 @simulates(PutRaOptions)
 def put_ra_options(step: Step, action: PutRaOptions) -> None:
-    """`R = put_nd_ra_opts(…);`"""
+    """`R = put_nd_ra_opts(…);`: turn a router solicitation into an advertisement."""
     _served(step, action.target, _call(action.format()))
 
 
@@ -147,7 +147,7 @@ def check_relayed(step: Step, action: dhcp.DhcpRelayCheck) -> None:
 
 @simulates(services.Log)
 def log(step: Step, action: services.Log) -> None:
-    """`log(…);`"""
+    """`log(…);`: log the packet."""
     direction = "IN" if step.pipeline is Pipeline.INGRESS else "OUT"
     step.add_node(
         Kind.TRANSFORMATION,

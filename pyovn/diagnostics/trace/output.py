@@ -114,7 +114,7 @@ def to_ingress(step: Step, node: Node, port: LogicalPort, arriving: PacketFields
 
 @simulates(flow.Output)
 def output(step: Step, action: flow.Output) -> None:
-    """`output;`"""
+    """`output;`: send the packet to its `outport`."""
     if step.pipeline is Pipeline.INGRESS:
         _from_ingress(step)
     else:
@@ -123,7 +123,7 @@ def output(step: Step, action: flow.Output) -> None:
 
 @simulates(flow.Clone)
 def clone(step: Step, action: flow.Clone) -> None:
-    """`clone { … };`"""
+    """`clone { … };`: apply the nested actions to a copy."""
     run(step.branch(step.add_node(Kind.TRANSFORMATION, "clone")), action.actions)
 
 

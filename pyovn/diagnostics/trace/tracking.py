@@ -44,7 +44,7 @@ def _is_gateway(step: Step) -> bool:
 
 @simulates(conntrack.CtNext)
 def ct_next(step: Step, action: conntrack.CtNext) -> None:
-    """`ct_next(ZONE);`"""
+    """`ct_next(ZONE);`: pass through conntrack, and continue in the next table."""
     state, is_default = step.trace.next_ct_state()
     words = "|".join(name for name, bit in CT_FLAGS.items() if state & bit)
     inner = _continue(step, f"ct_next(ct_state={words}{DEFAULT_NOTE if is_default else ''})")
@@ -67,19 +67,19 @@ def _through(step: Step, title: str, state: int) -> Step:
 
 @simulates(conntrack.CtCommitToZone)
 def ct_commit_to_zone(step: Step, action: conntrack.CtCommitToZone) -> None:
-    """`ct_commit_to_zone(ZONE);`"""
+    """`ct_commit_to_zone(ZONE);`: commit the connection in the given zone."""
     _through(step, f"ct_commit_to_zone({action.zone})", step.flow[slot.CT_STATE]).next()
 
 
 @simulates(conntrack.CtCommitNat)
 def ct_commit_nat(step: Step, action: conntrack.CtCommitNat) -> None:
-    """`ct_commit_nat(ZONE);`"""
+    """`ct_commit_nat(ZONE);`: commit the connection in a NAT zone."""
     _through(step, "ct_commit_nat /* assuming no un-nat entry, so no change */", step.flow[slot.CT_STATE]).next()
 
 
 @simulates(conntrack.CtClear)
 def ct_clear(step: Step, action: conntrack.CtClear) -> None:
-    """`ct_clear;`"""
+    """`ct_clear;`: clear the conntrack state."""
     for at in (slot.CT_STATE, slot.CT_ZONE, slot.CT_MARK, slot.CT_LABEL, *_ORIGINAL):
         step.flow[at] = 0
 
@@ -152,7 +152,7 @@ def ct_lb(step: Step, action: balance.CtLb) -> None:
 
 @simulates(balance.Select)
 def select(step: Step, action: balance.Select) -> None:
-    """`R = select(…);`"""
+    """`R = select(…);`: choose one of the values."""
     values = [value for value, _ in action.choices]
     wanted = step.trace.assumptions.select_id
     note = ""

@@ -171,7 +171,7 @@ def _cells(boxes: list[Box]) -> Iterator[tuple[Box, str]]:
 
 
 def _classes(boxes: list[Box], dimension: int) -> list[tuple[int, list[Box]]]:
-    """Partition the senders or targets into classes that are in the same boxes. Returns each class with its boxes."""
+    """Group the senders or targets that occur in exactly the same packet sets. Returns each group as a bit set, with those packet sets."""
     by_elements: dict[int, list[Box]] = {}
     for box in boxes:
         by_elements.setdefault(box[dimension], []).append(box)
