@@ -24,11 +24,11 @@ def main() -> None:
 
         sys.stdout.write(version_text(NAME))
         end(0)
+    reach_packages()
     if "detach" in line and "help" not in line:
         from pyovn.programs.client.trace_service import serve
 
         end(serve(line, words, os.environ))
-    reach_packages()
     end(run(words, os.environ, out=sys.stdout, err=sys.stderr, connect=connect, open_switch=open_switch))
 
 

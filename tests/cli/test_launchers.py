@@ -66,6 +66,7 @@ def test_launcher_exits_with_the_return_value_of_main(tmp_path):
 WITHOUT_PACKAGES = [
     ("ovs-ofctl", ["--help"], 0), ("ovn-trace", ["--db=unix:none", "sw0", "ip4"], 1), ("ovn-detrace", ["--help"], 0),
     ("ovn-debug", ["lflow-stage-to-ltable", "ls_in_acl_eval"], 0), ("ovs-dpctl", ["--help"], 0), ("ovs-pki", ["--help"], 0),
+    ("ovn-trace", ["--detach", "ip4"], 1),
     ("ovn-ctl", ["--help"], 0), ("ovs-ctl", ["--help"], 0), ("ovs-docker", ["--help"], 0), ("ovn-cni", ["--help"], 0),
 ]  # fmt: skip
 
