@@ -85,7 +85,7 @@ def test_library_user_can_register_a_custom_openflow_message(monkeypatch):
     assert decode(encode(Note(b"hello"), 4, 7)) == (4, 7, b"hello")
 
 
-def test_old_members_of_guests_and_nodes_still_work():
+def test_guests_and_nodes_keep_the_attributes_of_earlier_releases():
     net = load('[switch.s]\nsubnet = "10.0.0.0/24"\nvms = ["a", "b"]\ndhcp = true')
     a, b, node = net.vms["a"].guest, net.vms["b"].guest, net.nodes["node1"]
     here, there = int(a.address), int(b.address)

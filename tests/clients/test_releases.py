@@ -37,7 +37,7 @@ def sh(request, tmp_path_factory):
 
 
 @pytest.mark.parametrize(("line", "status", "part"), COMMANDS, ids=[line.splitlines()[-1][-50:] for line, *_ in COMMANDS])
-def test_tool_works_with_older_schemas(sh, line, status, part):
+def test_tool_gives_its_expected_output_with_older_schemas(sh, line, status, part):
     done = sh(line)
     assert (done.returncode, part in done.stdout + done.stderr, "Traceback" in done.stderr) == (status, True, False), done
 

@@ -19,7 +19,7 @@ def test_statistics_of_samples_are_printed() -> None:
     ]  # fmt: skip
 
 
-def test_show_and_reset_commands_work() -> None:
+def test_stopwatch_commands_show_and_reset_the_statistics() -> None:
     watch, commands = Stopwatch("loop"), Commands()
     with watch:
         assert watch.clock is None

@@ -44,7 +44,7 @@ def test_the_make_targets_exist():
     assert done.returncode == 0
 
 
-def test_readme_lab_example_works(capsys):
+def test_readme_lab_example_runs(capsys):
     (code,) = blocks("README.md", "Test networks in one process, without root", language="python")
     exec(code, {})
     received, why = capsys.readouterr().out.splitlines()

@@ -127,7 +127,7 @@ def test_python_ovs_idl_reads_and_writes(central: Place) -> None:
         idl.close()
 
 
-def test_debians_tools_work_with_our_server(central: Place) -> None:
+def test_debians_tools_can_use_pyovns_ovsdb_server(central: Place) -> None:
     need(NBCTL, "ovn-common")
     need(CLIENT, "openvswitch-common")
     remote = f"unix:{central.folder}/ovnnb_db.sock"
@@ -148,7 +148,7 @@ def test_debians_tools_work_with_our_server(central: Place) -> None:
     assert "sw0" in done(central.run("ovsdb-tool", "query", str(backup), ask))
 
 
-def test_our_tools_work_with_debians_server(theirs: Place) -> None:
+def test_pyovns_tools_can_use_debians_ovsdb_server(theirs: Place) -> None:
     assert theirs.start("ovn-northd").returncode == 0
     done(theirs.run("ovn-nbctl", "--wait=sb", "--timeout=120", "ls-add", "sw0", "--", "lsp-add", "sw0", "p0"))
     assert done(theirs.run("ovn-sbctl", "--bare", "--columns=logical_port", "list", "Port_Binding")) == "p0\n"

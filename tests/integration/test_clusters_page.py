@@ -45,7 +45,7 @@ def downgrade(folder):
     return "\n".join(("```sh", "# on central1", f"ovsdb-client convert {','.join(members)} {folder}/old.ovsschema", *waits, "```\n"))
 
 
-def test_clusters_guide_works(tmp_path):
+def test_commands_of_the_clusters_guide_succeed(tmp_path):
     need(OVSDB_SERVER)
     text = PAGE.read_text().replace("start_ovsdb", SLOW_ELECTIONS, 1).replace("### Upgrading", f"{downgrade(tmp_path)}### Upgrading")
     text = re.sub(r"--db-nb-cluster-local-addr=", rf"--cluster-server={OVSDB_SERVER} \g<0>", text)

@@ -206,7 +206,7 @@ def test_ipv6_tunnel_accepts_udp_datagrams_with_a_zero_checksum(veths):
     eventually(lambda: "rx_packets=1" in interface(veths, "tun", "statistics"))
 
 
-def test_unavailable_ports_report_an_error_and_others_work(veths):
+def test_unavailable_ports_report_an_error_without_affecting_other_ports(veths):
     veths.run("ip", "link", "add", "lan", "type", "bridge", host="a")
     veths.run("ip", "link", "add", "taken", "type", "veth", "peer", "name", "end", host="a")
     veths.run("ip", "link", "set", "taken", "master", "lan", host="a")

@@ -73,7 +73,7 @@ def test_vms_communicate_with_only_pyovn_daemons(tmp_path: Path) -> None:
     check(run_script(tmp_path))
 
 
-def test_network_works_with_open_vswitch(tmp_path: Path) -> None:
+def test_vms_communicate_with_open_vswitch_as_the_switch(tmp_path: Path) -> None:
     need(OPEN_VSWITCH)
     check(run_script(tmp_path, VSWITCHD=OPEN_VSWITCH, DATAPATH="netdev"))
 
@@ -84,7 +84,7 @@ SWAPPED = [("ovn-northd",), ("ovn-controller",), ("ovs-vswitchd",), ("ovsdb-serv
 
 @pytest.mark.parametrize("ours", SWAPPED, ids=lambda names: names[0])
 @pytest.mark.reference
-def test_each_of_our_programs_works_among_upstream_programs(tmp_path: Path, ours: tuple[str, ...]) -> None:
+def test_vms_communicate_with_each_pyovn_program_among_upstream_programs(tmp_path: Path, ours: tuple[str, ...]) -> None:
     need()
     check(run_script(tmp_path, mixed(tmp_path, ours), DATAPATH="netdev"))
 

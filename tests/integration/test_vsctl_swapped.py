@@ -60,7 +60,7 @@ def run(vsctl: Path, remote: str, words: str) -> str:
     return "\n".join(sorted(nameless.splitlines()))
 
 
-def test_vsctl_works_with_the_other_implementations_server(tmp_path: Path) -> None:
+def test_vsctl_of_each_implementation_can_use_the_server_of_the_other(tmp_path: Path) -> None:
     server, vsctl = THEIRS[0] / "ovsdb-server", THEIRS[1] / "ovs-vsctl"
     if not (server.exists() and vsctl.exists()):
         pytest.skip("needs Debian's openvswitch-switch")

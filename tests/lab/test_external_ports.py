@@ -32,7 +32,7 @@ def net():
 
 
 @pytest.mark.parametrize("number", [1, 2])
-def test_tcp_works_in_both_directions(net, number):
+def test_external_port_and_guest_can_connect_to_each_other_by_tcp(net, number):
     metal, guest = net.machines["out"].devices.find("eth0"), net.nodes[f"node{number}"].devices.within(f"guest{number}")[0]
     for server in (metal, guest):
         server.serve_tcp(80, lambda request: request.upper() or None)

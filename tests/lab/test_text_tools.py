@@ -36,7 +36,7 @@ CASES = [
 
 
 @pytest.mark.parametrize(("line", "printed"), CASES)
-def test_text_tools_work_in_pipes(line: str, printed: str) -> None:
+def test_text_tools_read_their_input_from_pipes(line: str, printed: str) -> None:
     shell = host_shell()
     shell.files.write("/tmp/addresses", ADDRESSES)
     assert shell.run(f"grep '' /tmp/addresses | {line}").out == printed

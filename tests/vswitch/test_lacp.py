@@ -185,7 +185,7 @@ def theirs(tmp_path_factory):
 
 
 @pytest.mark.parametrize("far", ["active", "passive"])
-def test_lacp_works_with_open_vswitch(theirs, far):
+def test_lacp_negotiates_with_open_vswitch(theirs, far):
     fabric = Fabric()
     fabric.bridge("A", "x", other_config={"hwaddr": "02:00:00:00:00:0a"})
     fabric.bond("A", "a", "a1", "a2", lacp="active", bond_mode="balance-tcp", other_config=FAST)

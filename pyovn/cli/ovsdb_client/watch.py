@@ -22,13 +22,13 @@ def monitor(job: Job) -> None:
 
 
 def monitor_cond(job: Job) -> None:
-    """`monitor-cond [DATABASE] CONDITIONS TABLE [COLUMN,...]...`."""
+    """`monitor-cond [DATABASE] CONDITIONS TABLE [COLUMN,...]...`: print the matching rows and then their changes."""
     conditions, *words = job.words
     _watch(job, "monitor_cond", words, _conditions(conditions), [])
 
 
 def monitor_cond_since(job: Job) -> None:
-    """`monitor-cond-since [DATABASE] [LASTID] CONDITIONS TABLE [COLUMN,...]...`."""
+    """`monitor-cond-since [DATABASE] [LASTID] CONDITIONS TABLE [COLUMN,...]...`: like `monitor-cond`, starting after a transaction."""
     words = list(job.words)
     last = words.pop(0) if len(words[0]) == len(NO_TRANSACTION) else NO_TRANSACTION
     conditions, *words = words

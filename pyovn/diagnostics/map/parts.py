@@ -1,4 +1,7 @@
-"""Divides a picture into parts that a window can show: groups by router, project, namespace or host, a box's surroundings, and a path."""
+"""Divides a picture into parts that a window can show: groups by router, project, namespace or host, a box's surroundings, and a path.
+
+A box is one drawn switch, router, host or physical network.
+"""
 
 from __future__ import annotations
 

@@ -78,7 +78,7 @@ def all_packets(*, ipv6: bool) -> list[Box]:
 
 
 def restricted(boxes: list[Box], allowed: dict[int, object]) -> list[Box]:
-    """Restrict `boxes` to the values that `allowed` gives for some dimensions."""
+    """Restrict the packet sets `boxes` to the values that `allowed` gives for some dimensions."""
     for dimension, values in allowed.items():
         boxes = divide(boxes, dimension, values)[0]
     return boxes

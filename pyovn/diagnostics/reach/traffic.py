@@ -25,7 +25,7 @@ OTHERS = numbers([(0, 255)]) & ~sum(1 << number for number in (0, ICMP, 2, TCP, 
 
 
 def with_ports(protocol: int, ports: int = ANY_PORT, sources: int = CLIENT_PORTS) -> Box:
-    """The box of the first packets of `protocol` connections from the ports `sources` to the ports `ports`."""
+    """The packet set (`Box`) of the first packets of `protocol` connections from the ports `sources` to the ports `ports`."""
     return ANYBODY, ANYBODY, 1 << protocol, sources, ports
 
 
@@ -47,7 +47,7 @@ def as_echo(*, ipv6: bool) -> Box:
 
 
 def as_traffic(boxes: Iterable[Box]) -> list[Box]:
-    """Convert boxes from `as_echo` back to the family-independent `PING`."""
+    """Convert packet sets from `as_echo` back to the family-independent `PING`."""
     return [box[:PROTOCOL] + PING[PROTOCOL:] if is_ping(box) else box for box in boxes]
 
 

@@ -266,6 +266,6 @@ def _portions(groups: list[EndGroup], keys: list[str]) -> list[list[EndSet]]:
 
 
 def _less(boxes: list[Box], others: list[Box]) -> list[Box]:
-    """`subtract` for sets that have most of their boxes in common."""
+    """`subtract` for sets that have most of their `Box` values in common."""
     common = set(others)
     return subtract([box for box in boxes if box not in common], others)

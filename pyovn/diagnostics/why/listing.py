@@ -159,7 +159,7 @@ def _without(ends: int, others: int) -> int:
 
 
 def _cells(boxes: list[Box]) -> Iterator[tuple[Box, str]]:
-    """Group senders and targets that have the same traffic. Yields a box with a sample of that traffic, and its full description."""
+    """Group senders and targets that have the same traffic. Yields a `Box` of sample packets, and a description of the traffic."""
     words: dict[frozenset[Box], str] = {}
     for senders, theirs in _classes(boxes, SENDER):
         alike: dict[str, Box] = {}
@@ -176,7 +176,7 @@ def _classes(boxes: list[Box], dimension: int) -> list[tuple[int, list[Box]]]:
     for box in boxes:
         by_elements.setdefault(box[dimension], []).append(box)
     order = sorted(by_elements, key=int.bit_count, reverse=True)
-    # Precompute the union of all later boxes, so that a class can be finished as soon as none of them has any of its elements.
+    # Precompute the union of all later packet sets, so that a class can be finished as soon as none of them has any of its elements.
     later = list(accumulate(reversed(order), or_, initial=0))[:-1]
     final: list[tuple[int, list[Box]]] = []
     open_: list[tuple[int, list[Box]]] = [(-1, [])]

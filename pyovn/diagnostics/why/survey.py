@@ -54,7 +54,7 @@ class Landing(NamedTuple):
 
 
 class Reachability:
-    """The traffic from some endpoints to others, between any of their addresses. Boxes may overlap."""
+    """The traffic from some endpoints to others, between any of their addresses. Its packet sets may overlap."""
 
     def __init__(self, network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> None:
         self.senders, self.targets = _numbered(network, senders), _numbered(network, targets)

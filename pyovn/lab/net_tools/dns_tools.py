@@ -101,7 +101,7 @@ def _sentence(record: dns.Record) -> str:
 
 
 def nslookup(call: Call) -> Outcome:
-    """`nslookup NAME [SERVER]`."""
+    """`nslookup NAME [SERVER]`: resolve a name by DNS."""
     words = parse(call.words, "", "").at_most(2)
     if not words:
         raise ToolError("usage: nslookup NAME [SERVER]")

@@ -13,7 +13,7 @@ FLAGS = {"UP": 1, "BROADCAST": 2, "RUNNING": 64, "MULTICAST": 4096}
 
 
 def ifconfig(call: Call) -> Outcome:
-    """`ifconfig [-a] [DEVICE [ADDRESS | up | down | mtu N | hw ether MAC]…]`."""
+    """`ifconfig [-a] [DEVICE [ADDRESS | up | down | mtu N | hw ether MAC]…]`: show or configure network devices."""
     words = [word for word in call.words if word != "-a"]
     if not words:
         return Outcome("".join(_text(guest) for guest in call.devices if guest.up or "-a" in call.words))

@@ -15,7 +15,7 @@ NEIGHBOR = "{:24} {:7} {:19} {:21} {}\n"
 
 
 def route(call: Call) -> Outcome:
-    """`route [add|del] [-net|-host] DESTINATION [netmask MASK] [gw ADDRESS] [[dev] DEVICE]`."""
+    """`route [add|del] [-net|-host] DESTINATION [netmask MASK] [gw ADDRESS] [[dev] DEVICE]`: show or change the routing table."""
     operands = parse([word for word in call.words if word not in ("-net", "-host")], "n4", "").operands
     alone, values = settings(operands, ("netmask", "gw", "dev", "metric"), operands=3)
     if len(alone) > 1:

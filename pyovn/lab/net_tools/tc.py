@@ -17,7 +17,7 @@ USAGE = "Usage: tc qdisc { add | change | replace | del | show } dev DEVICE root
 
 
 def tc(call: Call) -> Outcome:
-    """`tc qdisc …`."""
+    """`tc qdisc …`: show or change a device's queueing discipline."""
     words = leading(call.words, "").operands
     if others := {"ingress", "clsact", "parent"}.intersection(words):
         raise unsupported(f"{min(others)}, only one queue at the root")

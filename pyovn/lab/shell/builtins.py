@@ -68,7 +68,7 @@ def _number(words: list[str], otherwise: str) -> int:
 
 
 def evaluate(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`eval WORD…`."""
+    """`eval WORD…`: join the words and run them as a command."""
     return shell.execute(parse(" ".join(words)), streams)
 
 

@@ -209,7 +209,7 @@ class _Parser:
         return For(name, tuple(words), self._block("do", "done"))
 
     def _counting(self, parts: list[str]) -> Node:
-        """`for ((FIRST; CONDITION; STEP))`."""
+        """Parse an arithmetic loop: `for ((FIRST; CONDITION; STEP))`."""
         if len(parts) != 3:
             raise ValueError("syntax error: for ((…)) needs three expressions, separated by ;")
         first, condition, step = (_calculation(part.strip() or "1") for part in parts)

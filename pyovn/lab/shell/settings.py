@@ -110,7 +110,7 @@ def set_options(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def trap(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`trap COMMANDS EXIT`."""
+    """`trap COMMANDS EXIT`: run the commands when the shell exits."""
     operands = leading(words, "").operands
     if not operands:
         raise unsupported("listing traps")

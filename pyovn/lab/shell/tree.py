@@ -16,7 +16,7 @@ class Redirect:
 
 @dataclass(frozen=True, slots=True)
 class Simple:
-    """`NAME=VALUE… PROGRAM WORD… >FILE`."""
+    """A simple command: `NAME=VALUE… PROGRAM WORD… >FILE`."""
 
     assigned: tuple[tuple[str, str], ...]
     words: tuple[str, ...]
@@ -49,7 +49,7 @@ class CommandGroup:
 
 @dataclass(frozen=True, slots=True)
 class For:
-    """`for NAME in WORD…; do …; done`."""
+    """A loop: `for NAME in WORD…; do …; done`."""
 
     name: str
     words: tuple[str, ...]
@@ -69,7 +69,7 @@ class While:
 
 @dataclass(frozen=True, slots=True)
 class If:
-    """`if …; then …; elif …; then …; else …; fi`."""
+    """A conditional: `if …; then …; elif …; then …; else …; fi`."""
 
     branches: tuple[tuple[Node, Node], ...]
     otherwise: Node
@@ -77,7 +77,7 @@ class If:
 
 @dataclass(frozen=True, slots=True)
 class Case:
-    """`case WORD in PATTERN|PATTERN) …;; esac`."""
+    """A choice by pattern: `case WORD in PATTERN|PATTERN) …;; esac`."""
 
     word: str
     clauses: tuple[tuple[tuple[str, ...], Node], ...]
@@ -85,7 +85,7 @@ class Case:
 
 @dataclass(frozen=True, slots=True)
 class Function:
-    """`NAME() { …; }`."""
+    """A function definition: `NAME() { …; }`."""
 
     name: str
     body: Node
@@ -93,7 +93,7 @@ class Function:
 
 @dataclass(frozen=True, slots=True)
 class Background:
-    """`COMMAND &`."""
+    """A background command: `COMMAND &`."""
 
     command: Node
 

@@ -153,7 +153,7 @@ def _characters(text: str) -> str:
 
 
 def column(words: list[str], given: Input) -> tuple[str, int]:
-    """`column -t`."""
+    """`column -t`: align the input's fields in columns."""
     chosen, names = options(words, "so", "t", {"table": "t"})
     if "t" not in chosen:
         raise unsupported("columns without -t")
@@ -238,7 +238,7 @@ def nl(words: list[str], given: Input) -> tuple[str, int]:
 
 
 def basename(words: list[str], given: Input) -> tuple[str, int]:
-    """`basename NAME [SUFFIX]`."""
+    """`basename NAME [SUFFIX]`: print a path's last component, without the suffix."""
     name, *suffix = parse(words, "", "", first=True).at_most(2)
     return _joined([posixpath.basename(name.rstrip("/")).removesuffix("".join(suffix))])
 

@@ -17,7 +17,7 @@ _PLACES = [(number * MAX_FRAME, number * _BESIDE) for number in range(NUMBER)]
 
 
 class _Head(ctypes.Structure):
-    """`struct msghdr`."""
+    """Linux's `struct msghdr`."""
 
     _fields_ = (
         ("sender", ctypes.c_void_p),
@@ -31,7 +31,7 @@ class _Head(ctypes.Structure):
 
 
 class _Message(ctypes.Structure):
-    """`struct mmsghdr`."""
+    """Linux's `struct mmsghdr`."""
 
     _fields_ = (("head", _Head), ("size", ctypes.c_uint32))
 

@@ -144,7 +144,7 @@ def show_interval(switch: Switch, words: list[str], now: float) -> str:
 
 
 def set_interval(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-set-sweep-interval [DATAPATH] MS`."""
+    """`dpctl/ct-set-sweep-interval [DATAPATH] MS`: set how often expired connections are removed."""
     if not words[-1].isdecimal() or not int(words[-1]):
         raise CommandRefused(f"invalid sweep value {INVALID}")
     python_conntrack(switch).sweep_s = int(words[-1]) / 1000
@@ -169,7 +169,7 @@ def _zones(words: Sequence[str]) -> list[int]:
 
 
 def set_limits(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-set-limits [DATAPATH] [default=L] [zone=N,limit=L]…`."""
+    """`dpctl/ct-set-limits [DATAPATH] [default=L] [zone=N,limit=L]…`: limit the number of connections of zones."""
     limits: dict[int | None, int] = {}
     for word in _without_datapath(switch, words):
         parts = dict(part.partition("=")[::2] for part in word.split(","))
@@ -183,7 +183,7 @@ def set_limits(switch: Switch, words: list[str], now: float) -> str:
 
 
 def remove_limits(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-del-limits [DATAPATH] [default] [zone=N[,N]…]`."""
+    """`dpctl/ct-del-limits [DATAPATH] [default] [zone=N[,N]…]`: remove the connection limits of zones."""
     rest = _without_datapath(switch, words)
     for zone in (*_zones([word for word in rest if word != "default"]), *[None] * ("default" in rest)):
         switch.ofproto.datapath.connections.set_limit(zone, None)
@@ -191,7 +191,7 @@ def remove_limits(switch: Switch, words: list[str], now: float) -> str:
 
 
 def show_sequence_check(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-get-tcp-seq-chk [DATAPATH]`."""
+    """`dpctl/ct-get-tcp-seq-chk [DATAPATH]`: print whether TCP sequence numbers are checked."""
     return f"TCP sequence checking: {'enabled' if python_conntrack(switch).checks_sequence else 'disabled'}\n"
 
 
@@ -202,7 +202,7 @@ def check_sequence(switch: Switch, words: list[str], now: float) -> str:
 
 
 def trust_sequence(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-disable-tcp-seq-chk [DATAPATH]`."""
+    """`dpctl/ct-disable-tcp-seq-chk [DATAPATH]`: stop checking TCP sequence numbers."""
     python_conntrack(switch).checks_sequence = False
     return "disabling TCP sequence checking successful\n"
 

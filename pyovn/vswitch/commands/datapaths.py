@@ -126,7 +126,7 @@ def megaflows_by_datapath(ofproto: Ofproto, now: float) -> Counter[str]:
 
 
 def show_datapath(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/show [-s] [DATAPATH]…`."""
+    """`dpctl/show [-s] [DATAPATH]…`: print the datapath's counters and ports."""
     ofproto, lines = switch.ofproto, []
     held = megaflows_by_datapath(ofproto, now)
     ofproto.datapath.count_ports()
@@ -155,7 +155,7 @@ def _counters(ports: Sequence[BridgePort]) -> Iterator[str]:
 
 
 def change_number(switch: Switch, words: list[str], now: float) -> str:
-    """`dpif-dummy/change-port-number DATAPATH PORT NUMBER`."""
+    """`dpif-dummy/change-port-number DATAPATH PORT NUMBER`: give a port another datapath port number."""
     asked_datapath(switch, words)
     dp_ports, number = switch.ofproto.dp_ports.numbers, whole_number(words[2])
     if words[1] not in dp_ports:

@@ -22,7 +22,7 @@ FEATURES: dict[str, tuple[str, bool | int]] = {
 
 
 def show_features(switch: Switch, words: list[str], now: float) -> str:
-    """`dpif/show-dp-features BRIDGE`."""
+    """`dpif/show-dp-features BRIDGE`: print the features of the bridge's datapath."""
     bridge_of(switch, words[0])
     return "".join(f"{title}: {_yes(value)}\n" for title, value in _features(switch).values())
 

@@ -60,7 +60,7 @@ def dump_bridge_cache(switch: Switch, words: list[str], now: float) -> Iterator[
 
 
 def dump_cache(switch: Switch, words: list[str], now: float) -> Iterator[str]:
-    """`dpctl/dump-flows [-m] [--names | --no-names] [DATAPATH] [filter=MATCH] [type=TYPE,…]`."""
+    """`dpctl/dump-flows [-m] [--names | --no-names] [DATAPATH] [filter=MATCH] [type=TYPE,…]`: print the megaflows."""
     ofproto, name = switch.ofproto, asked_datapath(switch, [word for word in words if not word.startswith("-") and "=" not in word])
     bridges = {bridge.name for bridge in ofproto.bridges.values() if datapath_of(bridge) == name}
     megaflows = [each for each in in_effect(ofproto, now) if each.point.state.bridge in bridges]
@@ -113,13 +113,13 @@ def _named(switch: Switch, words: Sequence[str], now: float) -> Megaflow:
 
 
 def show_megaflow(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/get-flow [-m] [DATAPATH] ufid:UFID`."""
+    """`dpctl/get-flow [-m] [DATAPATH] ufid:UFID`: print one megaflow."""
     FETCHED.count += 1
     return "".join(_lines(switch, [_named(switch, words, now)], words, now, ", "))
 
 
 def delete_megaflow(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/del-flow [DATAPATH] ufid:UFID | MATCH`."""
+    """`dpctl/del-flow [DATAPATH] ufid:UFID | MATCH`: delete one megaflow."""
     revalidator.remove(switch.ofproto, [_named(switch, words, now)])
     return ""
 

@@ -16,7 +16,7 @@ STATUS = {Receive.CURRENT: "current", Receive.EXPIRED: "expired", Receive.DEFAUL
 
 
 def show(switch: Switch, words: list[str], now: float) -> str:
-    """`lacp/show [PORT]`."""
+    """`lacp/show [PORT]`: print the LACP state of a port, or of all ports."""
     return "".join(f"{line}\n" for name, aggregator in _asked(switch, words).items() for line in _details(name, aggregator))
 
 
@@ -48,7 +48,7 @@ def _end(who: str, info: PortInfo) -> Iterator[str]:
 
 
 def show_statistics(switch: Switch, words: list[str], now: float) -> str:
-    """`lacp/show-stats [PORT]`."""
+    """`lacp/show-stats [PORT]`: print the LACP counters of a port, or of all ports."""
     return "".join(f"{line}\n" for name, aggregator in _asked(switch, words).items() for line in _statistics(name, aggregator))
 
 

@@ -14,7 +14,7 @@ from pyovn.vswitch.switch import Switch
 
 
 def show_fdb(switch: Switch, words: list[str], now: float) -> str:
-    """`fdb/show BRIDGE`."""
+    """`fdb/show BRIDGE`: print the bridge's MAC learning table."""
     lines = [" port  VLAN  MAC                Age"]
     for (vlan, address), learned in bridge_of(switch, words[0]).macs.learned.items():
         port = "LOCAL" if learned.port == ports.LOCAL else str(learned.port)
@@ -49,7 +49,7 @@ def _address(vlan: str, mac: str) -> tuple[int, int]:
 
 
 def add_address(switch: Switch, words: list[str], now: float) -> str:
-    """`fdb/add BRIDGE PORT VLAN MAC`."""
+    """`fdb/add BRIDGE PORT VLAN MAC`: add a static entry to the MAC learning table."""
     bridge, key = bridge_of(switch, words[0]), _address(words[2], words[3])
     port = next((port for port in bridge.ports.values() if words[1] in (port.name, str(port.number))), None)
     if port is None:
@@ -63,7 +63,7 @@ def add_address(switch: Switch, words: list[str], now: float) -> str:
 
 
 def remove_address(switch: Switch, words: list[str], now: float) -> str:
-    """`fdb/del BRIDGE VLAN MAC`."""
+    """`fdb/del BRIDGE VLAN MAC`: delete a static entry from the MAC learning table."""
     bridge, key = bridge_of(switch, words[0]), _address(words[1], words[2])
     found = bridge.macs.learned.get(key)
     if found is None or not found.is_static:
@@ -74,7 +74,7 @@ def remove_address(switch: Switch, words: list[str], now: float) -> str:
 
 
 def show_statistics(switch: Switch, words: list[str], now: float) -> str:
-    """`fdb/stats-show BRIDGE`."""
+    """`fdb/stats-show BRIDGE`: print the counters of the MAC learning table."""
     macs = bridge_of(switch, words[0]).macs
     lines = [f'Statistics for bridge "{words[0]}":', f"  Current/maximum MAC entries in the table: {len(macs.learned)}/{macs.limit}"]
     lines.append(f"  Current static MAC entries in the table : {sum(learned.is_static for learned in macs.learned.values())}")
@@ -84,7 +84,7 @@ def show_statistics(switch: Switch, words: list[str], now: float) -> str:
 
 
 def clear_statistics(switch: Switch, words: list[str], now: float) -> str:
-    """`fdb/stats-clear [BRIDGE]`."""
+    """`fdb/stats-clear [BRIDGE]`: reset the counters of the MAC learning table."""
     for bridge in [bridge_of(switch, words[0])] if words else list(switch.ofproto.bridges.values()):
         bridge.macs.counts = Counts()
     return "statistics successfully cleared"

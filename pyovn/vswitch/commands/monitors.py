@@ -9,7 +9,7 @@ from pyovn.vswitch.switch import Switch
 
 
 def show_bfd(switch: Switch, words: list[str], now: float) -> str:
-    """`bfd/show [INTERFACE]`."""
+    """`bfd/show [INTERFACE]`: print the BFD state of an interface, or of all interfaces."""
     monitors = {port.name: monitor for port, monitor in switch.ofproto.liveness.monitors.items()}
     if words:
         return liveness.show(_monitor(switch, words[0]), now)
@@ -17,7 +17,7 @@ def show_bfd(switch: Switch, words: list[str], now: float) -> str:
 
 
 def set_forwarding(switch: Switch, words: list[str], now: float) -> str:
-    """`bfd/set-forwarding [INTERFACE] normal|false|true`."""
+    """`bfd/set-forwarding [INTERFACE] normal|false|true`: override BFD's forwarding state, or end the override."""
     overrides = {"true": True, "false": False, "normal": None}
     word = words[-1].lower()
     if word not in overrides:

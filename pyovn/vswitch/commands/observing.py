@@ -42,7 +42,7 @@ def read(switch: Switch, words: list[str], now: float) -> str:
 
 
 def stop(switch: Switch, words: list[str], now: float) -> str:
-    """`observe/stop NAME`."""
+    """`observe/stop NAME`: end the named observation of packets."""
     switch.ofproto.observers.forget(words[0], switch.ofproto.changes)
     return ""
 

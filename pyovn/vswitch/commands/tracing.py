@@ -51,7 +51,9 @@ class Question:
 
 
 def trace(switch: Switch, arguments: list[str], now: float, actions: str | None = None) -> str:
-    """`ofproto/trace {[DATAPATH] KEY | BRIDGE FLOW} [--names] [--ct-next STATES]… [--generate [--l7 BYTES | --l7-len N] | FRAME]`."""
+    """`ofproto/trace {[DATAPATH] KEY | BRIDGE FLOW} [--names] [--ct-next STATES]… [--generate [--l7 BYTES | --l7-len N] | FRAME]`:
+    trace a packet through the flow tables.
+    """
     ofproto = switch.ofproto
     try:
         request = _read(arguments)

@@ -50,7 +50,7 @@ def _marks(words: list[str]) -> tuple[int, Address | None, list[str]]:
 
 
 def add(switch: Switch, words: list[str], now: float) -> str:
-    """`ovs/route/add IP/PLEN DEVICE [GATEWAY] [pkt_mark=MARK] [src=IP]`."""
+    """`ovs/route/add IP/PLEN DEVICE [GATEWAY] [pkt_mark=MARK] [src=IP]`: add a route for userspace tunnels."""
     underlay = _underlay(switch)
     try:
         prefix = ip_interface(words[0])
@@ -66,7 +66,7 @@ def add(switch: Switch, words: list[str], now: float) -> str:
 
 
 def delete(switch: Switch, words: list[str], now: float) -> str:
-    """`ovs/route/del IP/PLEN [pkt_mark=MARK]`."""
+    """`ovs/route/del IP/PLEN [pkt_mark=MARK]`: delete a route for userspace tunnels."""
     underlay = _underlay(switch)
     try:
         network = ip_interface(words[0]).network
@@ -95,7 +95,7 @@ def _route(route: Route) -> str:
 
 
 def lookup(switch: Switch, words: list[str], now: float) -> str:
-    """`ovs/route/lookup IP [pkt_mark=MARK] [src=IP]`."""
+    """`ovs/route/lookup IP [pkt_mark=MARK] [src=IP]`: print the route that a tunnel to the address uses."""
     target = _address(words[0], "Invalid 'ip/plen' parameter")
     mark, source, _ = _marks(words[1:])
     route = find_route(_underlay(switch), target, mark, source)
@@ -105,7 +105,7 @@ def lookup(switch: Switch, words: list[str], now: float) -> str:
 
 
 def set_neighbor(switch: Switch, words: list[str], now: float) -> str:
-    """`tnl/neigh/set BRIDGE IP MAC`."""
+    """`tnl/neigh/set BRIDGE IP MAC`: set the MAC address of a tunnel's next hop."""
     address = _address(words[1])
     try:
         mac = mac_from_text(words[2])

@@ -146,7 +146,7 @@ def test_absolute_request_target_and_leading_empty_lines_are_accepted(site, star
     assert [response.split()[1] for response in Browser(site).send(f"{start} HTTP/1.1\r\nHost: localhost\r\n\r\n")] == statuses
 
 
-def test_head_works_and_oversized_requests_close_the_connection(site):
+def test_head_requests_are_answered_and_oversized_requests_close_the_connection(site):
     (head,) = Browser(site).send("HEAD /page.js HTTP/1.1\r\nHost: localhost\r\n\r\n")
     assert head.endswith(b"\r\n\r\n") and b"Content-Length: " in head
     for text in ("GET / HTTP/1.0\r\nHost: localhost\r\n\r\n", "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"):

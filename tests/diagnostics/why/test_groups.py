@@ -34,7 +34,7 @@ def test_reachable_pairs_are_listed_and_a_blocked_one_is_explained(net):
     assert "  passes:  tcp/5432\n" in net.sh("node1", "pyovn why vm1 vm2").out
 
 
-def test_example_packet_works_in_ovn_trace(net):
+def test_ovn_trace_accepts_the_example_packet(net):
     type_in(net, ONLY_VM1)
     packet = net.must("node1", "pyovn why --packets web db").splitlines()[3]
     assert 'output("vm2")' in net.must("node1", f"ovn-trace --minimal --ct=new {shlex.quote(packet)}")
