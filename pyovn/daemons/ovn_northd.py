@@ -71,8 +71,8 @@ class NorthdTask:
         if machine.rounds != rounds or machine.is_active is not self._was_active:
             self._log_status()
             self._is_checked &= machine.rounds == rounds
-            for replica in self._replicas:
-                replica.reconnect.probe_every(global_option(machine.db, GlobalOptions.northd_probe_interval))
+        for replica in self._replicas:
+            replica.reconnect.probe_every(global_option(machine.db, GlobalOptions.northd_probe_interval))
         return machine.transactions != transactions or asks or has_more or not self._is_checked
 
     def due(self) -> float:

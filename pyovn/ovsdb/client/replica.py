@@ -26,7 +26,7 @@ from pyovn.ovsdb.engine.history import NO_TRANSACTION
 from pyovn.ovsdb.errors import OvsdbError, error_from_json
 from pyovn.ovsdb.operation import Assert, Condition, InsertRows, Operation
 from pyovn.ovsdb.protocol import own_rows
-from pyovn.ovsdb.protocol.jsonrpc import Framer, Message, Notify, ProtocolError, Reply, Request, decode, encode_json
+from pyovn.ovsdb.protocol.jsonrpc import LARGEST_DATABASE, Framer, Message, Notify, ProtocolError, Reply, Request, decode, encode_json
 from pyovn.ovsdb.protocol.reconnect import PROBE_INTERVAL_S, Action, Reconnect
 from pyovn.ovsdb.protocol.traffic import received, sent
 from pyovn.ovsdb.protocol.undecoded import Undecoded, decode_long
@@ -49,6 +49,11 @@ SERVER_MONITOR = ["monid", "_Server"]
 """The id of the monitor on the `_Server` database. Any id would work; this one is familiar from the JSON-RPC logs of Open vSwitch."""
 NOT_CONNECTED = {"standalone": "a backup server that has no copy of its active server yet", "relay": "a relay without its source"}
 """For each service model other than `clustered`, the explanation of `connected=false` in the `_Server` database."""
+
+MAX_PATIENCE = 16
+"""A server is silent while it encodes a large database. Each time it misses an inactivity probe during the monitor request, the probe
+interval is doubled, up to this factor, until the rows have arrived. Otherwise the client would ask for the rows again for ever.
+"""
 
 METHODS = ("monitor_cond_since", "monitor_cond", "monitor")
 FORM = {"monitor_cond_since": "update3", "monitor_cond": "update2", "monitor": "update"}
@@ -86,7 +91,7 @@ class Replica:
         """The lock requested on this connection."""
         self._changes: list[Change] = []
         self._effects: list[bytes | Open | Close] = []
-        self._framer = Framer()
+        self._framer = Framer(LARGEST_DATABASE)
         self._schema: DatabaseSchema | None = None
         self._method = 0
         self._last_transaction = NO_TRANSACTION
@@ -250,6 +255,8 @@ class Replica:
         elif action is Action.PROBE:
             self._send(Request("echo", [], "echo"))
         elif action is Action.DISCONNECT:
+            if self._on_monitor in self._replies.values():
+                self.reconnect.patience = min(2 * self.reconnect.patience, MAX_PATIENCE)
             self._lose("no response to inactivity probe")
             self._effects.append(Close("no response to inactivity probe"))
 
@@ -265,7 +272,7 @@ class Replica:
 
     def _begin(self) -> None:
         self.epoch += 1
-        self._framer = Framer()
+        self._framer = Framer(LARGEST_DATABASE)
         self._replies.clear()
         self._offers.clear()
         self._monitor, self._former_monitor = ["monid", self.name], None
@@ -356,7 +363,7 @@ class Replica:
             return
         form = FORM[METHODS[self._method]]
         self._take_first(reply.result, form)
-        self.refusal = ""
+        self.refusal, self.reconnect.patience = "", 1
         self._watching = self.synced = True
 
     def _take_first(self, result: Any, form: str) -> None:

@@ -12,7 +12,10 @@ from typing import Any, NamedTuple, TypeGuard
 import msgspec
 
 LARGEST_MESSAGE = 512 * 1024 * 1024
-"""The maximum size of a message in bytes. A southbound database with a few hundred thousand flows is one message of about 100 MB."""
+"""The default maximum size of a message in bytes."""
+
+LARGEST_DATABASE = 4 * 1024 * 1024 * 1024
+"""The maximum size in bytes of a message that may hold a whole database. A million logical flows take about 400 MB."""
 
 TOO_DEEP = "syntax error: input exceeds maximum nesting depth"
 
@@ -100,7 +103,7 @@ class Framer:
         self._scanned = 0
         self._depth = 0
         self._in_string = False
-        self._largest = largest
+        self.largest = largest
         self._check_at = FIRST_CHECK
         self._guesses = MAX_GUESSES
         self._guessed = 0
@@ -139,8 +142,8 @@ class Framer:
         if len(self._buffer) >= self._check_at:
             self._check_at = CHECK_FACTOR * len(self._buffer)
             _check_depth(self._buffer)
-        if len(self._buffer) > self._largest:
-            raise ProtocolError(f"message exceeds {self._largest} bytes")
+        if len(self._buffer) > self.largest:
+            raise ProtocolError(f"message exceeds {self.largest} bytes")
         return whole
 
     def _find_end(self, start: int) -> int | None:

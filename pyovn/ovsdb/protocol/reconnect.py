@@ -66,6 +66,8 @@ class Reconnect:
     failures: int = 0
     index: int = -1
     probed_again: bool = False
+    patience: int = 1
+    """A factor for the probe interval, while the peer is expected to be busy."""
 
     @property
     def remote(self) -> str:
@@ -97,7 +99,7 @@ class Reconnect:
             return self.since + max(self.backoff_s, self.min_backoff_s)
         if not self.probe_interval_s:
             return NEVER
-        return (self.heard if self.state is State.ACTIVE else self.since) + self.probe_interval_s
+        return (self.heard if self.state is State.ACTIVE else self.since) + self.probe_interval_s * self.patience
 
     def run(self, now: float) -> Action | None:
         """Return the action that is due at `now`, if any. `DISCONNECT` also starts the backoff."""

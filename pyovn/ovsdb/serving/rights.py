@@ -10,10 +10,11 @@ from collections.abc import Mapping
 from pyovn.ovsdb.engine.tabledata import TableData
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Operation
+from pyovn.ovsdb.protocol.jsonrpc import LARGEST_DATABASE
 from pyovn.ovsdb.serving.rbac import OPERATIONS, ROLES, check_allowed
 from pyovn.ovsdb.serving.served import Served, ServerState
 from pyovn.ovsdb.serving.serverdb import NAME as SERVER_DATABASE
-from pyovn.ovsdb.serving.session import Session
+from pyovn.ovsdb.serving.session import LARGEST_REQUEST, Session
 
 DENIALS = ("not allowed", "permission error")
 """The tags of the errors that deny permission."""
@@ -36,6 +37,13 @@ def may_lock(server: ServerState, session: Session) -> bool:
     could lock out the clients of other databases.
     """
     return all(sees(server, session, name) for name in (*server.databases, *server.awaited))
+
+
+def largest_request(session: Session) -> int:
+    """The maximum size of the session's next message in bytes. `ovn-northd` writes a whole database in one transaction. It is recognized
+    as a client that has asked for a lock and may write everything; such a client could fill the server's memory with rows anyway.
+    """
+    return LARGEST_DATABASE if session.locks and not session.read_only and not session.actor.role else LARGEST_REQUEST
 
 
 def may_convert(served: Served, session: Session) -> bool:

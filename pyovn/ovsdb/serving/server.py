@@ -24,7 +24,7 @@ from pyovn.ovsdb.protocol.reconnect import LATE_S
 from pyovn.ovsdb.protocol.undecoded import decode_long
 from pyovn.ovsdb.serving.rbac import Actor
 from pyovn.ovsdb.serving.request import answer, cancel, run_transaction
-from pyovn.ovsdb.serving.rights import may_lock
+from pyovn.ovsdb.serving.rights import largest_request, may_lock
 from pyovn.ovsdb.serving.served import Forward, Served, ServerState
 from pyovn.ovsdb.serving.serverdb import forget, record, set_connected
 from pyovn.ovsdb.serving.session import Session
@@ -272,6 +272,7 @@ class Server(ServerState):
         session.note_activity(self._now)
         self._busy[session] = None
         if data:
+            session.framer.largest = largest_request(session)
             session.frames.extend(session.framer.take(data))
         for _ in range(REQUESTS_A_TURN):
             if not session.frames or session.closing is not None or sum(map(len, session.out)) > ENOUGH:

@@ -19,7 +19,7 @@ from pyovn.ovsdb.serving.rbac import ANYBODY, Actor
 UPDATES = counter("ovsdb_monitor_update")
 
 LARGEST_REQUEST = 256 * 1024 * 1024
-"""The maximum size of a client's message in bytes. Inserting a few hundred thousand flows takes 100 MB."""
+"""The maximum size of a client's message in bytes, unless `rights.largest_request` allows more."""
 
 
 @dataclass(slots=True, eq=False)
