@@ -41,7 +41,7 @@ COMPILED = [
         "northd/southbound": ("flow_table", "reconcile"),
         "vswitch/model": ("bits", "frozen_state", "subtable"),
         "vswitch/xlate": ("actions", "context", "pipeline", "shortcuts", "tracking"),
-        "vswitch/conntrack": ("entry", "repetition", "validation"),
+        "vswitch/conntrack": ("entry", "prediction", "repetition", "validation"),
         "vswitch/datapath/python": ("exact_match", "headers", "rewriting"),
         "daemons": ("endpoints", "link"),
         "runtime/io": ("loop", "storage", "stream"),

@@ -99,11 +99,11 @@ class Switch:
         if self.ofproto.awaits_flows and isinstance(data, _PACKETS):
             return
         try:
-            if isinstance(data, DpPacket):
-                handle_upcall(self.ofproto, data, now)
-            elif isinstance(data, OffloadedFrame):
+            if type(data) is OffloadedFrame:
                 assert port is not None
                 receive_frame(self.userspace, port, data.frame, now, data.offload)
+            elif isinstance(data, DpPacket):
+                handle_upcall(self.ofproto, data, now)
             elif isinstance(data, (bytes, bytearray)):
                 assert port is not None
                 receive_frame(self.userspace, port, bytes(data), now)

@@ -211,12 +211,12 @@ class PacketPort:
 
 def transmit(device: Device, frames: Sequence[Transmit]) -> list[Transmit]:
     """Send frames in order, in batches where that is faster. Returns the frames that the kernel refused."""
-    at, refused = 0, []
-    while at < len(frames):
-        sent = device.write_many(frames[at : at + NUMBER]) if len(frames) - at >= FEW and isinstance(device, PacketPort) else 0
+    at, count, refused = 0, len(frames), []
+    while at < count:
+        sent = device.write_many(frames[at : at + NUMBER]) if count - at >= FEW and isinstance(device, PacketPort) else 0
         if not sent:
             _, frame, offload, queue = frames[at]
-            if not device.write(frame, offload, priority_of(queue)):
+            if not device.write(frame, offload, queue and priority_of(queue)):
                 refused.append(frames[at])
         at += sent or 1
     return refused

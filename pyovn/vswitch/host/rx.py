@@ -301,9 +301,12 @@ class Intake:
         if name is not None and queue.serve is None and isinstance(packets, deque) and len(packets) >= MANY:
             for _ in range(switch.receive_alike(name, packets, now)):
                 packets.popleft()
-        serve = queue.serve or partial(switch.receive, name)
+        serve = queue.serve
         while packets:
-            serve(packets.popleft(), now)
+            if serve is None:
+                switch.receive(name, packets.popleft(), now)
+            else:
+                serve(packets.popleft(), now)
             if packets and clock() >= end:
                 break
         self._carry_out()

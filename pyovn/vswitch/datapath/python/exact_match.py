@@ -22,6 +22,7 @@ from pyovn.packet.flow import TCP, UDP
 from pyovn.packet.offload import Offload, completed, whole_frames
 from pyovn.vswitch.conntrack.entry import Conntrack, advance_all, advance_datagram, join
 from pyovn.vswitch.conntrack.key import Key, make_key
+from pyovn.vswitch.conntrack.prediction import advance_usual
 from pyovn.vswitch.conntrack.repetition import Repetition, find_alike, has_one_choice, may_begin, repeat, repetition_of
 from pyovn.vswitch.conntrack.table import Visit, Visits
 from pyovn.vswitch.conntrack.validation import NO_SEGMENT, is_intact, new_segment, read_segment
@@ -227,10 +228,9 @@ class ExactMatchCache:
         if not how.tcp_at:
             for connection, is_reply, _ in passes:
                 advance_datagram(tracker, connection, is_reply, now)
-        elif passes and not (
-            read_segment(_SEGMENT, frame, how.tcp_at, _end_of(how, frame)) and advance_all(tracker, passes, _SEGMENT, now)
-        ):
-            return False
+        elif passes and not advance_usual(tracker, passes, how.layout, frame, now):
+            if read_segment(_SEGMENT, frame, how.tcp_at, _end_of(how, frame)) is None or not advance_all(tracker, passes, _SEGMENT, now):
+                return False
         source = entry.source
         source.rx_packets += 1
         source.rx_bytes += size

@@ -63,7 +63,7 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
     if ingress is None:
         return
     port = ingress.port
-    if port.send_only:
+    if port.config and port.send_only:
         port.rx_dropped += 1
         return
     if len(frame) < MIN_FRAME or (offload is not None and offload.kind and is_cut_fine(frame, offload)):

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from struct import Struct
 
 from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, UDP
+from pyovn.vswitch.conntrack.prediction import TcpLayout, tcp_layout
 from pyovn.vswitch.conntrack.validation import CHECKSUM_AT, addresses_at
 from pyovn.vswitch.datapath.python.headers import Headers
 
@@ -41,6 +42,7 @@ class Rewriting:
     """The offset of the TCP header in a received frame; 0 for other protocols."""
     addresses: slice
     """The position of the addresses in a received frame."""
+    layout: TcpLayout
 
 
 def compare(before: Headers, after: Headers) -> Rewriting:
@@ -70,6 +72,7 @@ def compare(before: Headers, after: Headers) -> Rewriting:
         protocol,
         before.tcp_at,
         addresses_at(skip, is_ipv4=is_ipv4),
+        tcp_layout(skip, is_ipv4),
     )
 
 

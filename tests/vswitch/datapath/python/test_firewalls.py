@@ -6,12 +6,14 @@ import pytest
 
 from pyovn.vswitch.conntrack.entry import add, connections, flush
 from pyovn.vswitch.datapath.ebpf.connections import pack, unpack
+from pyovn.vswitch.datapath.ebpf.program import tcp as tcp_tracking
 from pyovn.vswitch.datapath.python import exact_match, forward
 from pyovn.vswitch.datapath.revalidator import purge
 from pyovn.vswitch.datapath.rounds import refresh
 from tests.conntrack_oracle.packets import packets_of
 from tests.conntrack_oracle.scripts import Step, script_of
 from tests.vswitch.board import Board, ethernet, ipv6, make_board, parse_rule, tcp, udp
+from tests.vswitch.conntrack import frames
 from tests.vswitch.datapath.python.test_exact_match import counters, make_pair
 
 ACK, SYN, SYN_ACK, FIN_ACK, RST = 0x10, 0x02, 0x12, 0x11, 0x04
@@ -145,6 +147,22 @@ def test_only_the_tcp_handshake_goes_through_the_megaflows(monkeypatch):
         ports = (1000, 443) if sender == 1 else (443, 1000)
         assert len(board.send(f"p{sender}", tcp(HOSTS[sender], HOSTS[3 - sender], *ports, flags))) == 1
     assert passed == [SYN, SYN_ACK, ACK]
+
+
+def test_usual_segments_after_the_handshake_skip_the_general_tcp_tracking(monkeypatch):
+    board, tracked_in_full, advance = make_board("p1", "p2", "p3"), [], tcp_tracking.advance
+    board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
+    monkeypatch.setattr(tcp_tracking, "advance", lambda *arguments: (tracked_in_full.append(flags), advance(*arguments))[1])
+    handshake = (1, SYN, 0), (2, SYN_ACK, 0), (1, ACK, 0)
+    for client in (1000, 1001):
+        tracked_in_full.clear()
+        numbers = {1: 100, 2: 0xF0000000}
+        for sender, flags, size in (*handshake, (1, ACK, 9), (2, ACK, 0), (2, ACK, 9), (2, FIN_ACK, 0), (1, FIN_ACK, 0), (2, ACK, 0)):
+            ports = (client, 443) if sender == 1 else (443, client)
+            frame = frames.tcp(4, sender, 3 - sender, ports, flags, seq=numbers[sender], ack=numbers[3 - sender], size=size)
+            assert len(board.send(f"p{sender}", frame)) == 1
+            numbers[sender] += size + (flags != ACK)
+    assert tracked_in_full == [SYN_ACK, ACK]
 
 
 @pytest.mark.parametrize("action", ["mod_nw_dst:10.0.0.2", "mod_tp_dst:80"])

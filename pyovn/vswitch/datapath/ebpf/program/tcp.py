@@ -46,7 +46,7 @@ RENEWS restarts the timeout, ASSURES marks the connection as assured, and ENDS d
 invalid. REOPENS means that the segment begins a new connection with the same tuple, and has not changed this one.
 """
 _IGNORES, _TRUSTS = 1 << 21, 1 << 22
-"""Flags in the result of `_next_stage`. `_IGNORES` passes the segment without any change; `_TRUSTS` skips the window check."""
+"""Flags in the result of `next_stage`. `_IGNORES` passes the segment without any change; `_TRUSTS` skips the window check."""
 _UNCHANGED = REJECTS | REOPENS | _IGNORES
 _RENEWS_UNACK, _RENEWS_RETRANSMIT = (RENEWS | limit << LIMIT_SHIFT for limit in (_UNACK, _RETRANSMIT))
 
@@ -177,7 +177,7 @@ def advance(tcp: Conversation, segment: Segment, stage: int, direction: int, sta
         if kind == ACK:
             _check_windows(tcp, segment, stage, direction, False)
             return _accept(tcp, segment, stage, direction)
-    after = _next_stage(tcp, segment, stage, direction, status)
+    after = next_stage(tcp, segment, stage, direction, status)
     if after & _UNCHANGED:
         return after & ~_IGNORES | stage
     is_strict = mode == _ASSURED_AND_STRICT
@@ -231,7 +231,7 @@ def _reject(tcp: Conversation, kind: int, direction: int, status: int) -> int:
 
 
 @separate
-def _next_stage(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
+def next_stage(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
     """The next stage, possibly combined with `_TRUSTS`; or else REJECTS, REOPENS or `_IGNORES`."""
     kind = segment.kind
     if kind == ACK:
