@@ -15,7 +15,7 @@ _MORE_4, _HOP_BY_HOP, _ROUTING, _FRAGMENT = 0x2000, 0, 43, 44
 def reassemble(fragments: Sequence[Packet]) -> bytes | None:
     """The frame of the whole packet, from all its fragments in order; None if it would be too long."""
     frame, layers = fragments[0].frame, fragments[0].layers
-    payload = b"".join(each.frame[_payload_at(each) : each.layers.end] for each in fragments)
+    payload = b"".join(map(_payload_of, fragments))
     start = _payload_at(fragments[0])
     if fragments[0].flow[slot.ETH_TYPE] == ETH_IPV4:
         fits = start - layers.l3 + len(payload) <= 0xFFFF
@@ -42,6 +42,14 @@ def fragment(packet: Packet, mtu: int, identification: int) -> list[bytes]:
         header = bytes((protocol, 0)) + (at - start | (at + size < end)).to_bytes(2) + identification.to_bytes(4)
         frames.append(frame[:l3] + _ipv6(head, header + frame[at : min(at + size, end)]))
     return frames
+
+
+def _payload_of(part: Packet) -> bytes:
+    """The data of a fragment. As in Linux, an IPv4 fragment other than the last is shortened to a multiple of 8 bytes."""
+    frame, (l3, _, end) = part.frame, part.layers
+    start = _payload_at(part)
+    has_more = part.flow[slot.ETH_TYPE] == ETH_IPV4 and frame[l3 + 6] << 8 & _MORE_4
+    return frame[start : end - (end - start) % 8 if has_more else end]
 
 
 def _payload_at(part: Packet) -> int:

@@ -24,7 +24,7 @@ from tests.integration.conversations import MACS, ip_packet, raw_socket, summed
 from tests.integration.test_ebpf_datapath import counter, hosts, set_flows  # noqa: F401
 from tests.integration.test_system_ports import veths  # noqa: F401
 from tests.integration.two_switches import appctl, connect, silent_port, stop_switch
-from tests.vswitch.test_fragments import whole
+from tests.vswitch.test_fragments import MALFORMED, ONE, THREE, TWO, any_fragment, whole
 from tests.waiting import eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
@@ -112,21 +112,30 @@ def test_fragments_of_any_size_and_order_are_translated_in_the_kernel(hosts, end
             assert family == 6 or got == pieces(whole(got), mtu)
 
 
-def test_overlapping_and_malformed_fragments_are_dropped_and_counted(hosts, ends):  # noqa: F811
+def test_overlapping_and_malformed_fragments_are_counted_and_treated_as_in_linux(hosts, ends):  # noqa: F811
     set_flows(hosts, "a", PLAIN)
     warm(ends)
     first, second, last = pieces(datagram(4, bytes(3000), 10))
     overlapping, short = pieces(datagram(4, bytes(3000), 10), 1000)[1], pieces(datagram(4, bytes(1600), 10))[1]
     too_long = pieces(datagram(4, bytes(65507), 11))
     too_long[-1] = too_long[-1][:16] + (len(too_long[-1]) - 13).to_bytes(2) + too_long[-1][18:] + b"x"
-    odd = first[:16] + (1499).to_bytes(2) + first[18:]
-    send(ends[0], [odd, first, overlapping, second, last, short, *too_long])
+    send(ends[0], [first, overlapping, second, last, short, second, last, last, *too_long])
     marker = datagram(4, bytes(2000), 12)
     send(ends[0], pieces(marker))
     assert whole(arriving(ends[1])) == marker
-    eventually(lambda: counter(hosts, "ebpf_drop_fragment_invalid") == 4 + len(too_long))
+    eventually(lambda: counter(hosts, "ebpf_drop_fragment_invalid") == 6 + len(too_long))
     status = appctl(hosts, "a", "dpctl/ipf-get-status")
-    assert "num frag: 2\n" in status and "v4 frags overlapped: 1\n" in status and "v4 frags completed: 4\n" in status
+    assert "num frag: 2\n" in status and "v4 frags overlapped: 3\n" in status and "v4 frags completed: 4\n" in status
+
+    numbers = count(100)
+    for family in (4, 6):
+        warm(ends, family)
+        for case, (parts, delivered) in MALFORMED.items():
+            number, marker = next(numbers), datagram(family, bytes(2000), 12)
+            send(ends[0], [*(any_fragment(family, *part, ident=number) for part in parts), *pieces(marker)])
+            if family in delivered:
+                assert whole(arriving(ends[1])) == whole([any_fragment(family, *part, ident=number) for part in (ONE, TWO, THREE)]), case
+            assert whole(arriving(ends[1])) == marker, case
 
 
 def test_fragment_settings_take_effect(hosts, ends):  # noqa: F811

@@ -10,7 +10,7 @@ from pyovn.packet.checksum import checksum
 from pyovn.packet.fragmentation import reassemble
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.commands.command import CommandRefused
-from pyovn.vswitch.commands.fragments import COMMANDS
+from pyovn.vswitch.commands.fragments import COMMANDS, set_min_size
 from pyovn.vswitch.conntrack import entry as conntrack
 from pyovn.vswitch.conntrack.fragments import LIFE_S, MAX_WAITING, _part_of
 from tests.vswitch.board import Board, address, ethernet, make_board, parse_rule, udp
@@ -117,13 +117,44 @@ def test_overlapping_fragments_drop_the_datagram(wrong: bytes) -> None:
     assert count(board) == 0
 
 
-def test_invalid_fragment_is_dropped() -> None:
-    board = stateful()
-    odd, far = fragment(LONG, 64, 127), fragment(LONG, 64, None)
-    far = far[:20] + (0x1FFF).to_bytes(2, "big") + far[22:]
-    for frame in (FIRST, odd, far, fragment(LONG, 64, 64)):
-        assert board.send("p1", frame) == []
-    assert len(board.send("p1", SECOND) + board.send("p1", LAST)) == 3
+MORE, FINAL = True, False
+ONE, TWO, THREE = (0, 64, MORE), (64, 128, MORE), (128, 208, FINAL)
+MALFORMED = {
+    "empty": ([ONE, (64, 64, MORE), TWO, THREE], {6}),
+    "empty and last": ([ONE, (208, 208, FINAL), TWO, THREE], {6}),
+    "odd length": ([(0, 67, MORE), TWO, THREE], {4}),
+    "odd length, then correct": ([ONE, (64, 131, MORE), TWO, THREE], {4}),
+    "shorter than 8 bytes": ([ONE, (64, 67, MORE), TWO, THREE], set()),
+    "oversized": ([ONE, (65528, 65600, FINAL), TWO, THREE], {6}),
+    "oversized, before the others": ([(65528, 65600, MORE), ONE, TWO, THREE], {6}),
+    "second last fragment": ([THREE, (64, 128, FINAL), ONE, TWO], {6}),
+    "last fragment inside the data": ([ONE, TWO, (8, 16, FINAL), THREE], {6}),
+    "beyond the last fragment": ([THREE, (208, 216, MORE), ONE, TWO], {6}),
+    "duplicate that is marked as the last": ([(128, 208, MORE), THREE, ONE, TWO], {4, 6}),
+    "duplicate of the last that is not marked": ([THREE, (128, 208, MORE), ONE, TWO], {4, 6}),
+}
+"""Sequences of fragments as (start, end, more), each with the IP versions for which an nftables router delivers the datagram."""
+
+
+def any_fragment(family: int, start: int, end: int, more: bool, *, ident: int = 7) -> bytes:
+    """Any fragment, even a malformed one, of a UDP datagram of 208 bytes."""
+    data = (LONG[34:] if family == 4 else DATAGRAM_6)[start:end].ljust(end - start, b"!")
+    if family == 6:
+        header = pack(">IHBB", 6 << 28, 8 + len(data), FRAGMENT, 64) + HOSTS + pack(">BBHI", UDP, 0, start | more, ident)
+        return ethernet(2, 4, 0x86DD, header + data)
+    header = LONG[14:16] + pack(">3H", 20 + len(data), ident, more << 13 | start // 8) + LONG[22:24]
+    return LONG[:14] + header + checksum(header + LONG[26:34]).to_bytes(2) + LONG[26:34] + data
+
+
+@pytest.mark.parametrize("family", [4, 6])
+@pytest.mark.parametrize("case", MALFORMED)
+def test_malformed_fragments_are_treated_as_in_linux(case: str, family: int) -> None:
+    board, (parts, delivered) = stateful(), MALFORMED[case]
+    sent = [frame for part in parts for port, frame in board.send("p1", any_fragment(family, *part))]
+    assert (whole(sent) if sent else None) == (
+        whole([any_fragment(family, *part) for part in (ONE, TWO, THREE)]) if family in delivered else None
+    )
+    assert count(board) == (family in delivered)
 
 
 def test_tables_after_ct_see_the_reassembled_packet() -> None:
@@ -207,6 +238,19 @@ def test_fragments_are_counted_and_their_limits_can_be_set() -> None:
     ]  # fmt: skip
     answers["set-disabled"](board.switch, ["v4"], 0.0)
     assert [port for port, _ in board.send("p1", FIRST) + board.send("p1", LAST)] == ["p2", "p3"]
-    for words in (["v4", "10"], ["v5", "400"]):
-        with pytest.raises(CommandRefused):
-            answers["set-min-frag"](board.switch, words, 0.0)
+
+
+@pytest.mark.parametrize(
+    ("words", "message"),
+    [
+        ("v4 10", "too small"), ("v5 400", "v4 for IPv4"), ("500 v4", "v4 for IPv4"), ("v4 v6 500", "datapath not found"),
+        ("nothing v4 500", "datapath not found"), ("v4 many", "parameter missing for"), ("v4 \uff15\uff10\uff10", "parameter missing for"),
+        ("v4 4294967296", "too large"), pytest.param("v6 " + "9" * 5000, "too large", id="5000 digits"),
+    ],
+)  # fmt: skip
+def test_invalid_minimum_fragment_size_is_refused(words: str, message: str) -> None:
+    board = stateful()
+    with pytest.raises(CommandRefused, match=message):
+        set_min_size(board.switch, words.split(), 0.0)
+    assert board.switch.userspace.conntrack.fragments.min_size == {4: 0, 6: 0}
+    assert "successful" in set_min_size(board.switch, ["ovs-system", "v6", "4294967295"], 0.0)

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.commands.connections import python_conntrack
+from pyovn.vswitch.commands.datapaths import asked_datapath
 from pyovn.vswitch.conntrack.fragments import KINDS, Fragments
 from pyovn.vswitch.switch import Switch
 
 VERSIONS = {"v4": 4, "v6": 6}
 MIN_SIZE, MAX_FRAGMENTS = 400, 5000
+MAX_SIZE = 0xFFFFFFFF
+"""The highest minimum fragment size. Open vSwitch stores it in 32 bits."""
 
 
 def _fragments(switch: Switch) -> Fragments:
@@ -48,10 +51,17 @@ def disable(switch: Switch, words: list[str], now: float) -> str:
 
 def set_min_size(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ipf-set-min-frag [DATAPATH] v4|v6 BYTES`."""
-    version = _version(words)
-    if not words[-1].isdecimal() or int(words[-1]) < MIN_SIZE:
+    *datapath, name, size = words
+    if datapath:
+        asked_datapath(switch, datapath)
+    version = _version([name])
+    if not (size.isascii() and size.isdecimal()):
+        raise CommandRefused("parameter missing for minimum fragment size (Invalid argument)")
+    if len(size) > len(str(MAX_SIZE)) or int(size) > MAX_SIZE:
+        raise CommandRefused("requested minimum fragment size too large (Invalid argument)")
+    if int(size) < MIN_SIZE:
         raise CommandRefused("requested minimum fragment size too small; see documentation (Operation not permitted)")
-    _fragments(switch).min_size[version] = int(words[-1])
+    _fragments(switch).min_size[version] = int(size)
     return "setting minimum fragment size successful\n"
 
 

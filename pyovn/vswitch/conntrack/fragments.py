@@ -1,7 +1,13 @@
 """Fragment reassembly for connection tracking.
 
 Only the first fragment has ports, so fragments are held until their datagram is complete, which then continues as one packet.
-Overlapping fragments are dropped (RFC 5722).
+Overlapping fragments are dropped (RFC 5722). Malformed fragments are treated as in Linux, where the IP versions differ:
+
+| Fragment | IPv4 | IPv6 |
+| --- | --- | --- |
+| Not the last, and not a multiple of 8 bytes | Shortened | The datagram is dropped |
+| Empty, or contradicts the end of the datagram | The datagram is dropped | Ignored |
+| Ends beyond 65,535 bytes | The datagram never completes | Ignored |
 """
 
 from __future__ import annotations
@@ -61,6 +67,8 @@ class Gathering:
     at: float
     parts: list[Part] = field(default_factory=list)
     bytes: int = 0
+    size: int = 0
+    """The length of the whole payload; 0 until the last fragment has arrived."""
 
 
 @dataclass(slots=True, eq=False)
@@ -101,7 +109,7 @@ def gather(fragments: Fragments, packet: Packet, zone: int, now: float) -> Whole
 def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> list[Part]:
     """Store a fragment. Returns all fragments of the datagram if it is now complete, else an empty list. Invalid fragments are dropped."""
     size, version = part.end - part.start, part.version
-    if size <= 0 or part.end > MAX_DATAGRAM_BYTES or (size % 8 and not part.is_last):
+    if version == 6 and (size <= 0 or part.end > MAX_DATAGRAM_BYTES):
         return []
     if not part.is_last and part.packet.layers.end - part.packet.layers.l3 < fragments.min_size[version]:
         fragments.seen[version, "too small"] += 1
@@ -109,18 +117,26 @@ def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> li
     expire(fragments, now)
     gathering = fragments.gatherings.setdefault(datagram, Gathering(now))
     parts = gathering.parts
+    contradicts = _contradicts_end(gathering, part)
+    if size <= 0 or (size % 8 and not part.is_last) or (contradicts and version == 4):
+        _drop(fragments, datagram, "overlapped")
+        return []
+    if contradicts:
+        return []
+    if part.is_last:
+        gathering.size = part.end
     index = bisect(parts, part.start, key=_start)
-    if index and parts[index - 1][:3] == part[:3]:
+    if index and parts[index - 1][:2] == part[:2]:
         # Ignore an exact duplicate instead of treating it as an overlap.
         return []
-    if not _has_room(parts, index, part):
+    if (index and parts[index - 1].end > part.start) or (index < len(parts) and parts[index].start < part.end):
         _drop(fragments, datagram, "overlapped")
         return []
     parts.insert(index, part)
     gathering.bytes += size
     fragments.counts[datagram[0]] = fragments.counts.get(datagram[0], 0) + 1
     fragments.seen[version, "accepted"] += 1
-    if parts[-1].is_last and gathering.bytes == parts[-1].end:
+    if gathering.bytes == gathering.size:
         _drop(fragments, datagram, "completed")
         return parts
     if sum(fragments.counts.values()) > fragments.max_waiting:
@@ -129,11 +145,11 @@ def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> li
     return []
 
 
-def _has_room(parts: list[Part], place: int, part: Part) -> bool:
-    """Whether the fragment can be inserted at index `place`: it overlaps no other, and no fragment lies beyond the final one."""
-    if (place and parts[place - 1].end > part.start) or (place < len(parts) and parts[place].start < part.end):
-        return False
-    return not parts or not (parts[-1].is_last if place == len(parts) else part.is_last)
+def _contradicts_end(gathering: Gathering, part: Part) -> bool:
+    """Whether the fragment lies beyond the last one, or is a last fragment that ends before data which has already arrived."""
+    if gathering.size and part.end > gathering.size:
+        return True
+    return part.is_last and bool(gathering.parts) and part.end < gathering.parts[-1].end
 
 
 def _part_of(packet: Packet) -> Part:
@@ -142,11 +158,12 @@ def _part_of(packet: Packet) -> Part:
     if packet.flow[slot.ETH_TYPE] == ETH_IPV4:
         word = int.from_bytes(frame[layers.l3 + 6 : layers.l3 + 8], "big")
         start, more, payload = (word & 0x1FFF) * 8, word & 0x2000, layers.l3 + (frame[layers.l3] & 0xF) * 4
+        size = layers.end - payload & ~7 if more else layers.end - payload
     else:
         header = fragment_header(frame, layers)
         word = int.from_bytes(frame[header + 2 : header + 4], "big")
-        start, more, payload = word & 0xFFF8, word & 1, header + 8
-    return Part(start, start + layers.end - payload, not more, packet)
+        start, more, size = word & 0xFFF8, word & 1, layers.end - header - 8
+    return Part(start, start + size, not more, packet)
 
 
 def _datagram_of(packet: Packet, zone: int) -> Datagram:

@@ -7,7 +7,7 @@ each output, the frame is rewritten into one fragment after another, none longer
 lends the slot to ovs-vswitchd, which appends the rest of the payload.
 
 The hash of a datagram's `Name` selects a *shelf*: a group of slots with one lock. If fragments overlap, their datagram is dropped
-(RFC 5722).
+(RFC 5722). Malformed fragments are treated as `pyovn.vswitch.conntrack.fragments` describes.
 """
 
 from __future__ import annotations
@@ -164,7 +164,7 @@ def gather(skb: Skb, packet: Packet, zone: int) -> int:
 
 @separate
 def _read(skb: Skb, packet: Packet, part: _Part) -> bool:
-    """Parse a fragment into `part`. Returns False if the fragment is invalid."""
+    """Parse a fragment into `part`. Returns False if the fragment must be ignored."""
     ends = packet.wire.ends
     l3 = packet.layers.l3
     clear(part)
@@ -183,8 +183,11 @@ def _read(skb: Skb, packet: Packet, part: _Part) -> bool:
     elif not _read_ipv6(skb, packet, part):
         return False
     size = l3 + packet.layers.end - part.payload_at
+    if ends.family == 4:
+        part.end = part.start + (size & -_UNIT if part.has_more else size)
+        return True
     part.end = part.start + size
-    return size > 0 and part.end <= _LONGEST and part.header_size <= _LONGEST_HEADER and not (part.has_more and size & _UNIT - 1)
+    return size > 0 and part.end <= _LONGEST and part.header_size <= _LONGEST_HEADER
 
 
 @separate
@@ -269,35 +272,43 @@ def _discard(datagram: Datagram, fate: int, reason: int) -> int:
 @separate
 def _add(skb: Skb, packet: Packet, part: _Part, number: int) -> int:
     datagram = DATAGRAMS[number]
-    contents = CONTENTS[number]
-    found = _mark(contents.seen, part.start // _UNIT, (part.end - 1) // _UNIT)
+    found = _place(part, number)
     if found == _SEEN:
         return drop(Reason.DROP_FRAGMENT_INVALID)
-    if (
-        found != _FRESH
-        or (datagram.size and (part.end > datagram.size or not part.has_more))
-        or (not part.has_more and datagram.reach > part.end)
-    ):
+    if found != _FRESH:
         _discard(datagram, Fate.OVERLAPPED, Reason.DROP_FRAGMENT_INVALID)
         return drop(Reason.DROP_FRAGMENT_INVALID)
     if not datagram.waiting:
         datagram.until = packet.now + LIFE_NS
     datagram.waiting += 1
-    datagram.received += part.end - part.start
     datagram.reach = max(datagram.reach, part.end)
     datagram.mru = max(datagram.mru, packet.layers.end)
-    if not part.has_more:
-        datagram.size = part.end
     if not part.start:
         datagram.header_size = part.header_size
         datagram.named_at = part.named_at
         datagram.protocol = part.protocol
     FATES[tally_of(part.name.ends.family, Fate.ACCEPTED)].total.add(1)
-    if not _load(skb, part.payload_at, number, part.start, part.end) or not (part.start or _load_header(skb, packet, number)):
-        return _discard(datagram, Fate.PURGED, Reason.DROP_FRAGMENT_INVALID)
-    if datagram.received == datagram.size:
-        return _complete(skb, packet, number)
+    if part.end <= _LONGEST:
+        if not _load(skb, part.payload_at, number, part.start, part.end) or not (part.start or _load_header(skb, packet, number)):
+            return _discard(datagram, Fate.PURGED, Reason.DROP_FRAGMENT_INVALID)
+        datagram.received += part.end - part.start
+        if datagram.received == datagram.size:
+            return _complete(skb, packet, number)
     return _discard(datagram, Fate.PURGED, Reason.DROP_FRAGMENT_NO_ROOM) if datagram.waiting > SETTINGS[0].max_fragments else STOP
+
+
+@separate
+def _place(part: _Part, number: int) -> int:
+    """Record a fragment's range. Returns `_FRESH` to accept it, `_SEEN` to ignore it, and anything else to drop the datagram."""
+    datagram = DATAGRAMS[number]
+    if part.end <= part.start or (part.has_more and part.end & _UNIT - 1):
+        return 0
+    if (datagram.size and part.end > datagram.size) or (not part.has_more and datagram.reach > part.end):
+        return _SEEN if part.name.ends.family == 6 else 0
+    if not part.has_more:
+        datagram.size = part.end
+    # An oversized fragment is accepted but not stored, so that its datagram never completes.
+    return _FRESH if part.end > _LONGEST else _mark(CONTENTS[number].seen, part.start // _UNIT, (part.end - 1) // _UNIT)
 
 
 @separate
