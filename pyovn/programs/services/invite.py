@@ -11,7 +11,6 @@ from contextlib import suppress
 from ipaddress import ip_address
 
 from pyovn.cli.services.settings import Folders, Settings
-from pyovn.core.number import whole_number
 from pyovn.core.tls_settings import format_time
 from pyovn.programs.services import invitation_server
 from pyovn.programs.services.authorities import CENTRAL, HOSTS, Authorities
@@ -20,7 +19,7 @@ from pyovn.programs.services.invitation import HOST_NAME, PORT, Token, fingerpri
 from pyovn.programs.services.invitation_server import Record
 from pyovn.programs.services.open_invitations import Invitation, Invitations
 from pyovn.programs.services.plain_text import ovn_listener_warnings, switch_listener_warnings
-from pyovn.programs.services.southbound import ROLE, Southbound, bracketed, number_of
+from pyovn.programs.services.southbound import ROLE, Southbound, bound_address, bracketed, number_of
 from pyovn.programs.services.tunnel_endpoint import ANY_OTHER_HOSTS, check_options, source_address
 from pyovn.runtime import pki
 from pyovn.runtime.certificates import read_certificate
@@ -50,13 +49,14 @@ def invite(settings: Settings, folders: Folders) -> None:
         names = _names(host, hostnames, authorities, may_replace=settings.is_on("replace"))
         listeners = southbound.tls_listeners(ROLE)
         address = given or address_for_hosts(listeners)
-        sb_port = whole_number(listeners[0].split(":")[1]) if listeners else southbound.free_port(address)
+        listening_port = southbound.listening_port(listeners, address)
+        sb_port = listening_port or southbound.free_port(address)
         replaces_ca = authorities.ca_cert(CENTRAL).exists() and not authorities.ca_cert(HOSTS).exists()
         key, certificate = southbound.enable_tls(authorities)
         if read_certificate(certificate).ends < time.time():
             raise ServiceError(f"{certificate} has expired; run `ovn-ctl renew-central` first")
-        if not listeners:
-            southbound.listen(address, sb_port)
+        if not listening_port:
+            southbound.listen(address, sb_port, listeners)
         invitation_server.start(invitations, (address, port), Record(key, certificate), folders.logs)
         remote = settings["invite-remote"] or f"ssl:{bracketed(address)}:{sb_port}"
         secret = invitations.add(Invitation(" ".join(names), remote, time.time() + seconds))
@@ -101,10 +101,8 @@ def address_for_hosts(listeners: list[str]) -> str:
     """The address at which hosts reach the central node: the address that the first TLS listener is bound to, or else the source
     address of the default route.
     """
-    for target in listeners[:1]:
-        with suppress(ValueError):
-            if not (bound := ip_address(target.split(":", 2)[-1].strip("[]"))).is_unspecified:
-                return str(bound)
+    if listeners and not ip_address(bound := bound_address(listeners[0])).is_unspecified:
+        return bound
     try:
         return source_address(ANY_OTHER_HOSTS[0])
     except ServiceError:

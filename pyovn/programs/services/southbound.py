@@ -6,6 +6,7 @@ import json
 import os
 import socket
 import time
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
@@ -34,6 +35,14 @@ def number_of(settings: Settings, option: str, maximum: int) -> int:
 def bracketed(address: str) -> str:
     """An address in the form that remotes use: IPv6 addresses in brackets."""
     return f"[{address}]" if ":" in address else address
+
+
+def bound_address(target: str) -> str:
+    """The IP address of a listener such as `pssl:6642:[::1]`; without one, the server listens at 0.0.0.0."""
+    try:
+        return str(ip_address(target.split(":", 2)[2].strip("[]")))
+    except (IndexError, ValueError):
+        return "0.0.0.0"
 
 
 class Database:
@@ -66,6 +75,15 @@ class Southbound(Database):
     def tls_listeners(self, role: str) -> list[str]:
         """The targets with TLS and this RBAC role."""
         return sorted(target for target, its in self.rows("Connection", "target,role") if target.startswith("pssl:") and its == role)
+
+    def listening_port(self, listeners: list[str], address: str) -> int:
+        """The port of the first of `listeners` that accepts connections to `address`, and to `--db-sb-port` if that is given; 0 if none
+        does.
+        """
+        wanted = number_of(self.settings, "db-sb-port", 65535) if "db-sb-port" in self.settings.given else 0
+        accepting = (address, "::") if ":" in address else (address, "::", "0.0.0.0")
+        ports = (whole_number(target.split(":")[1]) for target in listeners if bound_address(target) in accepting)
+        return next((port for port in ports if port > 0 and wanted in (0, port)), 0)
 
     def free_port(self, address: str) -> int:
         """A port on which the server can listen for hosts."""
@@ -115,9 +133,12 @@ class Southbound(Database):
         self.ctl("set-ssl", key, certificate, str(authorities.ca_cert(HOSTS)))
         return key, certificate
 
-    def listen(self, address: str, port: int) -> None:
-        """Add a connection for hosts, and wait until the server listens there."""
-        target = f"pssl:{port}:{bracketed(address)}" if "db-sb-addr" in self.settings.given else f"pssl:{port}"
+    def listen(self, address: str, port: int, listeners: list[str]) -> None:
+        """Add a connection for hosts, and wait until the server listens there. It accepts only connections to `address` if that was given,
+        or if one of the existing `listeners` is restricted to it.
+        """
+        is_restricted = "db-sb-addr" in self.settings.given or address in map(bound_address, listeners)
+        target = f"pssl:{port}:{bracketed(address)}" if is_restricted else f"pssl:{port}"
         create = "--id=@c", "create", "Connection", f'target="{target}"', f"role={ROLE}"
         self.ctl("--", *create, "--", "add", "SB_Global", ".", "connections", "@c")
         give_up_at = time.monotonic() + TIMEOUT_S
