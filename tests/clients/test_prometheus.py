@@ -80,14 +80,28 @@ def rule_test(series, alerts):
     }
 
 
+def assert_rule_tests_pass(path, folder, tests):
+    file = folder / "test.yml"
+    file.write_text(yaml.safe_dump({"rule_files": [str(RULES_FILE)], "tests": tests}))
+    done = subprocess.run(["promtool", "test", "rules", file], env={"PATH": path}, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 @pytest.mark.parametrize("alert", RULES)
 def test_an_alert_fires_for_its_fault_only(path, tmp_path, alert):
     faulty, harmless = CASES[alert]
-    file = tmp_path / "test.yml"
-    file.write_text(yaml.safe_dump({"rule_files": [str(RULES_FILE)], "tests": [rule_test(faulty, [alert]), rule_test(harmless, [])]}))
-    done = subprocess.run(["promtool", "test", "rules", file], env={"PATH": path}, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert_rule_tests_pass(path, tmp_path, [rule_test(faulty, [alert]), rule_test(harmless, [])])
     assert f"`{alert}`" in (ROOT / PAGE).read_text()
+
+
+def test_restore_that_lowers_the_numbers_fires_no_alert(path, tmp_path):
+    restores = (f"1450x{minute - 1} 12+1x{20 - minute}" for minute in range(15, 21))
+    assert_rule_tests_pass(path, tmp_path, [rule_test(dict.fromkeys((NORTH, SOUTH, CHASSIS), values), []) for values in restores])
+
+
+def test_host_that_keeps_its_number_from_before_a_restore_lags(path, tmp_path):
+    series = dict.fromkeys((NORTH, SOUTH), "1450x9 12+1x10") | {CHASSIS: "1450x20"}
+    assert_rule_tests_pass(path, tmp_path, [rule_test(series, ["OvnHostLagging"])])
 
 
 def test_a_scrape_of_real_daemons_fires_an_alert(path, tmp_path):

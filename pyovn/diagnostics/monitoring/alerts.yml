@@ -46,15 +46,25 @@ groups:
           summary: "{{ $labels.instance }} is not a usable chassis. Run ovn-appctl -t ovn-controller chassis-status there for the reason."
 
       # A busy network always has a change in progress, so both rules compare with the number of two minutes ago.
+      # A restore lowers the numbers, so they also compare with the lowest number since then.
       - alert: OvnNorthdLagging
-        expr: ovn_configuration_number{at="southbound"} < ignoring (at) ovn_configuration_number{at="northbound"} offset 2m
+        expr: |
+          ovn_configuration_number{at="southbound"}
+            < ignoring (at) ovn_configuration_number{at="northbound"} offset 2m
+            < ignoring (at) min_over_time(ovn_configuration_number{at="northbound"}[2m])
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "ovn-northd is more than two minutes behind the northbound database."
 
+      # The part after `or` finds a host that still reports its higher number from before a restore.
       - alert: OvnHostLagging
-        expr: ovn_chassis_configuration_number < ignoring (at, chassis) group_left () ovn_configuration_number{at="southbound"} offset 2m
+        expr: |
+          ovn_chassis_configuration_number
+            < ignoring (at, chassis) group_left () ovn_configuration_number{at="southbound"} offset 2m
+            < ignoring (at, chassis) group_left () min_over_time(ovn_configuration_number{at="southbound"}[2m])
+          or min_over_time(ovn_chassis_configuration_number[2m])
+            > ignoring (at, chassis) group_left () max_over_time(ovn_configuration_number{at="northbound"}[2m])
         for: 1m
         labels: {severity: critical}
         annotations:
