@@ -93,3 +93,12 @@ def test_podman_restarts_containers_only_after_the_daemons_have_started():
     texts = dict(units("/opt/bin"))
     for group in ("ovn-central", "ovn-host"):
         assert "\nBefore=podman-restart.service\n" in texts[f"{group}.service"]
+
+
+def test_stopping_a_group_waits_for_its_daemons_in_reverse_order():
+    def stop_commands(unit):
+        return re.findall(r"^ExecStop=-?(.*)", dict(units("/opt/bin"))[f"{unit}.service"], re.M)
+
+    for group in {member.group for member in MEMBERS.values()}:
+        members = [name for name, member in MEMBERS.items() if member.group == group]
+        assert stop_commands(group) == [line for name in reversed(members) for line in stop_commands(name)]

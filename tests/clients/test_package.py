@@ -95,6 +95,7 @@ def test_each_daemon_has_one_supervisor_and_a_backup_is_restored(machine):
     assert not before & processes(machine) and machine.sh("ovn-sbctl --columns=_uuid list Chassis") == chassis
     assert "cookie=0x77" in machine.sh("ovs-ofctl dump-flows br0")
 
+    assert machine.sh("systemctl stop ovn-central; find /run/ovn -name 'ovn?b_db.pid' -o -name ovn-northd.pid") == ""
     machine.sh("ovn-ctl --enable start_northd --db-nb-create-insecure-remote=yes")
     listed = machine.sh("ovn-nbctl lsp-list net0; ovsdb-client backup unix:/run/ovn/ovnnb_db.sock >nb.backup; ovn-nbctl ls-del net0")
     (restore,) = (block for block in re.findall(r"^```sh\n(.*?)^```", BACKUP.read_text(), re.M | re.S) if "restore_nb_ovsdb" in block)

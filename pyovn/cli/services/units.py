@@ -30,11 +30,17 @@ PropagatesReloadTo={members}
 [Service]
 Type=oneshot
 RemainAfterExit=yes
+EnvironmentFile=-{options}
 ExecStart=/bin/true
 ExecReload=/bin/true
+{stop}
+TimeoutStopSec=300
 
 [Install]
 WantedBy=multi-user.target
+"""
+"""A group starts after its members, so systemd stops it before them, and `systemctl stop` waits only for the group. The group therefore
+runs its members' stop commands itself. It cannot use `systemctl` for that, which would cancel the members' jobs in a restart.
 """
 
 MEMBER = f"""\
@@ -113,16 +119,22 @@ MEMBERS = {
 def units(folder: str) -> Iterator[tuple[str, str]]:
     """The file names and contents of all units; `folder` is the directory of ovn-ctl and ovs-ctl."""
     for name, group in GROUPS.items():
-        members = _services(" ".join(unit for unit, member in MEMBERS.items() if member.group == name))
-        yield f"{name}.service", (HEAD + GROUP).format(title=group.title, options=options_file(name), members=members, order=group.order)
+        own = [unit for unit, member in MEMBERS.items() if member.group == name]
+        stop = "\n".join(f"ExecStop=-{_command(MEMBERS[unit], folder, 'stop')}" for unit in reversed(own))
+        fields = {"title": group.title, "options": options_file(name), "members": _services(" ".join(own)), "order": group.order}
+        yield f"{name}.service", (HEAD + GROUP).format(stop=stop, **fields)
     for name, member in MEMBERS.items():
         yield f"{name}.service", _member(member, folder)
 
 
+def _command(member: Member, folder: str, verb: str) -> str:
+    group = GROUPS[member.group]
+    return f"{folder}/{group.script} --supervised={member.daemon} {group.command.format(verb)} ${group.variable}"
+
+
 def _member(member: Member, folder: str) -> str:
     group = GROUPS[member.group]
-    line = f"{folder}/{group.script} --supervised={member.daemon} {group.command} ${group.variable}"
-    lines = {verb: line.replace("{}", verb) for verb in ("includes", "start", "stop", "restart")}
+    lines = {verb: _command(member, folder, verb) for verb in ("includes", "start", "stop", "restart")}
     order = [group.order, *(f"{key}={_services(member.needs)}" for key in ("Wants", "After") if member.needs)]
     return (HEAD + MEMBER).format(
         title=member.title, options=options_file(member.group), group=member.group, order="\n".join(order), **lines
