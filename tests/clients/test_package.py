@@ -4,6 +4,7 @@ import re
 from pathlib import Path
 
 from tests.clients.roots import APT, Layer
+from tests.docs.pages import blocks
 
 LAYER = Layer("package", f"{APT} logrotate man-db bash-completion\n{APT} --download-only ovn-central ovn-host")
 
@@ -95,13 +96,17 @@ def test_each_daemon_has_one_supervisor_and_a_backup_is_restored(machine):
     assert not before & processes(machine) and machine.sh("ovn-sbctl --columns=_uuid list Chassis") == chassis
     assert "cookie=0x77" in machine.sh("ovs-ofctl dump-flows br0")
 
-    assert machine.sh("systemctl stop ovn-central; find /run/ovn -name 'ovn?b_db.pid' -o -name ovn-northd.pid") == ""
     machine.sh("ovn-ctl --enable start_northd --db-nb-create-insecure-remote=yes")
     listed = machine.sh("ovn-nbctl lsp-list net0; ovsdb-client backup unix:/run/ovn/ovnnb_db.sock >nb.backup; ovn-nbctl ls-del net0")
     (restore,) = (block for block in re.findall(r"^```sh\n(.*?)^```", BACKUP.read_text(), re.M | re.S) if "restore_nb_ovsdb" in block)
     machine.sh(restore)
     assert machine.sh("ovn-nbctl lsp-list net0") == listed
     machine.until(PING)
+
+    machine.sh("ovn-ctl invite --db-sb-addr=127.0.0.1 host2")
+    assert machine.sh("systemctl stop ovn-central; find /run/ovn -name 'ovn?b_db.pid'; rm /var/lib/ovn/ovn?b_db.db") == ""
+    machine.sh("".join(blocks("docs/guides/replace-host.md", "Restore the backup", "Let the hosts connect again")))
+    machine.until(f"ss -Hltn sport 6652 | grep LISTEN && ovn-nbctl --timeout=5 wait-until Logical_Switch_Port vm1 up=true && {PING}")
     assert_supervised_by_systemd_alone(machine)
 
 

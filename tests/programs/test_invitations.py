@@ -16,6 +16,7 @@ from pyovn.programs.services.invitation import Application, Refusal, Token, form
 from pyovn.programs.services.join import apply, redeem
 from pyovn.programs.services.open_invitations import UNKNOWN
 from pyovn.runtime import pki
+from tests.docs.pages import blocks
 from tests.runtime.central import Central, running_central
 from tests.waiting import eventually
 
@@ -174,6 +175,7 @@ def test_an_invitation_of_an_earlier_release_is_served_whenever_the_database_sta
 
 BAD_COMMANDS = (
     "invite", "invite ../a", f"invite {'a' * 65}", "invite a b", "invite a --valid-for=0", "invite a --db-sb-addr=x",
+    "invite a --db-sb-port=x",
     "invite a --invite-port=65536", "invite a --invite-remote=192.0.2.1", "list-invitations a", "list-invitations --all",
     "cancel-invitation", "cancel-invitation ../a", "cancel-invitation nobody", "remove-host", "remove-host a b", "remove-host *",
     "remove-host nobody", "remove-host host1 --dry-run", "list-certificates a", "renew-central a", "renew-central --valid-for=soon",
@@ -189,3 +191,34 @@ def test_invalid_command_line_prints_one_error_line_and_changes_nothing(central,
         for machine in (central, Central(tmp_path)):
             machine.refusal(*line.split())
     assert list(tmp_path.iterdir()) == [] and central.files() == before
+
+
+def test_invitation_for_another_port_or_address_adds_a_listener(central, tmp_path):
+    central.invite("host1")
+    with running_central(tmp_path / "spare", is_started=False) as spare:
+        first, second = central.ports[0], spare.ports[0]
+        try:
+            assert redeem(central.invite("host2", f"--db-sb-port={second}"), tmp_path).remote == f"ssl:127.0.0.1:{second}"
+            central.must("cancel-invitation", "host1")
+            eventually(lambda: not central.is_listening())
+            central.invite("host3", "--db-sb-addr=127.0.0.2")
+            targets = [f"pssl:{first}:127.0.0.1", f"pssl:{second}:127.0.0.1", f"pssl:{first}:127.0.0.2"]
+            assert sorted(central.sbctl("--bare", "--columns=target", "list", "Connection").split()) == sorted(targets)
+        finally:
+            central.sbctl("del-connection")
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        assert "choose another" in central.refusal("invite", "host4", "--db-sb-addr=127.0.0.1", f"--db-sb-port={other.getsockname()[1]}")
+
+
+def test_invited_host_connects_to_a_replaced_central_node_that_follows_the_guide(central, tmp_path):
+    membership = redeem(central.invite("host1"), tmp_path)
+    central.must("stop_ovsdb")
+    (central.folder / "ovnsb_db.db").unlink()
+    central.start_server("sb")
+    with pytest.raises(ConnectionRefusedError):
+        central.connect(membership)
+    (commands,) = blocks("docs/guides/replace-host.md", "Let the hosts connect again")
+    for line in commands.replace("/etc", str(central.folder)).replace("6652", f"{central.ports[0]}:127.0.0.1").splitlines():
+        central.sbctl(*line.split()[1:])
+    eventually(lambda: "bound_port" in central.sbctl("list", "Connection"))
+    assert central.accepts(membership) and 'role="ovn-controller"' in central.sbctl("get-connection")

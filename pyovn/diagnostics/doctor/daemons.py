@@ -12,7 +12,7 @@ from functools import partial
 from pyovn.core.tls_settings import EXPIRY_WARNING_S
 from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer
-from pyovn.diagnostics.why.words import some_of
+from pyovn.diagnostics.why.words import command, counted, some_of
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 
@@ -86,7 +86,19 @@ def controller(node: Node) -> Iterator[Finding]:
     elif reason := _registration_failure(node):
         yield Finding("ovn-controller cannot register this host as a chassis", reason, "ovn-ctl join  # with the corrected settings")
     else:
+        yield from _refused_rows(node, "ovn-controller")
         yield from _late_hosts(node, [HostIds.system_id(node.settings)])
+
+
+def _refused_rows(node: Node, daemon: str) -> Iterator[Finding]:
+    """The finding for the rows that a daemon cannot write. Upstream's daemons have no command that lists them."""
+    # Import late, for the same reason as in `_registration_failure`.
+    from pyovn.core.management import LEFT_OUT
+
+    with suppress(CannotCheck):
+        if lines := node.system.ask(daemon, LEFT_OUT).splitlines():
+            fix = f"ovn-appctl -t {daemon} {LEFT_OUT}  # lists them all; correct or remove the rows that they conflict with"
+            yield Finding(f"a database refuses {counted(len(lines), 'row')} of {daemon}", lines[0], fix)
 
 
 def _registration_failure(node: Node) -> str:
@@ -115,13 +127,26 @@ def _late_hosts(node: Node, names: list[str]) -> Iterator[Finding]:
     def progress() -> dict[str, int]:
         return {row["name"]: row["nb_cfg"] for row in node.rows(SOUTHBOUND, "Chassis_Private", "name nb_cfg") if row["name"] in names}
 
+    def ahead() -> list[str]:
+        # Read the hosts' numbers first, because `nb_cfg` may rise between the two reads.
+        numbers, current = progress(), _counter(node, SOUTHBOUND, "SB_Global", "nb_cfg")
+        return [name for name, reached in numbers.items() if reached > current]
+
     for top in node.rows(SOUTHBOUND, "SB_Global", "options"):
         if not GlobalOptions.enable_chassis_nb_cfg_update(top["options"]):
             raise CannotCheck("hosts do not report their progress, because enable_chassis_nb_cfg_update is false")
         if wanted := _missed_number(node, SOUTHBOUND, lambda: min(progress().values(), default=math.inf)):
-            late = sorted(name for name, reached in progress().items() if reached < wanted)
-            problem = f"ovn-controller on {some_of(late)} has not applied the latest changes"
-            yield Finding(problem, f"its Chassis_Private.nb_cfg is below {wanted}", f"ovn-ctl restart_controller  # on {some_of(late)}")
+            yield _not_applied([name for name, reached in progress().items() if reached < wanted], f"below {wanted}")
+        elif ahead():
+            node.system.sleep(SETTLING_S)
+            if late := ahead():
+                yield _not_applied(late, "above SB_Global.nb_cfg, which has been lowered, for example by a restore")
+
+
+def _not_applied(names: list[str], comparison: str) -> Finding:
+    hosts = some_of(sorted(names))
+    problem = f"ovn-controller on {hosts} has not applied the latest changes"
+    return Finding(problem, f"its Chassis_Private.nb_cfg is {comparison}", f"ovn-ctl restart_controller  # on {hosts}")
 
 
 def central_daemons(node: Node) -> Iterator[Finding]:
@@ -135,6 +160,8 @@ def central_daemons(node: Node) -> Iterator[Finding]:
     elif wanted := _missed_number(node, NORTHBOUND, lambda: counter("sb_cfg")):
         evidence = f"NB_Global.sb_cfg is {counter('sb_cfg')}, and nb_cfg is {wanted}"
         yield Finding("ovn-northd has not compiled the latest changes", evidence, "ovn-ctl restart_northd")
+    if node.expects_northd:
+        yield from _refused_rows(node, "ovn-northd")
 
 
 def local_northd(node: Node) -> Finding | None:
@@ -162,4 +189,22 @@ def certificates(node: Node) -> Iterator[Finding]:
         days = (end_s - node.system.now()) / DAY_S
         if days * DAY_S < EXPIRY_WARNING_S:
             problem = f"the certificate {path} " + (f"expires in {int(days)} days" if days > 0 else "has expired")
-            yield Finding(problem, f"it is valid until {end}", "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host")
+            yield Finding(problem, f"it is valid until {end}", _renewal(node, path, has_expired=days <= 0))
+
+
+def _renewal(node: Node, path: str, *, has_expired: bool) -> str:
+    """The command that renews a certificate. The commands of `ovn-ctl` work only for the sets of files that `invite` and `join` write."""
+
+    def is_from_invitation(daemon: str, database: str, *names: str) -> bool:
+        files, written = node.tls_files(daemon, database), [f"{node.ovn_directory}/{name}.pem" for name in names]
+        return path in written and [files.get("certificate"), files.get("ca-cert")] == written
+
+    if node.has_northbound_server and is_from_invitation("ovnsb_db", SOUTHBOUND, "central-cert", "pki/switchca/cacert"):
+        return "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host"
+    has_joined = node.is_host and node.system.exists(f"{node.ovn_directory}/host-cacert.pem")
+    if not has_joined or not is_from_invitation("ovn-controller", SWITCH, "host-cert", "central-cacert"):
+        return command("cp", "NEW_CERTIFICATE", path) + "  # from the CA that issued it; upstream's daemons may then need a restart"
+    if has_expired:
+        invite = command("ovn-ctl", "invite", "--replace", HostIds.system_id(node.settings))
+        return f"{invite}  # on the central node, and then on this host: ovn-ctl join TOKEN"
+    return "ovn-ctl renew-host  # after this on the central node: ovn-ctl renew-central"

@@ -30,6 +30,7 @@ class Node:
         self.remotes = {SWITCH: f"unix:{ovs_paths(env).rundir}/db.sock", NORTHBOUND: options.get("nb") or default_nb_db(env)}
         self._default_southbound, self._rundir = default_sb_db(env), ovs_paths(env).rundir
         self._ovn_rundir = str(paths_of("ovn-", env).rundir).rstrip("/")
+        self.ovn_directory = f"{paths_of('ovn-', env).sysconfdir}/ovn"
         self._connections: dict[str, Fetch | CannotCheck] = {}
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
 
@@ -60,6 +61,13 @@ class Node:
         directory = self.remotes[NORTHBOUND].removeprefix("unix:").rpartition("/")[0].rstrip("/")
         # Ignore a leading /var, because /var/run is a link to /run.
         return self.has_northbound_server and directory.removeprefix("/var") == self._ovn_rundir.removeprefix("/var")
+
+    @property
+    def has_southbound_server(self) -> bool:
+        """Whether the southbound server that is checked runs on this machine, with its control socket in OVN's run directory."""
+        return (
+            self.expects_northd and self.remote(SOUTHBOUND).startswith("unix:") and self.system.exists(f"{self._ovn_rundir}/ovnsb_db.ctl")
+        )
 
     @property
     def is_central(self) -> bool:
@@ -123,13 +131,14 @@ class Node:
 
     @cached_property
     def bridges(self) -> dict[str, list[Row]]:
-        """The interfaces of each bridge."""
+        """The interfaces of each bridge, each with its Port row added as `port`."""
         interfaces = {row["_uuid"]: row for row in self.rows(SWITCH, "Interface", _INTERFACE)}
-        ports = {row["_uuid"]: as_list(row["interfaces"]) for row in self.rows(SWITCH, "Port", "interfaces")}
-        members = {row["name"]: as_list(row["ports"]) for row in self.rows(SWITCH, "Bridge", "name ports")}
-        return {
-            name: [interfaces[uuid] for port in own for uuid in ports.get(port, ()) if uuid in interfaces] for name, own in members.items()
+        ports = {
+            row["_uuid"]: [interfaces[uuid] | {"port": row} for uuid in as_list(row["interfaces"]) if uuid in interfaces]
+            for row in self.rows(SWITCH, "Port", "name interfaces tag trunks vlan_mode")
         }
+        members = {row["name"]: as_list(row["ports"]) for row in self.rows(SWITCH, "Bridge", "name ports")}
+        return {name: [row for port in own for row in ports.get(port, ())] for name, own in members.items()}
 
     @property
     def integration_bridge(self) -> str:

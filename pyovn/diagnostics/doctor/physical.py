@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import Finding
@@ -15,6 +15,8 @@ from pyovn.diagnostics.why.words import command, nearest, some_of, vsctl
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceOptions
+
+_SINGLE_VLAN_MODES = ("access", "dot1q-tunnel")
 
 
 def mapped_bridges(node: Node) -> dict[str, str]:
@@ -33,8 +35,64 @@ def uplinks_of(node: Node, bridge: str) -> list[Row]:
     return [row for row in node.bridges[bridge] if row["type"] != "internal" and InterfaceOptions.peer(row["options"]) not in to_ovn]
 
 
+def wire_vlan(uplink: Row, vlan: int) -> int | None:
+    """The VLAN tag with which an uplink sends its bridge's frames of `vlan`: 0 for no tag, and None if its port drops them."""
+    port = uplink["port"]
+    native, trunks, mode = only(port["tag"]) or 0, as_list(port["trunks"]), _vlan_mode(port)
+    if vlan == native and mode != "trunk":
+        return vlan if mode == "native-tagged" else 0
+    return vlan if mode not in _SINGLE_VLAN_MODES and (not trunks or vlan in trunks) else None
+
+
+def _vlan_mode(port: Row) -> str:
+    return only(port["vlan_mode"]) or ("access" if as_list(port["tag"]) else "trunk")
+
+
+def bridge_vlan(node: Node, bridge: str, localnet: Row) -> int:
+    """The VLAN of a localnet port's frames in the provider bridge: their tag, or else the tag of the patch port by which they enter."""
+    name = f"patch-{localnet['logical_port']}-to-{node.integration_bridge}"
+    return only(localnet["tag"]) or next((only(row["port"]["tag"]) or 0 for row in node.bridges[bridge] if row["name"] == name), 0)
+
+
+def _has_address(node: Node, bridge: str) -> bool:
+    return any(info["scope"] == "global" for info in node.devices.get(bridge, {}).get("addr_info", ()))
+
+
 def uplinks(node: Node) -> Iterator[Finding]:
-    """Check that each mapped bridge exists and has a live uplink. A bridge with an IP address needs none, because the host may route."""
+    """Check that each mapped bridge exists and has a live uplink that carries the VLANs in use. A bridge with an IP address needs no uplink
+    for untagged frames, because the host may route them.
+    """
+    yield from _missing_uplinks(node)
+    yield from _dropped_vlans(node)
+
+
+def _dropped_vlans(node: Node) -> Iterator[Finding]:
+    mapped = {network: bridge for network, bridge in mapped_bridges(node).items() if bridge in node.bridges and uplinks_of(node, bridge)}
+    if not any(as_list(row["port"]["tag"]) or as_list(row["port"]["trunks"]) for each in mapped.values() for row in uplinks_of(node, each)):
+        return
+
+    def dropped(localnets: list[Row]) -> Iterator[tuple[str, int]]:
+        for localnet in (row for row in localnets if network_of(row) in mapped):
+            bridge = mapped[network_of(localnet)]
+            vlan = bridge_vlan(node, bridge, localnet)
+            if all(wire_vlan(row, vlan) is None for row in uplinks_of(node, bridge)) and (vlan or not _has_address(node, bridge)):
+                yield bridge, vlan
+
+    found = {each: reason for localnets, reason in _needed_localnets(node, lambda rows: any(dropped(rows))) for each in dropped(localnets)}
+    for (bridge, vlan), reason in found.items():
+        port = uplinks_of(node, bridge)[0]["port"]
+        is_single = _vlan_mode(port) in _SINGLE_VLAN_MODES
+        setting = f"tag={only(port['tag']) or 0}" if is_single else f"trunks={','.join(map(str, sorted(as_list(port['trunks']))))}"
+        fix = (
+            vsctl("clear", "Port", port["name"], "tag", "vlan_mode")
+            if is_single
+            else vsctl("add", "Port", port["name"], "trunks", str(vlan))
+        )
+        problem = f"the uplink of the bridge {bridge} does not carry {f'VLAN {vlan}' if vlan else 'untagged frames'}"
+        yield Finding(problem, f"{port['name']} has {setting}, and this host needs that network: {reason}", fix)
+
+
+def _missing_uplinks(node: Node) -> Iterator[Finding]:
     for network, bridge in mapped_bridges(node).items():
         add_port = ("add-port", bridge, "DEVICE")
         if bridge not in node.bridges:
@@ -44,8 +102,8 @@ def uplinks(node: Node) -> Iterator[Finding]:
             fix = _mapping(node, network, meant[0]) if meant else vsctl("add-br", bridge, "--", *add_port)
             yield Finding(problem, f"the bridges are {some_of(sorted(node.bridges))}", fix)
             continue
-        links, addresses = uplinks_of(node, bridge), node.devices.get(bridge, {}).get("addr_info", ())
-        if not links and not any(info["scope"] == "global" for info in addresses):
+        links = uplinks_of(node, bridge)
+        if not links and not _has_address(node, bridge):
             evidence = f"its interfaces are {some_of(sorted(row['name'] for row in node.bridges[bridge]))}"
             yield Finding(f"the bridge {bridge} has no uplink to the physical network {network}", evidence, vsctl(*add_port))
         elif links and all(only(row["error"]) or only(row["link_state"]) == "down" for row in links):
@@ -77,9 +135,8 @@ def _mapping(node: Node, network: str, bridge: str) -> str:
 def mappings(node: Node) -> Iterator[Finding]:
     """Check that the host has a bridge for each physical network that its gateways, floating IPs and VMs need."""
     mapped, missing = mapped_bridges(node), dict[str, str]()
-    for localnets, reason in _needed_localnets(node):
-        if all(network_of(row) not in mapped for row in localnets):
-            missing.setdefault(network_of(localnets[0]), reason)
+    for localnets, reason in _needed_localnets(node, lambda rows: all(network_of(row) not in mapped for row in rows)):
+        missing.setdefault(network_of(localnets[0]), reason)
     for network, reason in missing.items():
         bridge = next((other[network] for other in map(bridge_mappings, node.all_chassis) if network in other), "BRIDGE")
         # Do not suggest a bridge that is already mapped, because it would join two physical networks.
@@ -87,17 +144,17 @@ def mappings(node: Node) -> Iterator[Finding]:
         yield Finding(f"this host maps no bridge to the physical network {network}", reason, fix)
 
 
-def _needed_localnets(node: Node) -> Iterator[tuple[list[Row], str]]:
-    yield from ((localnets, f"it is the gateway of {port['logical_port']}") for port, localnets in node.gateway_ports)
+def _needed_localnets(node: Node, is_cut_off: Callable[[list[Row]], bool]) -> Iterator[tuple[list[Row], str]]:
+    """The localnet ports of each logical switch that this host needs although `is_cut_off` holds for them, with the reason."""
+    yield from ((rows, f"it is the gateway of {port['logical_port']}") for port, rows in node.gateway_ports if is_cut_off(rows))
+    cut_off = {switch: rows for switch, rows in node.localnets.items() if is_cut_off(rows)}
     vms = {row["logical_port"]: row["datapath"] for row in node.bound_ports if not row["type"]}
     # Require only networks that some host maps. If no host maps a logical switch's network, its VMs use the tunnels.
     elsewhere = {network for row in node.all_chassis for network in bridge_mappings(row)}
     for name, switch in vms.items():
-        if any(network_of(row) in elsewhere for row in node.localnets.get(switch, ())):
+        if any(network_of(row) in elsewhere for row in cut_off.get(switch, ())):
             yield node.localnets[switch], f"the switch of {name} is on that network"
-    mapped = mapped_bridges(node)
-    unmapped = (switch for switch, rows in node.localnets.items() if all(network_of(row) not in mapped for row in rows))
-    for row in node.ports_on(unmapped) if vms else ():
+    for row in node.ports_on(cut_off) if vms else ():
         for name in (name for text in as_list(row["nat_addresses"]) for name in RESIDENT.findall(text) if name in vms):
             yield node.localnets[row["datapath"]], f"{name} has a distributed floating IP there"
 

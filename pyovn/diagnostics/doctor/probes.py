@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
-from pyovn.diagnostics.doctor.physical import mapped_bridges, network_of, stale, uplinks_of
+from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, stale, uplinks_of, wire_vlan
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, blocked, largest_vm, overhead, remote_of, tunnels, underlay_device
 from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in
@@ -142,6 +142,7 @@ def _uplink(node: Node, localnets: list[Row]) -> tuple[str, int]:
     for localnet in localnets:
         bridge = mapped_bridges(node).get(network_of(localnet), "")
         for row in uplinks_of(node, bridge) if bridge in node.bridges else ():
-            if row["name"] in node.devices and only(row["link_state"]) != "down":
-                return row["name"], only(localnet["tag"]) or 0
+            vlan = wire_vlan(row, bridge_vlan(node, bridge, localnet))
+            if row["name"] in node.devices and only(row["link_state"]) != "down" and vlan is not None:
+                return row["name"], vlan
     raise CannotCheck(f"the physical network {network_of(localnets[0])} has no working uplink device")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from pyovn.diagnostics.doctor import daemons, datapath, physical, ports, probes, tunnels
+from pyovn.diagnostics.doctor import daemons, datapath, listeners, physical, ports, probes, tunnels
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 
@@ -30,6 +30,7 @@ CENTRAL: dict[str, Check] = {
     "other hosts": daemons.all_controllers,
     "gateways": tunnels.gateways,
 }
+SOUTHBOUND_SERVER: dict[str, Check] = {"southbound listeners": listeners.southbound_listeners}
 BOTH: dict[str, Check] = {"MAC bindings": physical.mac_bindings, "certificates": daemons.certificates}
 PROBES: dict[str, Check] = {"tunnel probes": probes.tunnel_traffic, "path MTUs": probes.path_mtus, "next hops": probes.next_hops}
 
@@ -47,7 +48,8 @@ def examine(node: Node, *, probe: bool) -> list[Result]:
     """Run the checks that apply to the node. There are none if it runs neither an Open vSwitch configured for OVN nor a northbound
     database.
     """
-    checks = (CENTRAL if node.is_central else {}) | (HOST if node.is_host else {})
+    checks = (CENTRAL if node.is_central else {}) | (SOUTHBOUND_SERVER if node.has_southbound_server else {})
+    checks |= HOST if node.is_host else {}
     checks |= (BOTH if checks else {}) | (PROBES if probe and node.is_host else {})
     if checks:
         daemons.read_sequence_numbers(node)

@@ -52,6 +52,9 @@ class System(Protocol):
     def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
         """Send an ARP probe for `address` from a device; returns the MAC address that answers, or an empty string."""
 
+    def peer_mtu(self, device: str) -> int:
+        """The MTU of the other end of a veth pair, in whichever network namespace it is."""
+
     def now(self) -> float:
         """The current Unix time, in seconds."""
 

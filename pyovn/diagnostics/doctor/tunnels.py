@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from ipaddress import ip_address
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
@@ -132,8 +133,17 @@ def largest_vm(node: Node) -> tuple[str, int] | None:
     tunnels.
     """
     ports = (row["logical_port"] for row in node.bound_ports if row["datapath"] not in node.localnets)
-    found = [(name, mtu) for name in ports if name in node.plugged and (mtu := only(node.plugged[name]["mtu"]))]
+    found = [(name, mtu) for name in ports if name in node.plugged and (mtu := _device_mtu(node, node.plugged[name]))]
     return max(found, key=lambda each: each[1], default=None)
+
+
+def _device_mtu(node: Node, interface: Row) -> int:
+    """The MTU of a VM's device, or 0 if unknown. A veth pair carries only the packets that fit both of its ends."""
+    mtu: int = only(interface["mtu"]) or 0
+    with suppress(CannotCheck):
+        if node.devices.get(interface["name"], {}).keys() & {"link", "link_netnsid"}:
+            return min(mtu, node.system.peer_mtu(interface["name"]))
+    return mtu
 
 
 def mtus(node: Node) -> Iterator[Finding]:

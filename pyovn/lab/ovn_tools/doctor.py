@@ -56,6 +56,9 @@ class NodeSystem:
     def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
         raise CannotCheck("a simulated host cannot send ARP probes")
 
+    def peer_mtu(self, device: str) -> int:
+        raise CannotCheck("a simulated host cannot read the other end of a veth pair")
+
     def now(self) -> float:
         return self._node.world.now
 

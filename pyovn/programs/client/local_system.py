@@ -135,6 +135,20 @@ class LocalSystem:
         except OSError as error:
             raise CannotCheck(f"cannot send on {device}: {error.strerror}") from None
 
+    def peer_mtu(self, device: str) -> int:
+        # Imported here for the same reason as `subprocess`.
+        from pyovn.runtime.linux import links
+        from pyovn.runtime.linux.netlink import Netlink, attribute
+
+        try:
+            with closing(Netlink()) as netlink:
+                near = links.get(netlink, links.by_name(device))
+                namespace = near.attributes.get(links.IFLA_LINK_NETNSID, b"")
+                where = namespace and attribute(links.IFLA_TARGET_NETNSID, namespace)
+                return links.get(netlink, links.by_index(near.number(links.IFLA_LINK)) + where).number(links.IFLA_MTU)
+        except (OSError, KeyError):
+            raise CannotCheck(f"cannot read the other end of {device}") from None
+
     def now(self) -> float:
         return time.time()
 

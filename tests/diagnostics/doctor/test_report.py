@@ -7,7 +7,7 @@ import pytest
 
 from pyovn.cli import doctor
 from pyovn.cli.why.servers import fetch_through
-from pyovn.diagnostics.doctor.daemons import SETTLING_S, local_northd
+from pyovn.diagnostics.doctor.daemons import SETTLING_S, certificates, local_northd
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, NoAnswer
 from tests.diagnostics.why.small_network import in_lab
@@ -23,7 +23,7 @@ class LabSystem:
     """
 
     def __init__(self, lab):
-        self.lab, self.arguments = lab, []
+        self.lab, self.arguments, self.files = lab, [], []
         self.replies = {"ip -j address": json.dumps(DEVICES), "ip -j route get 192.168.0.1": '[{"dev": "ens3"}]'}
 
     def database(self, name, remote, tls):
@@ -55,7 +55,10 @@ class LabSystem:
         return self.arguments
 
     def exists(self, path):
-        return path.endswith("/db.sock")
+        return path.endswith("/db.sock") or path in self.files
+
+    def peer_mtu(self, device):
+        return int(self.run("peer of", device))
 
     def now(self):
         return NEW_YEAR
@@ -191,3 +194,80 @@ def test_second_machine_with_a_chassis_name_is_reported(system):
 def test_upstream_controller_needs_no_chassis_status(system):
     system.replies["chassis-status"] = CannotCheck('"chassis-status" is not a valid command')
     assert run(system)[0] == 0
+
+
+@pytest.mark.parametrize("daemon", ["ovn-controller", "ovn-northd"])
+def test_refused_rows_are_reported(system, daemon):
+    ask = system.ask
+    own = {
+        (daemon, "debug/left-out"): "Interface a: constraint violation\nPort a: constraint violation\n",
+        ("ovn-northd", "status"): "active",
+    }
+    system.ask = lambda *words: own.get(words) or ask(*words)
+    system.files = ["/var/run/ovn/ovnnb_db.sock"] * (daemon == "ovn-northd")
+    status, text = run(system, "--sb=tcp:192.168.0.1:6642")
+    assert status == 1 and f"a database refuses 2 rows of {daemon}" in text and "Interface a: constraint violation" in text, text
+
+
+def test_host_that_kept_its_number_from_before_a_restore_is_reported():
+    lab = in_lab()
+    lab.must("node1", "ovn-nbctl set NB_Global . nb_cfg=1450 && ovn-nbctl --wait=hv sync && ovn-appctl -t ovn-controller debug/pause")
+    lab.must("node1", "ovn-nbctl set NB_Global . nb_cfg=12")
+    lab.wait(1)
+    assert "ovn-controller on node1 has not applied" in run(LabSystem(lab), "--nb=tcp:192.168.0.1:6641")[1]
+
+
+@pytest.mark.parametrize(
+    ("inside", "fault"), [("1400", ""), ("1480", "vm3 has the MTU 1480"), (CannotCheck("not root"), "has the MTU 1500")]
+)
+def test_mtu_of_a_veth_pair_is_that_of_its_smaller_end(system, inside, fault):
+    pairs = [{"ifname": name, "mtu": 1500, "flags": ["UP"], "addr_info": [], "link_netnsid": 0} for name in ("vm2", "vm3")]
+    system.replies |= {"ip -j address": json.dumps([DEVICES[0] | {"mtu": 1500}, *pairs]), "peer of vm2": "1400", "peer of vm3": inside}
+    status, text = run(system)
+    assert status == bool(fault) and fault in text, text
+
+
+@pytest.mark.parametrize(
+    ("daemon", "files", "end", "fix"),
+    [
+        ("ovn-controller", "/host.pem /ca.pem", "Jan 21 2027", "cp NEW_CERTIFICATE /host.pem"),
+        ("ovn-controller", "host-cert.pem /ca.pem", "Jan 21 2027", "cp NEW_CERTIFICATE /etc/ovn/host-cert.pem"),
+        ("ovn-controller", "host-cert.pem central-cacert.pem", "Jan 21 2027", "ovn-ctl renew-host"),
+        ("ovn-controller", "host-cert.pem central-cacert.pem", "Dec 31 2026", "ovn-ctl invite --replace node2"),
+        ("ovnsb_db", "central-cert.pem pki/switchca/cacert.pem", "Jan 21 2027", "ovn-ctl renew-central"),
+        ("ovnsb_db", "/central.pem /ca.pem", "Jan 21 2027", "cp NEW_CERTIFICATE /central.pem"),
+    ],
+)
+def test_renewal_commands_are_suggested_only_for_certificates_from_invitations(system, daemon, files, end, fix):
+    own, authority = (name if name.startswith("/") else f"/etc/ovn/{name}" for name in files.split())
+    system.command_line = lambda name: [f"--certificate={own}", f"--ca-cert={authority}"] * (name == daemon)
+    system.files = ["/etc/ovn/host-cacert.pem", "/var/run/ovn/ovnnb_db.sock"]
+    for path, date in ((own, end), (authority, "Mar  1 2027")):
+        system.replies[f"openssl x509 -noout -enddate -in {path}"] = f"notAfter={date[:6]} 00:00:00 {date[7:]} GMT\n"
+    (finding,) = certificates(Node(system, {}, {"sb": "tcp:192.168.0.1:6642"}))
+    assert finding.fix.partition("  #")[0] == fix
+
+
+@pytest.mark.parametrize(
+    ("vlan", "settings", "fix"),
+    [
+        (0, "tag=7", "clear Port eth1 tag vlan_mode"),
+        (0, "trunks=5", "add Port eth1 trunks 0"),
+        (101, "trunks=0,5", "add Port eth1 trunks 101"),
+        (101, "tag=7 trunks=5 vlan_mode=native-tagged", "add Port eth1 trunks 101"),
+        (101, "tag=101", ""),
+        (101, "trunks=5,101", ""),
+        (101, "tag=101 trunks=5 vlan_mode=native-untagged", ""),
+    ],
+)
+def test_uplink_must_carry_the_vlan_of_each_local_vm(system, lab, vlan, settings, fix):
+    lab.must("node1", f"ovn-nbctl --wait=hv lsp-add-localnet-port db ln physnet1 -- set Logical_Switch_Port ln tag_request={vlan or '[]'}")
+    try:
+        lab.must("node2", f"ovs-vsctl set Port eth1 {settings}")
+        found = [fault["fix"] for check in json.loads(run(system, "--json")[1])["checks"] for fault in check["faults"]]
+        assert found == [f"ovs-vsctl {fix}"] * bool(fix)
+        lab.must("node2", "".join(found) or "true")
+        assert run(system)[0] == 0
+    finally:
+        lab.must("node2", "ovs-vsctl clear Port eth1 tag trunks vlan_mode")
+        lab.must("node1", "ovn-nbctl --wait=hv lsp-del ln")
