@@ -46,16 +46,17 @@ def fragment(packet: Packet, mtu: int, identification: int) -> list[bytes]:
 
 def _payload_of(part: Packet) -> bytes:
     """The data of a fragment. As in Linux, an IPv4 fragment other than the last is shortened to a multiple of 8 bytes."""
-    frame, (l3, _, end) = part.frame, part.layers
+    frame, (l3, _, end) = part.as_written
     start = _payload_at(part)
     has_more = part.flow[slot.ETH_TYPE] == ETH_IPV4 and frame[l3 + 6] << 8 & _MORE_4
     return frame[start : end - (end - start) % 8 if has_more else end]
 
 
 def _payload_at(part: Packet) -> int:
+    frame, layers = part.as_written
     if part.flow[slot.ETH_TYPE] == ETH_IPV4:
-        return part.layers.l3 + (part.frame[part.layers.l3] & 0xF) * 4
-    return fragment_header(part.frame, part.layers) + 8
+        return layers.l3 + (frame[layers.l3] & 0xF) * 4
+    return fragment_header(frame, layers) + 8
 
 
 def _next_header_offsets(head: bytes | bytearray, skipped: Sequence[int]) -> tuple[int, int]:

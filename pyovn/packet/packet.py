@@ -75,6 +75,17 @@ class Packet:
         """Whether the frame has offloads; cheaper than reading `offload`."""
         return self._offload is not None
 
+    def outgoing(self) -> tuple[bytes, Offload | None]:
+        """The same as `frame` and `offload`, but cheaper for a packet that is not used again: the result is neither parsed nor kept."""
+        before, offload = self.flow.copy(), self._offload
+        before[_HEADER_SLOTS] = self._seen
+        if before == self.flow:
+            return self._frame, offload
+        frame = rewrite(self._frame, self._layers, before, self.flow, offload is not None)
+        if offload is not None and len(frame) != len(self._frame):
+            offload = offload._replace(start=offload.start + len(frame) - len(self._frame))
+        return frame, offload
+
     def whole_frames(self) -> list[bytes]:
         """The frames to put on the wire: this frame with its checksum completed, or its segments."""
         frame = self.frame

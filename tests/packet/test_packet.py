@@ -10,6 +10,7 @@ from pyovn.packet import icmp4, icmp6, ipv4, sctp, slot, tcp, udp
 from pyovn.packet import ipv6 as ip6
 from pyovn.packet.checksum import adjust, checksum, ones_sum, pseudo_header
 from pyovn.packet.flow import parse_flow
+from pyovn.packet.offload import Offload
 from pyovn.packet.packet import Packet
 from tests.packet.frames import ARP, FRAMES, SOLICIT, ethernet
 
@@ -72,6 +73,15 @@ def test_changed_fields_are_written_to_the_frame_with_valid_checksums(kind: str,
     frame = packet.frame
     assert parse_flow(frame, in_port=7) == wanted == packet.flow
     assert is_right(frame)
+
+
+@pytest.mark.parametrize("changes", [{}, {slot.TP_DST: 9}, {slot.VLAN_TCI: 0x1005, slot.NW_SRC: 1}])
+@pytest.mark.parametrize("offload", [None, Offload(34, 6)])
+def test_outgoing_gives_the_rewritten_frame_and_its_offloads(changes: dict[int, int], offload: Offload | None) -> None:
+    packet = Packet(RIGHT["udp"], offload=offload)
+    for at, value in changes.items():
+        packet.flow[at] = value
+    assert packet.outgoing() == (packet.frame, packet.offload)
 
 
 def test_setting_a_register_does_not_rewrite_the_frame() -> None:

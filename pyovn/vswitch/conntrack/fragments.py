@@ -45,10 +45,9 @@ class Part(NamedTuple):
     end: int
     is_last: bool
     packet: Packet
-
-    @property
-    def version(self) -> int:
-        return version_of(self.packet)
+    version: int
+    length: int
+    """The length of the fragment's IP packet."""
 
 
 class Whole(NamedTuple):
@@ -100,10 +99,10 @@ def gather(fragments: Fragments, packet: Packet, zone: int, now: float) -> Whole
     waits.
     """
     datagram = _datagram_of(packet, zone)
-    packets = [part.packet for part in _add(fragments, datagram, _part_of(packet), now)]
-    if not packets or (frame := reassemble(packets)) is None:
+    parts = _add(fragments, datagram, _part_of(packet), now)
+    if not parts or (frame := reassemble([part.packet for part in parts])) is None:
         return None
-    return Whole(frame, max(each.layers.end - each.layers.l3 for each in packets), datagram[1])
+    return Whole(frame, max(part.length for part in parts), datagram[1])
 
 
 def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> list[Part]:
@@ -111,7 +110,7 @@ def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> li
     size, version = part.end - part.start, part.version
     if version == 6 and (size <= 0 or part.end > MAX_DATAGRAM_BYTES):
         return []
-    if not part.is_last and part.packet.layers.end - part.packet.layers.l3 < fragments.min_size[version]:
+    if not part.is_last and part.length < fragments.min_size[version]:
         fragments.seen[version, "too small"] += 1
         return []
     expire(fragments, now)
@@ -163,7 +162,7 @@ def _part_of(packet: Packet) -> Part:
         header = fragment_header(frame, layers)
         word = int.from_bytes(frame[header + 2 : header + 4], "big")
         start, more, size = word & 0xFFF8, word & 1, layers.end - header - 8
-    return Part(start, start + size, not more, packet)
+    return Part(start, start + size, not more, packet, version_of(packet), layers.end - layers.l3)
 
 
 def _datagram_of(packet: Packet, zone: int) -> Datagram:

@@ -14,8 +14,7 @@ from functools import cache
 from struct import Struct
 from typing import Final
 
-from pyovn.vswitch.conntrack.entry import TIMEOUTS, Conntrack, new_conversation
-from pyovn.vswitch.conntrack.table import Visit
+from pyovn.vswitch.conntrack.entry import TIMEOUTS, Conntrack, CtEntry, new_conversation
 from pyovn.vswitch.conntrack.validation import new_segment
 from pyovn.vswitch.datapath.ebpf.program import tcp
 from pyovn.vswitch.datapath.ebpf.program.stages import ACK, FIN, INVALID, Stage, kind_of
@@ -37,6 +36,7 @@ class TcpLayout:
     """Returns the IP length, the sequence and acknowledgment numbers, the 16 bits of data offset and flags, and the window."""
     ip_header: int
     """The bytes of IP header that the IP length includes."""
+    l4: int
     first_options: slice
 
 
@@ -45,7 +45,7 @@ def tcp_layout(l3: int, is_ipv4: bool) -> TcpLayout:
     """The layout of frames with an IP header at offset `l3` that has no options or extension headers."""
     length_at, l4 = (l3 + 2, l3 + 20) if is_ipv4 else (l3 + 4, l3 + 40)
     read = Struct(f">{length_at}xH{l4 + 2 - length_at}xIIHH").unpack_from
-    return TcpLayout(read, 20 if is_ipv4 else 0, slice(l4 + HEADER, l4 + HEADER + 4))
+    return TcpLayout(read, 20 if is_ipv4 else 0, l4, slice(l4 + HEADER, l4 + HEADER + 4))
 
 
 def _transitions(stage: int) -> dict[int, tuple[int, int, int]]:
@@ -64,7 +64,7 @@ def _transitions(stage: int) -> dict[int, tuple[int, int, int]]:
 _TRANSITIONS: Final = [_transitions(stage) for stage in range(max(Stage) + 1)]
 
 
-def advance_usual(tracker: Conntrack, passes: list[Visit], layout: TcpLayout, frame: bytes, now: float) -> bool:
+def advance_usual(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], layout: TcpLayout, frame: bytes, now: float) -> bool:
     """Like `advance_all` for a usual segment that passes one connection, or two twins. Otherwise change nothing and return False."""
     connection, is_reply, _ = passes[0]
     twin, conversation = connection.twin, connection.tcp

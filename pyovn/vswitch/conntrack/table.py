@@ -17,6 +17,7 @@ from pyovn.packet.packet import Packet
 from pyovn.vswitch.conntrack import nat
 from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, advance, begin, find, has_share, remove, write_marks
 from pyovn.vswitch.conntrack.key import Inner, Key, key_of, quoted, reversed_key
+from pyovn.vswitch.conntrack.prediction import advance_usual, tcp_layout
 from pyovn.vswitch.conntrack.validation import NO_SEGMENT, Segment, addresses_at, is_intact, new_segment, read_segment
 from pyovn.vswitch.datapath.actions import Ct
 from pyovn.vswitch.datapath.ebpf.program import stages
@@ -78,9 +79,12 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
         connection, earlier = find(tracker, key, now), 0
     if connection is not None:
         is_reply = key != connection.original
-        outcome = (
-            REOPENS if is_reply and how.force and how.commit else 0 if earlier else advance(tracker, connection, is_reply, segment, now)
-        )
+        if is_reply and how.force and how.commit:
+            outcome = REOPENS
+        elif earlier or (segment is not NO_SEGMENT and _advance_usual(tracker, packet, connection, is_reply, now)):
+            outcome = 0
+        else:
+            outcome = advance(tracker, connection, is_reply, segment, now)
         visits.is_unique |= bool(outcome & (REJECTS | REOPENS))
         if outcome & REJECTS:
             _set_invalid(flow, how.zone)
@@ -95,6 +99,13 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
             return
         remove(tracker, connection)
     _track_new(tracker, packet, key, segment, how, now=now, visits=visits)
+
+
+def _advance_usual(tracker: Conntrack, packet: Packet, connection: CtEntry, is_reply: bool, now: float) -> bool:
+    """Try header prediction for a valid TCP segment. It does not apply if the packet has IP options or extension headers."""
+    frame, (l3, l4, _) = packet.as_written
+    layout = tcp_layout(l3, packet.flow[slot.ETH_TYPE] == ETH_IPV4)
+    return l4 == layout.l4 and advance_usual(tracker, [(connection, is_reply, 0)], layout, frame, now)
 
 
 def _validated(packet: Packet, protocol: int, *, is_known: bool) -> Segment | None:

@@ -28,6 +28,7 @@ _TIMESTAMPS, _read_first_options = (TIMESTAMPS,), Struct(f">{HEADER}xI").unpack_
 _SIZES = tuple(offset >> 4 << 2 for offset in range(256))
 _match_usual_syn = re.compile(rb"\x02\x04..\x04\x02\x08\x0a.{8}\x01\x03\x03.", re.DOTALL).fullmatch
 """Matches the usual TCP options of a SYN from Linux: MSS, SACK permitted, timestamps and window scale."""
+_USUAL_SYN = HAS_OPTIONS | SELECTS | SCALES
 _read_header: Callable[[bytes, int], tuple[int, int, int, int, int]] = Struct(">4xIIBBH").unpack_from
 
 
@@ -39,8 +40,13 @@ def read_segment(segment: Segment, frame: bytes, l4: int, end: int) -> Segment |
     size = _SIZES[offset]
     length = end - l4 - size + _COUNTED[flags]
     segment.end = sequence + length & NUMBERS if length else sequence
-    if size == WITH_TIMESTAMPS and _read_first_options(frame, l4) == _TIMESTAMPS:
+    if size == HEADER:
+        segment.options = 0
+    elif size == WITH_TIMESTAMPS and _read_first_options(frame, l4) == _TIMESTAMPS:
         segment.options = HAS_OPTIONS
+    elif _match_usual_syn(frame, l4 + HEADER, l4 + size):
+        scale = frame[l4 + size - 1]
+        segment.options = _USUAL_SYN | (scale if scale < MAX_SCALE else MAX_SCALE)
     else:
         _read_options(segment, frame[l4 : l4 + size], size)
     kind = segment.kind = _KINDS[flags]
@@ -48,10 +54,7 @@ def read_segment(segment: Segment, frame: bytes, l4: int, end: int) -> Segment |
 
 
 def _read_options(segment: Segment, header: bytes, size: int) -> None:
-    segment.options = HAS_OPTIONS if size > HEADER else 0
-    if _match_usual_syn(header, HEADER):
-        segment.options |= SELECTS | SCALES | min(header[-1], MAX_SCALE)
-        return
+    segment.options = HAS_OPTIONS
     at = HEADER
     while at < size:
         at = tcp.read_option(segment, header, at, size)

@@ -10,6 +10,7 @@ from pyovn.vswitch.conntrack import table as conntrack
 from pyovn.vswitch.conntrack.entry import Conntrack, connections
 from pyovn.vswitch.conntrack.table import ESTABLISHED, INVALID
 from pyovn.vswitch.datapath.actions import Ct
+from pyovn.vswitch.datapath.ebpf.program.stages import Stage
 from tests.vswitch.conntrack.frames import tcp
 
 FIN, SYN, RST, ACK = 1, 2, 4, 16
@@ -54,6 +55,14 @@ def test_segments_outside_the_window_are_invalid_only_with_sequence_checking(fam
     assert ct_state_of(tracker, tcp(family, 2, 1, BACK, ACK, seq=THEIRS + 1, ack=NEXT)) & ESTABLISHED
     assert [each.expires for each in connections(tracker)] == [432000]
     assert ct_state_of(connected(family), wrong) & ESTABLISHED
+
+
+def test_ip_options_are_not_read_as_the_tcp_header() -> None:
+    """The options look like a FIN with the expected numbers, and precede a plain ACK."""
+    tracker = connected(4)
+    fin, ack = (tcp(4, 1, 2, PORTS, flags, seq=NEXT, ack=THEIRS + 1) for flags in (FIN | ACK, ACK))
+    assert ct_state_of(tracker, ack[:14] + b"\x4a\0\0\x3c" + ack[18:34] + fin[34:] + ack[34:]) & ESTABLISHED
+    assert [each.state for each in connections(tracker)] == [Stage.TCP_ESTABLISHED]
 
 
 def test_sequence_checking_accepts_an_ack_slightly_ahead_of_the_data() -> None:

@@ -212,8 +212,11 @@ def enter(dp: DatapathState, point: RecircPoint, packet: Packet, now: float, dep
 
 def execute(dp: DatapathState, packet: Packet, actions: Sequence[DpAction], now: float, depth: int = 0) -> None:
     """Execute the actions of a megaflow, stopping if one drops the packet."""
+    last = actions[-1] if actions else None
     for action in actions:
-        if not _EXECUTE[type(action)](dp, packet, action, now, depth):
+        if action is last and type(action) is Output and not packet.reassembled:
+            _output(dp, packet, action, now, depth, is_last=True)
+        elif not _EXECUTE[type(action)](dp, packet, action, now, depth):
             return
 
 
@@ -225,8 +228,9 @@ def _set_fields(dp: DatapathState, packet: Packet, action: SetFields, now: float
     return True
 
 
-def _output(dp: DatapathState, packet: Packet, action: Output, now: float, depth: int) -> bool:
-    port, frame, offload = action.port, packet.frame, packet.offload
+def _output(dp: DatapathState, packet: Packet, action: Output, now: float, depth: int, *, is_last: bool = False) -> bool:
+    port = action.port
+    frame, offload = packet.outgoing() if is_last else (packet.frame, packet.offload)
     if dp.trail is not None:
         dp.trail.sent = frame
     if action.max_len or packet.reassembled or (offload is not None and packet.flow[slot.ETH_TYPE] in MPLS_TYPES):
