@@ -54,14 +54,14 @@ class Resolution:
         self.found: list[tuple[Bits, list[Box], tuple[tuple[Bits, str], ...]]] = []
         """The resolved packets, as tuples of the next hop's MAC address, the packets, and the assumptions that were needed."""
         self.request = _request(asker, target)
-        self.walk = SetWalk(context, [self.request], self._port)
+        self.walk = SetWalk(context, [self.request], self._is_answered)
         """The walk through the logical flows of the ARP or ND request, or of the last reply."""
         self._take_replies((), is_watched=False)
         for received, assumed in self._owners(self.walk.delivered) if self.left or context.watched else ():
             is_watched = context.network.port_number.names[number_at(received.fields[OUTPORT], 0)] in (context.watched or ())
             received.boxes = received.boxes if is_watched and not assumed else subtract(received.boxes, subtract(received.boxes, self.left))
             if received.boxes:
-                self.walk = SetWalk(context.turned(), [self._reply(received)], self._port)
+                self.walk = SetWalk(context.turned(), [self._reply(received)], self._is_answered)
                 self._take_replies(assumed, is_watched=is_watched)
 
     def packets(self, waiting: PacketSet) -> Iterator[PacketSet]:
@@ -71,6 +71,13 @@ class Resolution:
             ready.fields[slot.ETH_DST] = mac
             ready.assumed += assumed
             yield ready
+
+    def _is_answered(self, packets: PacketSet) -> bool:
+        """Whether packets are replies at the requesting port.
+
+        A request that returns to this port from the physical network goes on into the router, which may answer it on another host.
+        """
+        return packets.fields[OUTPORT] == self._port and _is_reply(packets)
 
     def _take_replies(self, assumed: tuple[tuple[Bits, str], ...], *, is_watched: bool) -> None:
         """Record the ARP or ND replies that have reached the requesting port.

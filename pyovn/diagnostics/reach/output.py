@@ -202,7 +202,7 @@ def _leave(walk: SetWalk, packets: PacketSet) -> None:
     port = network.port_at(outport) if isinstance(outport, int) else None
     if port is not None and port.kind == "localnet":
         _to_physical(walk, packets, port)
-    if not isinstance(outport, int) or (port is not None and (port.kind not in PAIRED or outport == walk.exit_port)):
+    if not isinstance(outport, int) or (port is not None and (port.kind not in PAIRED or walk.exits(packets))):
         walk.delivered += [packets] if packets.boxes else []
     elif port is None or (peer := network.peer(port)) is None:
         walk.lost.append(packets)

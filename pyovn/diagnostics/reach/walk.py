@@ -20,7 +20,7 @@ from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party
 from pyovn.diagnostics.reach.space import Box, Divided, is_to_itself, tidy
-from pyovn.diagnostics.reach.values import HOST, Bits, cases, cut, number_at
+from pyovn.diagnostics.reach.values import HOST, cases, cut, number_at
 from pyovn.diagnostics.trace.network import Row
 from pyovn.logical.actions.environment import Action
 from pyovn.logical.sets import Range
@@ -80,7 +80,8 @@ def effect(*kinds: type) -> Callable[[Effect], Effect]:
 
 
 class SetWalk:
-    """Follows packet sets until all are delivered or lost. Packets for `exit_port` are delivered even if a router is behind it.
+    """Follows packet sets until all are delivered or lost. Packets that `exits` accepts are delivered even if a router is
+    behind their output port.
 
     Sets wait in a priority queue, ordered by hop count and table. A set's position only increases, so all sets that can be merged in a
     table have arrived before the table is visited. The hop limit ends forwarding loops.
@@ -89,8 +90,8 @@ class SetWalk:
     follows_physical_networks = True
     """Whether packets that leave by a localnet port are followed when they enter again."""
 
-    def __init__(self, context: WalkContext, sets: Iterable[PacketSet], exit_port: Bits = 0) -> None:
-        self.context, self.network, self.exit_port = context, context.network, exit_port
+    def __init__(self, context: WalkContext, sets: Iterable[PacketSet], exits: Callable[[PacketSet], bool] = lambda _: False) -> None:
+        self.context, self.network, self.exits = context, context.network, exits
         self.delivered: list[PacketSet] = []
         """The packets that have left the network, through the port in their `outport`."""
         self.lost: list[PacketSet] = []

@@ -299,3 +299,12 @@ def test_check_option_allows_removing_the_standby_gateway_but_not_the_active_one
 def test_answer_says_that_an_external_sender_uses_the_floating_ip(lab):
     change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3")
     assert lab.must("node1", "pyovn why 172.16.0.1 10.0.1.3 tcp/80").startswith("yes: 172.16.0.1 reaches 10.0.1.3 at 172.16.0.22\n")
+
+
+def test_vm_with_a_distributed_floating_ip_reaches_a_forwarded_port_of_its_own_router(lab):
+    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3 c 02:00:00:00:09:02")
+    change(lab, "lb-add forward 172.16.0.23:8080 10.0.1.2:80 -- lr-lb-add r1 forward")
+    # Ask before the first connection, which creates a MAC binding for the VIP.
+    assert lab.sh("node1", "pyovn why --no-preview c 172.16.0.23 tcp/8080").status == 0
+    assert lab.sh("node1", "echo never c 172.16.0.23 tcp/8080 | pyovn check -").status == 1
+    assert verdicts(lab, "c", "172.16.0.23", 8080) == (True, True, True)
