@@ -16,18 +16,18 @@ from pyovn.diagnostics.reach import exchange, headers
 from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, mac_in
 from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flows import TableId
-from pyovn.diagnostics.reach.headers import DESTINATION, ETH_DST, ETH_SRC, IP_DST, IP_SRC
+from pyovn.diagnostics.reach.headers import DESTINATION, DIMENSIONS, ETH_DST, ETH_SRC, IP_DST, IP_SRC
 from pyovn.diagnostics.reach.matches import match_predicate
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.reach.output import on_wire
 from pyovn.diagnostics.reach.outside import physical_ports, routed_to
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.parties import Party, PartyMember
-from pyovn.diagnostics.reach.physical import floating_macs
+from pyovn.diagnostics.reach.physical import distributed_addresses, is_foreign
 from pyovn.diagnostics.reach.ranges import NOTHING, RangeSet, Undecidable, exactly
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, Divided, divide, subtract, tidy
-from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, having, is_chosen, within
-from pyovn.diagnostics.reach.walk import SetWalk, WalkContext
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, having, is_chosen, number_at, within
+from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, merged
 from pyovn.diagnostics.trace.network import LogicalPort, Row
 from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
@@ -71,6 +71,8 @@ class Watch(NamedTuple):
     """A packet that was originally sent to one of these addresses is treated as delivered at any port."""
     relays: Collection[str] = ()
     """Ports to which logical switches divert packets that are addressed to other ports."""
+    through_external_routers: bool = True
+    """Whether to follow the packets that an external router may send back in."""
 
 
 class ForgedWalk(SetWalk):
@@ -171,6 +173,39 @@ def _as_fragment(packets: PacketSet, *, is_later: bool) -> PacketSet:
     return seen
 
 
+def _with_symbolic_sources(packets: PacketSet) -> PacketSet:
+    """Move the source addresses that routers have set into extra dimensions, so that the packets of all routers merge into one set."""
+    extra = []
+    for field, (value, anything) in headers.REWRITTEN[packets.ipv6].items():
+        source = packets.fields[field]
+        extra.append(exactly([source]) if isinstance(source, int) else None if source == value else anything)
+        packets.fields[field] = value if isinstance(source, int) else source
+    packets.boxes = [
+        (*box[:DIMENSIONS], *(box[at] if values is None else values for at, values in enumerate(extra, DIMENSIONS)))
+        for box in packets.boxes
+    ]
+    return packets
+
+
+def _as_sent(packets: PacketSet) -> PacketSet:
+    """The packets without the extra dimensions of `_with_symbolic_sources`."""
+    return packets if len(packets.boxes[0]) == DIMENSIONS else packets.copy(tidy([box[:DIMENSIONS] for box in packets.boxes]))
+
+
+def standing_for(packets: PacketSet, boxes: Collection[Box]) -> Collection[Box]:
+    """The original packets that `boxes` stand for, if they have become the same as `packets`.
+
+    An external router may send a packet to any router, which may change its source and send it out again. The chains of routers are too
+    many to list for each original packet. So after an external router, one packet stands for all that differ from it only in the
+    addresses that have been overwritten. The destination IP address is not among them, because it also names the target.
+    """
+    if packets.doubt != OUTSIDE_ROUTER:
+        return boxes
+    free = {ETH_SRC: headers.ANY_MAC, ETH_DST: headers.ANY_MAC}
+    free |= {} if packets.source == headers.SOURCE[packets.ipv6] else {IP_SRC: headers.ANY_ADDRESS[packets.ipv6]}
+    return dict.fromkeys(tuple(free.get(at, values) for at, values in enumerate(box)) for box in boxes).keys()
+
+
 class Attack:
     """Follows the packets of spoofing senders, each of which is an element of the `SENDER` dimension. Raises `Undecidable`."""
 
@@ -192,9 +227,9 @@ class Attack:
         sets = list(self._sent(packets))
         while sets:
             walk = ForgedWalk(context, sets, watch, limit)
-            self.delivered += walk.delivered
-            self.reflected += walk.reflected
-            sets = [again for each in walk.delivered for again in self._returning(each)]
+            self.delivered += map(_as_sent, walk.delivered)
+            self.reflected += (_as_sent(each) for each in walk.reflected if each.boxes)
+            sets = list(self._new([again for each in walk.delivered for again in self._returning(each)]))
 
     def meets(self, flows: dict[tuple[str, TableId], set[str]]) -> bool:
         """Whether any packet has reached one of the logical tables in `flows`, which is keyed by (datapath, table)."""
@@ -242,19 +277,35 @@ class Attack:
         port = self.network.port_at(outport) if isinstance(outport, int) else None
         if port is None or port.kind != "localnet":
             return
-        # Stop if the same packets have entered this segment before: another round with a lower TTL finds nothing new.
-        key = self.network.segment(port), *packets.fields[: slot.NW_TTL], *packets.fields[slot.NW_TTL + 1 : slot.REG0], packets.doubt
-        boxes = subtract(packets.boxes, self._returned.setdefault(key, []))
-        self._returned[key] += boxes
-        for other in (each for ports in physical_ports(self.network).values() for each in ports if boxes):
-            if other.kind == "localnet" and self.network.segment(other) == self.network.segment(port):
+        boxes = packets.boxes
+        for other in (each for ports in physical_ports(self.network).values() for each in ports):
+            is_beside = other.kind == "localnet" and self.network.segment(other) == self.network.segment(port)
+            if is_beside and not is_foreign(self.network, other, packets.fields[slot.ETH_DST]):
                 yield self._entering(packets, other, boxes)
             routable = routed_to(self.network, other.datapath, self.watch.ipv6) & self.watch.destinations
-            routed = within(packets.destination, routable.ranges(), boxes)[0] if other is not port else []
+            routed = (
+                within(packets.destination, routable.ranges(), boxes)[0]
+                if other is not port and self.watch.through_external_routers
+                else []
+            )
             for mac in self._listeners(other.datapath) if routed else ():
                 again = self._entering(packets, other, routed)
                 again.fields[slot.ETH_SRC], again.fields[slot.ETH_DST], again.doubt = UNKNOWN_MAC, mac, OUTSIDE_ROUTER
                 yield again
+
+    def _new(self, returning: list[PacketSet]) -> Iterator[PacketSet]:
+        """The packets that have not yet entered by the same port with the same headers, and with as little doubt.
+
+        Another round with a lower TTL finds nothing new, so the packets with the highest TTL go first.
+        """
+        sets = returning if self.context.tracing else merged(list(map(_with_symbolic_sources, returning)))
+        for packets in sorted(sets, key=lambda each: (bool(each.doubt), -number_at(each.fields[slot.NW_TTL], 255))):
+            state = *packets.fields[: slot.NW_TTL], *packets.fields[slot.NW_TTL + 1 :]
+            same, sure = (self._returned.setdefault((state, doubt), []) for doubt in (packets.doubt, ""))
+            known = standing_for(packets, same + sure if packets.doubt else sure)
+            if boxes := tidy(subtract(packets.boxes, known)):
+                same += boxes
+                yield packets.copy(boxes)
 
     def _entering(self, packets: PacketSet, port: LogicalPort, boxes: list[Box]) -> PacketSet:
         entered = entering(self.network.datapath(port.datapath), self.network.port_number(port.name), self.network.host_of(port), boxes)
@@ -267,4 +318,5 @@ class Attack:
         network = self.network
         macs = {own.mac for _, own in network.routers(switch)}
         macs |= {mac_in(port.addresses) for port in network.ports(switch) if port.name in self.watch.ports and port.kind not in PAIRED}
-        return sorted(macs | {mac for first, last in floating_macs(network) for mac in range(first, last + 1)})
+        routers = {port.datapath for port, _ in network.routers(switch)}
+        return sorted(macs | {outer.mac for router in routers for _, outer in distributed_addresses(network, router)})

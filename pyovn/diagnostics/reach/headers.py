@@ -18,6 +18,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, SCTP, TCP, UDP
 
 ETH_SRC, ETH_DST, VLAN, IP_SRC, IP_DST, LABEL, TOS, TTL, TCP_FLAGS, FRAGMENT, VALIDITY = range(PORT + 1, PORT + 12)
+DIMENSIONS = VALIDITY + 1
 
 FIRST, LATER, REASSEMBLES = slot.FRAG_ANY, slot.FRAG_ANY | slot.FRAG_LATER, 4
 """Elements of `FRAGMENT`. `REASSEMBLES` is added for a datapath whose conntrack reassembles, as Linux's does."""
@@ -50,6 +51,16 @@ _CHOSEN = {
     slot.NW_TTL: BitSource(TTL, 8), slot.TP_SRC: BitSource(SOURCE_PORT, 16), slot.TP_DST: BitSource(PORT, 16),
     slot.TCP_FLAGS: BitSource(TCP_FLAGS, 12),
 }  # fmt: skip
+REWRITTEN = {
+    ipv6: {
+        slot.ETH_SRC: (bits_of(WideSource(DIMENSIONS, 48)), ANY_MAC),
+        slot.IPV6_SRC if ipv6 else slot.NW_SRC: (bits_of(WideSource(DIMENSIONS + 1, 128 if ipv6 else 32)), ANY_ADDRESS[ipv6]),
+    }
+    for ipv6 in (False, True)
+}
+"""Packets that return from a physical network have two more dimensions, for the source addresses that routers have given them. This
+maps each of the two fields to the symbolic value and the full set of its dimension.
+"""
 
 
 def choose_freely(fields: list[Bits], *, ipv6: bool) -> None:

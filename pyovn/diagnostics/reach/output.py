@@ -177,7 +177,10 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
 
 def _lose(walk: SetWalk, packets: PacketSet, boxes: list[Box]) -> None:
     """Remove some packets from a set, and record them as lost."""
-    if boxes:
+    if boxes and boxes is packets.boxes:
+        walk.lost.append(packets.copy())
+        packets.boxes = []
+    elif boxes:
         walk.lost.append(packets.copy(tidy(boxes)))
         packets.boxes = subtract(packets.boxes, walk.lost[-1].boxes)
 

@@ -26,7 +26,7 @@ from pyovn.diagnostics.reach.space import Box, divide, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, Bits, cases, cut, within
 from pyovn.diagnostics.reach.walk import MULTICAST_BIT, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
-from pyovn.logical.sets import Range, merge
+from pyovn.logical.sets import Range, contains, merge
 from pyovn.packet import slot
 from pyovn.schemas.nb_settings import GlobalOptions, SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
@@ -117,6 +117,21 @@ def _attachment(network: ReadNetwork, localnet: LogicalPort) -> Attachment:
     macs = {address.mac for address in addresses} | {mac_in((entry,)) for port in ports for entry in port.addresses}
     ips = {ipv6: merge((each.ip, each.ip) for each in addresses if each.ipv6 == ipv6) for ipv6 in (False, True)}
     return Attachment(localnet, merge((mac, mac) for mac in macs - {UNKNOWN_MAC}), ips, bool(routers))
+
+
+def is_foreign(network: ReadNetwork, localnet: LogicalPort, mac: Bits) -> bool:
+    """Whether a switch drops the frames for `mac` that enter by `localnet`: the address belongs to an external machine or only to other
+    switches of the segment, and no port takes unknown addresses.
+    """
+    if not isinstance(mac, int) or _floods(network, localnet):
+        return False
+    owners = [each.localnet for each in attachments(network, network.segment(localnet)) if contains(each.macs, mac)]
+    return localnet not in owners and (bool(owners) or mac == UNKNOWN_MAC)
+
+
+@remembered
+def _floods(network: ReadNetwork, localnet: LogicalPort) -> bool:
+    return any("unknown" in port.addresses for port in network.ports(localnet.datapath) if port is not localnet)
 
 
 @remembered

@@ -8,8 +8,10 @@ from functools import lru_cache
 
 from pyovn.logical.sets import Range, merge
 
-SHORT = 400
-"""The result of a set operation is cached if the two sets together have fewer range bounds than this."""
+SHORT = 700
+"""The result of a set operation is cached if the two sets together have fewer range bounds than this.
+The set of unicast MAC addresses has 256.
+"""
 MAX_SCATTER = 12
 """The maximum number of wildcard bits above a mask's lowest set bit. Each doubles the number of ranges."""
 

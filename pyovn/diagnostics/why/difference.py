@@ -141,7 +141,9 @@ class Comparison:
         """
         both = [frozenset().union(*(task[at][side] for task in tasks)) for at in range(2)]
         senders, targets = (frozenset(end for end in ends if end.port) | (BEYOND if INTERNET in ends else frozenset()) for ends in both)
-        return list(arrivals(self._networks[side], senders, targets, ExposureTerms(ALL, max_steps=max_steps))) if all(both) else []
+        # A path through an external router consists of a path to the outside and one from there. If both are compared, skip the whole.
+        terms = ExposureTerms(ALL, max_steps=max_steps, through_external_routers=not senders & targets >= BEYOND)
+        return list(arrivals(self._networks[side], senders, targets, terms)) if all(both) else []
 
     def _tasks(self) -> Iterator[Task]:
         """The pairs of endpoints that the change may affect, in batches, in the order of their likely importance.

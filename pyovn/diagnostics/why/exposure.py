@@ -39,6 +39,8 @@ class ExposureTerms(NamedTuple):
     well_behaved: bool = False
     """Whether senders use only their own addresses, and open connections as unprivileged processes do."""
     max_steps: int = MAX_STEPS
+    through_external_routers: bool = True
+    """Whether to follow the packets that an external router may send back in."""
 
 
 class Arrival(NamedTuple):
@@ -84,7 +86,8 @@ def _attack(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expos
     # Send to all L4 ports, because a load balancer may translate another port to one that the expectation names.
     packets = divide(headers.all_packets(ipv6=ipv6), PROTOCOL, sum(protocols_of(box, ipv6=ipv6) for box in _by_protocol(terms.traffic)))[0]
     packets = headers.well_behaved(packets, ipv6=ipv6) if terms.well_behaved else packets
-    return Attack(network, spoofers, watch_of(network, targets, ipv6), packets, max_steps=terms.max_steps) if spoofers else None
+    watch = watch_of(network, targets, ipv6)._replace(through_external_routers=terms.through_external_routers)
+    return Attack(network, spoofers, watch, packets, max_steps=terms.max_steps) if spoofers else None
 
 
 def _by_protocol(traffic: tuple[Box, ...]) -> list[Box]:

@@ -8,15 +8,17 @@ source is spoofed.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import reduce
+from operator import or_
 
 from pyovn.diagnostics.reach import headers
 from pyovn.diagnostics.reach.addresses import PortAddress
-from pyovn.diagnostics.reach.forging import Spoofer
+from pyovn.diagnostics.reach.forging import Spoofer, standing_for
 from pyovn.diagnostics.reach.headers import ANY_ADDRESS, ANY_MAC, ETH_SRC, IP_DST, IP_SRC
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.outside import PUBLIC, physical_ports, subnets
-from pyovn.diagnostics.reach.ranges import RangeSet, exactly
+from pyovn.diagnostics.reach.ranges import NOTHING, RangeSet, exactly
 from pyovn.diagnostics.reach.space import PORT, SENDER, TARGET, Box, divide, members, spread, subtract, tidy
 from pyovn.diagnostics.reach.traffic import ANY_PORT, is_ping
 from pyovn.diagnostics.reach.values import OUTPORT, is_chosen, number_at
@@ -33,14 +35,33 @@ def only_in(some: Iterable[Arrival], others: Iterable[Arrival], reported: list[B
     theirs: dict[tuple[str, bool], list[Arrival]] = {}
     for each in others:
         theirs.setdefault((each.target.key, each.packets.ipv6), []).append(each)
+    index = {key: _Rivals(arrived) for key, arrived in theirs.items()}
     for each in some:
-        rivals = [other for other in theirs.get((each.target.key, each.packets.ipv6), ()) if each.doubt or not other.doubt]
-        known = {box for other in rivals for box in _as_sent_by(each, other)}
-        boxes = subtract([box for box in each.packets.boxes if box not in known], known)
+        boxes = index.get((each.target.key, each.packets.ipv6), _Rivals([])).lack(each)
         boxes = subtract(boxes, _widened(each, reported)) if boxes else []
         boxes = divide(boxes, IP_DST, PUBLIC[each.packets.ipv6])[1] if _is_also_internet(each) else boxes
         boxes = _genuine(each, boxes) if is_loss else boxes
         yield from [each._replace(packets=each.packets.copy(tidy(boxes)))] if boxes else []
+
+
+class _Rivals:
+    """The arrivals at one target on the other side of the change."""
+
+    def __init__(self, arrived: list[Arrival]) -> None:
+        self._arrived = arrived
+        self._known: dict[tuple[bool, int], set[Box]] = {}
+
+    def lack(self, own: Arrival) -> list[Box]:
+        """The packets of `own` that are not among these arrivals, or are less certain there."""
+        key = bool(own.doubt), spread(own.packets.boxes, SENDER)
+        if key not in self._known:
+            rivals = (other for other in self._arrived if own.doubt or not other.doubt)
+            self._known[key] = {box for other in rivals for box in _as_sent_by(own, other) if box[SENDER] & key[1]}
+        boxes = [box for box in own.packets.boxes if box not in self._known[key]]
+        # Most rivals have other destinations. Leave them out first, because `subtract` compares every pair of boxes.
+        destinations = reduce(or_, (box[IP_DST] for box in boxes), NOTHING)
+        near = [box for box in self._known[key] if box[IP_DST] & destinations] if boxes else []
+        return subtract(boxes, standing_for(own.packets, near))
 
 
 def _is_also_internet(arrival: Arrival) -> bool:

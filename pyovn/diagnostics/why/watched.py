@@ -141,8 +141,7 @@ def _next_hops(network: ReadNetwork, ipv6: bool) -> RangeSet:
 def _diverts(network: ReadNetwork) -> bool:
     """Whether the network has features that divert packets in ways that this module does not analyze."""
     nb = network.northbound
-    is_template = any("^" in text for row in nb.where("Load_Balancer") for pair in row["vips"].items() for text in pair)
-    return is_template or bool(_has_port_mirrors(network) or nb.where("Forwarding_Group") or nb.where("Network_Function"))
+    return bool(_has_port_mirrors(network) or nb.where("Forwarding_Group") or nb.where("Network_Function"))
 
 
 def _has_port_mirrors(network: ReadNetwork) -> bool:

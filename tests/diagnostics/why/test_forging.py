@@ -7,6 +7,7 @@ from itertools import permutations
 
 import pytest
 
+from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER
 from pyovn.diagnostics.reach.ranges import RangeSet
 from pyovn.diagnostics.reach.space import SENDER, members
 from pyovn.diagnostics.reach.traffic import ALL
@@ -96,3 +97,39 @@ def test_link_local_address_is_reachable_through_a_router():
     lab.nbctl("--wait=sb", "acl-add", "b", "to-lport", "2", 'inport == "b-r1" && ip6.dst == fe80::/10', "allow")
     result = check(read(lab), parse_expectations("", "never b2 b1")[0], True)
     assert result.result == "failed" and "ip6.dst == fe80::aff:fe00:202" in result.example.packet
+
+
+@pytest.fixture(scope="module")
+def tenants():
+    """Four gateway routers with SNAT, each with one VM and its own switch on the same physical network. `v1` has a floating IP."""
+    lab, commands = load("hosts: 1"), []
+    for n in range(1, 5):
+        commands += [
+            f"lr-add r{n} -- set Logical_Router r{n} options:chassis=node1 -- ls-add s{n} -- ls-add e{n}",
+            f"lrp-add r{n} in{n} 02:00:00:00:01:0{n} 10.0.{n}.1/24 -- lsp-add-router-port s{n} s{n}-r in{n}",
+            f"lrp-add r{n} out{n} 02:00:00:00:02:0{n} 172.16.0.1{n}/24 -- lsp-add-router-port e{n} e{n}-r out{n}",
+            f"lsp-add-localnet-port e{n} wire{n} outside -- lr-route-add r{n} 0.0.0.0/0 172.16.0.1",
+            f"lr-nat-add r{n} snat 172.16.0.1{n} 10.0.{n}.0/24",
+            # Packets to any address may reach a VM with `unknown` addresses, so all of them are followed.
+            f"lsp-add s{n} v{n} -- lsp-set-addresses v{n} '02:00:00:00:03:0{n} 10.0.{n}.2' unknown",
+        ]
+    commands += [
+        "lr-nat-add r1 dnat_and_snat 8.8.8.8 10.0.1.2",
+        """acl-add s1 to-lport 1 'outport == "v1" && ip' drop""",
+        "acl-add s1 to-lport 2 'ip4.src == 172.16.0.13 && tcp.dst == 22' allow",
+        "lsp-set-port-security v3 '02:00:00:00:03:03 10.0.3.2'",
+    ]
+    lab.must("node1", f"ovn-nbctl --wait=hv {' -- '.join(commands)}")
+    return lab
+
+
+def test_chains_of_routers_on_a_provider_network_take_few_steps(tenants):
+    network = read(tenants)
+    assert check(network, parse_expectations("", "never internet v1 tcp/80")[0], False).result == "ok"
+    assert network.steps < 50_000
+
+
+def test_path_through_an_external_router_with_a_translated_source_is_unclear(tenants):
+    result = check(read(tenants), parse_expectations("", "never v3 v1 tcp/22")[0], False)
+    assert (result.result, result.error) == ("unclear", OUTSIDE_ROUTER)
+    assert "ip4.src == 10.0.3.2 && ip4.dst == 8.8.8.8" in result.example.packet and "r3" in str(result.example.way)
