@@ -12,11 +12,9 @@ from pyovn.diagnostics.reach.hosts import behind, is_compiled
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.ranges import Undecidable
-from pyovn.diagnostics.reach.space import SOURCE_PORT, Box, subtract
-from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NO_PORT
+from pyovn.diagnostics.reach.space import Box, subtract
 from pyovn.diagnostics.why.answer import traffic_of
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
-from pyovn.diagnostics.why.entry import node_ports
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_group, grouped
 from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_families
@@ -126,14 +124,8 @@ def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], o
         return found
     only_ipv4, only_ipv6 = single_families(network, parts)
     limits = (SAMPLED,) if any(INTERNET in group.get(OUTSIDE, ()) for group in groups) else ()
-    skipped = (NODE_PORTS,) if any(part.missing for part in parts) else ()
+    skipped = (NODE_PORTS,) if any(part.fails_from_node_ports for part in parts) else ()
     return replace(found, not_examined=(*limits, *skipped), only_ipv4=only_ipv4, only_ipv6=only_ipv6)
-
-
-def lacking(network: ReadNetwork, part: Reachability) -> list[Box]:
-    """The missing packets that make a `must` line fail. Excludes packets that are missing only if their source port is a NodePort."""
-    # The first test avoids reading all load balancers in the usual case.
-    return [box for box in part.missing if box[SOURCE_PORT] & (NO_PORT | 1 << CLIENT_PORT) or box[SOURCE_PORT] & ~node_ports(network)]
 
 
 def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> CheckResult:
@@ -164,7 +156,7 @@ def _outdated(network: ReadNetwork, expected: Expectation) -> str:
     late, groups = behind(network), groups_of(network, expected)
     if late and expected.must:
         terms = SurveyTerms(expected.traffic, absent=late)
-        late = late if any(lacking(network, part) for part in survey(network, groups[0], groups[1], terms)) else frozenset()
+        late = late if any(part.missing for part in survey(network, groups[0], groups[1], terms)) else frozenset()
     elif late and OUTSIDE not in groups[0] | groups[1]:
         late &= {network.host_of(end.port) for group in groups for end in ends_in(group) if end.port}
     return not_following(network, late) if late else ""
@@ -177,7 +169,7 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
     """
     doubts = {part: undecided(network, part) for part in parts}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
-    wrong = {part: subtract(lacking(network, part), unknown[part]) if expected.must else part.arrives for part in parts}
+    wrong = {part: subtract(part.missing, unknown[part]) if expected.must else part.arrives for part in parts}
     failing = [part for part in parts if wrong[part]]
     if failing:
         example = explained(network, failing[0], min(wrong[failing[0]]), on_hosts=on_hosts)

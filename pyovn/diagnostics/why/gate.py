@@ -13,7 +13,7 @@ from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.diagnostics.reach.space import is_to_itself, subtract
 from pyovn.diagnostics.trace.network import Row
 from pyovn.diagnostics.why.dependencies import Dependency
-from pyovn.diagnostics.why.expectations import OK, UNCLEAR, CheckResult, Expectation, check, groups_of, lacking
+from pyovn.diagnostics.why.expectations import OK, UNCLEAR, CheckResult, Expectation, check, groups_of
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import EndSet, ends_in
 from pyovn.diagnostics.why.preview import Preview
@@ -54,7 +54,7 @@ class Gate:
         """Whether an expectation that fails both before and after the change is violated by additional packets after it."""
         sides = self._after, self._before
         if expected.must:
-            new, old = ([box for part in _parts(network, expected) for box in lacking(network, part)] for network in sides)
+            new, old = ([box for part in _parts(network, expected) for box in part.missing] for network in sides)
             return not all(map(is_to_itself, subtract(new, old)))
         terms = ExposureTerms(expected.traffic, self._well_behaved)
         try:

@@ -12,13 +12,13 @@ from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, ReadNetwork
 from pyovn.diagnostics.reach.output import owned
 from pyovn.diagnostics.reach.parties import Party, PartyMember
 from pyovn.diagnostics.reach.passage import Passage
-from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, divide, is_to_itself, subtract, tidy
-from pyovn.diagnostics.reach.traffic import as_traffic
+from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, SOURCE_PORT, TARGET, Box, divide, is_to_itself, subtract, tidy
+from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NO_PORT, as_traffic
 from pyovn.diagnostics.reach.values import OUTPORT, cases
 from pyovn.diagnostics.reach.walk import Visits, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.endpoints import End, check_sender, member_of
-from pyovn.diagnostics.why.entry import aliases, entry_of, is_inside_address, seen_from_outside
+from pyovn.diagnostics.why.entry import aliases, entry_of, is_inside_address, node_ports, seen_from_outside
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, EndSet, ends_in
 from pyovn.diagnostics.why.question import PacketKind
 from pyovn.logical.lexer import quote
@@ -57,6 +57,7 @@ class Reachability:
     """The traffic from some endpoints to others, between any of their addresses. Its packet sets may overlap."""
 
     def __init__(self, network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> None:
+        self._network = network
         self.senders, self.targets = _numbered(network, senders), _numbered(network, targets)
         self.asked = [(_elements(network, senders), _elements(network, targets), *box[PROTOCOL:]) for box in terms.traffic]
         self.passages = list(_passages(network, senders, targets, terms))
@@ -76,9 +77,23 @@ class Reachability:
         return subtract(self.answered, self.at_risk)
 
     @cached_property
-    def missing(self) -> list[Box]:
-        """The requested packets that do not always arrive and get a reply."""
+    def _unreliable(self) -> list[Box]:
         return _real(subtract(self.asked, self.reliable))
+
+    @property
+    def missing(self) -> list[Box]:
+        """The requested packets that do not always arrive and get a reply, unless they fail only if their source port is a NodePort.
+
+        It is not cached, because the load balancers can change without affecting these packets.
+        """
+        # The first test avoids reading all load balancers in the usual case.
+        usual = NO_PORT | 1 << CLIENT_PORT
+        return [box for box in self._unreliable if box[SOURCE_PORT] & usual or box[SOURCE_PORT] & ~node_ports(self._network)]
+
+    @property
+    def fails_from_node_ports(self) -> bool:
+        """Whether `missing` leaves out any packets."""
+        return len(self.missing) < len(self._unreliable)
 
     @cached_property
     def one_way(self) -> list[Box]:
