@@ -16,7 +16,7 @@ from pyovn.cli.why.text import HEADING, MAX_LINES, as_json, as_text, fields_of, 
 from pyovn.core.printable import printable
 from pyovn.core.value import replace
 from pyovn.diagnostics.why.consequences import UNCHANGED, Consequences, FlowChange, consequences
-from pyovn.diagnostics.why.dependencies import Dependency, dependencies
+from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.difference import TrafficChange
 from pyovn.diagnostics.why.expectations import CheckResult, Expectation, parse_expectations
 from pyovn.diagnostics.why.gate import Gate
@@ -95,7 +95,7 @@ def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, not
     known = preview.problems() if trial.preview else None
     if (error := preview.transact(trial.operations)) is not None:
         raise ServerError(error)
-    needs = dependencies(*preview.stores, preview.northbound)
+    needs = preview.dependencies()
     failing = list(Gate(preview, needs, well_behaved=trial.well_behaved).newly_failing(expectations))
     refusal = f"{counted(len(failing), 'line')} of {trial.check} would newly fail; nothing was committed" if failing else ""
     if not trial.preview:

@@ -183,7 +183,7 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
     # Also pass frames without a known owner to the switches with routers, because routers answer for their NAT and load balancer
     # addresses too.
     if is_request:
-        for_routers = [] if not outside or _is_next_hop(network, asked, ipv6=packets.ipv6) else outside
+        for_routers = [] if not outside or _is_external_next_hop(network, asked, ipv6=packets.ipv6) else outside
     else:
         for_routers, outside = within(mac, floating_macs(network), outside) if outside and mac != UNKNOWN_MAC else ([], outside)
     for switch in (each for each in switches if each.has_routers and for_routers):
@@ -198,10 +198,17 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
     return Distribution([(port, boxes) for port, boxes in entering.items() if boxes and port.datapath != own], outside)
 
 
-def _is_next_hop(network: ReadNetwork, address: Bits, *, ipv6: bool) -> bool:
+def _is_external_next_hop(network: ReadNetwork, address: Bits, *, ipv6: bool) -> bool:
+    """Whether an address is the next hop of a route, and no router answers for it as a NAT address or VIP."""
     if not isinstance(address, int):
         return False
-    return bool(network.northbound.where("Logical_Router_Static_Route", "nexthop", text_of(address, ipv6=ipv6), columns=""))
+    northbound, text = network.northbound, text_of(address, ipv6=ipv6)
+    if not northbound.where("Logical_Router_Static_Route", "nexthop", text, columns=""):
+        return False
+    # Look for a VIP in the routers' address sets, which avoids reading all load balancers.
+    return not (
+        northbound.where("NAT", "external_ip", text, columns="") or network.southbound.where("Address_Set", "addresses", text, columns="")
+    )
 
 
 @remembered

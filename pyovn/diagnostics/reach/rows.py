@@ -61,7 +61,7 @@ SOUTHBOUND = {
 
 _REFERENCES = ("_uuid", "datapath", "datapaths", "acls", "ports", "nat")
 """The reference columns by which rows are looked up. Their values must be sent as `["uuid", VALUE]`."""
-_SETS = ("datapaths", "acls", "ports", "nat")
+_SETS = ("addresses", "datapaths", "acls", "ports", "nat")
 MANY = 400
 """After this many look-ups by one column, the whole table is fetched instead."""
 FEW, SHORT_TABLES = 25, ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Logical_DP_Group")

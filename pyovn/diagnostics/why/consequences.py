@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.core.value import Value
-from pyovn.diagnostics.why.dependencies import Dependency, dependencies
+from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.difference import Comparison, FlowText, TrafficChange, flow_difference
 from pyovn.diagnostics.why.preview import Preview
 from pyovn.diagnostics.why.words import in_order, place
@@ -65,7 +65,7 @@ def consequences(preview: Preview, known: set[Problem] | None, max_steps: int | 
         for flow in sorted(some, key=lambda flow: (not flow.is_for_row, flow))
     )
     problems = tuple(NewProblem(each.text, each.remedy) for each in sorted(preview.problems() - known)) if known is not None else ()
-    (traffic, behind), needs = comparison.differences(), tuple(dependencies(*preview.stores, preview.northbound))
+    (traffic, behind), needs = comparison.differences(), tuple(preview.dependencies())
     verdict = CHANGED if traffic or behind else UNKNOWN if needs or comparison.left_out or not unusual else UNCHANGED
     return Consequences(verdict, tuple(listed), problems, traffic, behind, needs, tuple(comparison.left_out))
 

@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
-from typing import Any
 
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, subnets
 from pyovn.diagnostics.reach.ranges import Undecidable
-from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.diagnostics.reach.space import is_to_itself, subtract
-from pyovn.diagnostics.trace.network import Row
+from pyovn.diagnostics.trace.network import as_list
 from pyovn.diagnostics.why.dependencies import Dependency
+from pyovn.diagnostics.why.endpoints import plain_address
 from pyovn.diagnostics.why.expectations import OK, UNCLEAR, CheckResult, Expectation, check, groups_of
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import EndSet, ends_in
-from pyovn.diagnostics.why.preview import Preview
+from pyovn.diagnostics.why.preview import Preview, hiding
 from pyovn.diagnostics.why.result import Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.why.unusual import only_in
+from pyovn.schemas import nb
+
+WITH_UPSTREAM = (
+    "it would fail with upstream's ovn-northd; if the network runs pyovn's, repeat the command on the machine where that is active"
+)
 
 
 class Gate:
@@ -27,6 +31,9 @@ class Gate:
 
     def __init__(self, preview: Preview, needs: Sequence[Dependency], *, well_behaved: bool = False) -> None:
         self._before, self._after = preview.networks()
+        self._upstream = preview.upstream_networks()
+        is_claiming = any(each.new and each.table in (nb.NAT, nb.LogicalRouterPort) for each in preview.northbound)
+        self._shared = _newly_shared(self._before, self._after) if is_claiming else set()
         self._well_behaved = well_behaved
         self._routed = [each for each in needs if each.column == "external_ip" and not _is_on_link(self._after, each.row)]
         self._doubtful = [(each, self._without(preview, each.ports)) for each in needs if each.ports]
@@ -34,25 +41,30 @@ class Gate:
     def _without(self, preview: Preview, names: Collection[str]) -> ReadNetwork:
         """The network after the change, without these ports."""
         northbound, southbound = preview.fetches
-        return ReadNetwork(northbound, _hiding(southbound, {port.uuid for port in map(self._after.port, names) if port}))
+        return ReadNetwork(northbound, hiding(southbound, {port.uuid for port in map(self._after.port, names) if port}))
 
     def newly_failing(self, expectations: Sequence[Expectation]) -> Iterator[CheckResult]:
         """The results of the expectations that hold only before the change, that fail for more traffic after it, or that hold after it
         only under a new assumption.
         """
         for expected in expectations:
-            result = check(self._after, expected, False, self._well_behaved)
-            if result.result == OK and not expected.must:
-                continue
-            held = check(self._before, expected, False, self._well_behaved).result == OK
-            if result.result != OK and (held or self._is_worse(expected)):
+            if result := self._broken(self._before, self._after, expected):
                 yield result
-            elif result.result == OK and held and (doubt := next(self._doubts(expected), "")):
+            elif self._upstream and self._broken(*self._upstream, expected):
+                yield CheckResult(expected.line, expected.text, UNCLEAR, WITH_UPSTREAM)
+            elif expected.must and self._holds(self._before, expected) and (doubt := next(self._doubts(expected), "")):
                 yield CheckResult(expected.line, expected.text, UNCLEAR, doubt)
 
-    def _is_worse(self, expected: Expectation) -> bool:
-        """Whether an expectation that fails both before and after the change is violated by additional packets after it."""
-        sides = self._after, self._before
+    def _holds(self, network: ReadNetwork, expected: Expectation) -> bool:
+        return check(network, expected, False, self._well_behaved).result == OK
+
+    def _broken(self, before: ReadNetwork, after: ReadNetwork, expected: Expectation) -> CheckResult | None:
+        """The result after the change, if it is worse than before."""
+        result = check(after, expected, False, self._well_behaved)
+        return result if result.result != OK and (self._holds(before, expected) or self._is_worse((after, before), expected)) else None
+
+    def _is_worse(self, sides: tuple[ReadNetwork, ReadNetwork], expected: Expectation) -> bool:
+        """Whether an expectation that fails in both networks is violated by additional packets in the first."""
         if expected.must:
             new, old = ([box for part in _parts(network, expected) for box in part.missing] for network in sides)
             return not all(map(is_to_itself, subtract(new, old)))
@@ -70,6 +82,8 @@ class Gate:
         yield from (f"it would need a machine with the address {ip} behind {port}" for ip, port in sorted(hops - _assumed(before)))
         new, old = ({address for part in parts for address in part.external_addresses()} for parts in (after, before))
         yield from (_depending(need) for need in self._routed if str(parse_address(need.row)) in new - old)
+        asked = {address for part in after for end in part.targets.values() for address in end.addresses} | {ip for ip, _ in hops}
+        yield from (f"several routers would have the address {address}" for address in sorted(self._shared & (new | asked)))
         served, used = ({each for part in parts for each, _ in part.landings() if each.port} for parts in (after, before))
         ports = {each.port for each in used}
         yield from (f"it would need {name} to listen on port {port}" for name, _, port in sorted(served) if ports and port not in ports)
@@ -105,6 +119,23 @@ def _is_on_link(network: ReadNetwork, text: str) -> bool:
     return address is not None and subnets(own, ipv6=address.ipv6).has(address.ip)
 
 
+def _newly_shared(before: ReadNetwork, after: ReadNetwork) -> set[str]:
+    """The addresses on physical networks that a further router gets although another one has them. Either may then answer ARP."""
+    old, new = _owners(before), _owners(after)
+    return {address for address, routers in new.items() if len(routers) > max(len(old.get(address, ())), 1) and _is_on_link(after, address)}
+
+
+def _owners(network: ReadNetwork) -> dict[str, set[str]]:
+    """The routers that have each address, in a NAT rule or on a port."""
+    northbound, owners = network.northbound, dict[str, set[str]]()
+    texts = {row["_uuid"]: [row["external_ip"]] for row in northbound.where("NAT")}
+    texts |= {row["_uuid"]: as_list(row["networks"]) for row in northbound.where("Logical_Router_Port", columns="networks")}
+    for router in northbound.where("Logical_Router", columns="nat ports"):
+        for text in (text for column in ("nat", "ports") for uuid in as_list(router[column]) for text in texts[uuid]):
+            owners.setdefault(plain_address(text.partition("/")[0]), set()).add(router["_uuid"])
+    return owners
+
+
 def _ends(network: ReadNetwork, expected: Expectation) -> list[EndSet]:
     """The senders and the targets of an expectation. Empty if its names cannot be resolved."""
     try:
@@ -119,10 +150,3 @@ def _parts(network: ReadNetwork, expected: Expectation) -> list[Reachability]:
         return survey(network, senders, targets, SurveyTerms(expected.traffic, False))
     except Unclear:
         return []
-
-
-def _hiding(fetch: Fetch, uuids: Collection[str]) -> Fetch:
-    def fetch_others(table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[Row]]:
-        return [[row for row in rows if row["_uuid"] not in uuids] for rows in fetch(table, conditions, columns)]
-
-    return fetch_others

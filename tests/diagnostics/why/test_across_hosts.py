@@ -6,8 +6,10 @@ import pytest
 
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.path import local_faults
+from pyovn.diagnostics.why.upstream import OWN_FLOWS
 from pyovn.lab import load
 from pyovn.lab.ovn_tools.doctor import NodeSystem
+from tests.northd.leeway import OUR_FLOWS
 
 TENANTS = """
 hosts: 2
@@ -308,3 +310,41 @@ def test_vm_with_a_distributed_floating_ip_reaches_a_forwarded_port_of_its_own_r
     assert lab.sh("node1", "pyovn why --no-preview c 172.16.0.23 tcp/8080").status == 0
     assert lab.sh("node1", "echo never c 172.16.0.23 tcp/8080 | pyovn check -").status == 1
     assert verdicts(lab, "c", "172.16.0.23", 8080) == (True, True, True)
+
+
+def gate(lab, line, commands):
+    """The outcome of `ovn-nbctl --check` with one expectation."""
+    return lab.sh("node1", f"echo {line} | ovn-nbctl --check=- {commands}")
+
+
+def test_check_option_refuses_an_address_that_another_machine_or_router_has(lab):
+    for is_learned in (False, True):
+        assert not is_learned or lab.sh("a", "ping -c 2 172.16.0.1").status == 0
+        assert bool(lab.must("node1", "ovn-sbctl find MAC_Binding ip=172.16.0.1 logical_port=r1-outside")) == is_learned
+        for claim in ("lr-nat-add r2 dnat_and_snat 172.16.0.1 10.0.2.77", "lb-add web 172.16.0.1:80 10.0.2.2:80 -- lr-lb-add r2 web"):
+            assert "FAILED" in gate(lab, "must a internet", claim).err, claim
+    assert "several routers" in gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.10 10.0.2.77").err
+    assert gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.77 10.0.2.77").status == 0
+
+
+def test_check_option_does_not_rely_on_flows_that_upstream_would_not_make(lab, ordinary_only):
+    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3 c 02:00:00:00:09:02 -- lb-add forward 172.16.0.23:80 10.0.1.3:80")
+    line, backend = "must internet 172.16.0.22 tcp/80", "lr-lb-add r1 forward"
+    assert gate(lab, "must internet 172.16.0.22 tcp/81", f"--dry-run {backend}").status == 0
+    # Release 26.03.2 of upstream writes the same version as pyovn, so the databases do not tell which of them runs.
+    lab.stop("node1", "ovn-northd")
+    assert "UNCLEAR  must internet" in (refused := gate(lab, line, backend)).err and "upstream's ovn-northd" in refused.err
+    lab.must("node1", "ovn-nbctl set NB_Global . options:northd_internal_version=25.09.0-21.5.0-81.11")
+    assert "FAILED   must internet" in gate(lab, line, backend).err
+    assert "Reachability: lost" in lab.must("node1", f"ovn-nbctl --preview {backend}")
+    assert "UNCLEAR" in gate(lab, "must a internet tcp/80", "lb-add all 172.16.0.10 10.0.1.2 -- lr-lb-add r1 all").err
+    assert "UNCLEAR" in gate(lab, "must a c", "lsp-set-addresses c '02:00:0a:00:01:03 10.0.1.9,10.0.1.3'").err
+    lab.must("node1", """ovn-nbctl acl-add red to-lport 1 'outport == "c" && ip' drop""")
+    acl = lab.must("node1", "ovn-nbctl --bare --columns=_uuid find ACL priority=1").strip()
+    redirect = f"-- --id=@g create Network_Function_Group name=g id=1 mode=inline -- set ACL {acl} network_function_group=@g"
+    assert "FAILED" in gate(lab, "never a c tcp/80", f"--well-behaved {redirect}").err
+
+
+def test_all_flows_that_upstream_lacks_are_known():
+    # The flows that solicit IPv6 next hops do not affect the analysis.
+    assert OUR_FLOWS.keys() - {("lr_in_arp_request", 200)} == OWN_FLOWS
