@@ -11,7 +11,6 @@ from itertools import count
 from pyovn.cli.client import Unreachable
 from pyovn.cli.containers import plugin
 from pyovn.cli.containers.host import EVERYWHERE, Link, Route
-from pyovn.lab import load
 
 NETWORK = """
 ovn-nbctl ls-add net0 -- set Logical_Switch net0 other_config:subnet=10.5.0.0/24 other_config:ipv6_prefix=fd05::
@@ -34,6 +33,9 @@ def cni(host, command, container="a", env=None, **fields):
 
 def network(hosts):
     """Build a lab with this many hosts, the logical switch net0, and the namespaces `a` and `b` on each host."""
+    # Imported here, because a test starts dozens of processes that need only `Faulty`, and the lab takes a second to import.
+    from pyovn.lab import load
+
     net = load(f"hosts = {hosts}")
     net.must("node1", NETWORK + "ovn-nbctl set-connection ptcp:6641")
     for node in net.hosts():
