@@ -16,15 +16,18 @@ LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo quick record-quick test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools image check check-compiled compiled pure lint tidy system bench simulate clean
+.PHONY: demo quick record-quick test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools image check check-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
+
+# A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
+INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
 	@if [ ! -e $(VENV)/.installed ] && $(PYTHON) -m pip --version >/dev/null 2>&1; then \
-	    { [ -e $(BIN)/python ] || $(PYTHON) -m venv --without-pip $(VENV); $(MAKE) -s $(VENV)/.installed; } & \
+	    { [ -e $(BIN)/python ] || $(PYTHON) -m venv --without-pip $(VENV); $(INSTALL_PACKAGE); } & \
 	    PIP_ROOT_USER_ACTION=ignore $(PYTHON) -m pip install -q --disable-pip-version-check --upgrade --target build/demo 'msgspec>=0.19,<1' && \
 	    PYTHONPATH=build/demo $(PYTHON) -m pyovn.programs.pyovn demo; status=$$?; wait $$! && exit $$status; \
-	else $(MAKE) -s $(VENV)/.installed && $(BIN)/pyovn demo; fi
+	else $(INSTALL_PACKAGE) && $(BIN)/pyovn demo; fi
 	@echo 'The programs are in $(BIN); `. $(BIN)/activate` puts them on your PATH.'
 
 # Most of the tests, without those that tests/not_quick.txt lists. `make record-quick` writes that file, on an idle machine.
@@ -51,8 +54,7 @@ test-reference: $(VENV)/.developing system
 	$(PYTEST) $(TESTS) -m reference
 
 # The switch's datapaths on a kernel with the openvswitch module: this machine's, or Debian's kernels in QEMU.
-test-kernels: $(VENV)/.developing system
-	@sh tests/integration/system.sh iperf3 conntrack nftables qemu-system-x86 cpio kmod xz-utils
+test-kernels: $(VENV)/.developing system-kernels
 	@$(MAKE) -s -k -j $(WORKERS) -O $(KERNELS:%=test-kernel-%) test-migration
 
 # From Debian's Open vSwitch to ours and back, under traffic.
@@ -77,8 +79,7 @@ test-kernel-%:
 	tests/kernels/run.sh $* bash tests/kernels/oracle.sh
 
 # Other people's software on the Debian package, each in a machine of its own: CLIENTS="package podman" chooses some.
-test-clients: $(VENV)/.developing
-	@sh tests/integration/system.sh debootstrap debhelper build-essential python3-dev python3-pip python3-venv
+test-clients: $(VENV)/.developing system-clients
 	PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest $(if $(CLIENTS),$(CLIENTS:%=tests/clients/test_%.py),tests/clients)
 
 # The Debian package, in dist/. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
@@ -133,6 +134,12 @@ system: | $(VENV)/bin/python
 	@sh tests/integration/system.sh --unpack $(PEERS)
 	@sh tests/integration/system.sh $(SYSTEM_PACKAGES)
 	@sh tests/integration/system.sh $(BROWSER)
+
+system-kernels: system
+	@sh tests/integration/system.sh iperf3 conntrack nftables qemu-system-x86 cpio kmod xz-utils
+
+system-clients:
+	@sh tests/integration/system.sh debootstrap debhelper build-essential python3-dev python3-pip python3-venv
 
 # A Python without `ensurepip` (Debian's) gets a virtual environment without pip, and the system's pip installs into it.
 $(VENV)/bin/python:
