@@ -42,6 +42,8 @@ def pytest_configure(config):
     # Keep the order of tests/schedule.py. Otherwise pytest-xdist begins with the files that have the most tests, which are the
     # quickest.
     config.option.loadscopereorder = False
+    # With Python's default of 700 new objects, garbage collection takes about a tenth of the tests' time.
+    gc.set_threshold(50_000)
 
 
 @pytest.hookimpl(tryfirst=True)
