@@ -1,5 +1,6 @@
 # pyovn: `make demo` plays tutorials on networks in one process, `make test` and `make test-long` run the tests.
-PYTHON ?= $(shell for p in python3.14 python3.13 python3.12 python3.11 python3; do command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
+# The search runs at most once, on first use, because it takes a second where pyenv is installed.
+PYTHON ?= $(eval PYTHON := $(shell for p in python3.14 python3.13 python3.12 python3.11 python3; do command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done))$(PYTHON)
 VENV := .venv
 BIN := $(VENV)/bin
 # These conflict with pyovn's package and would start daemons, so they are only unpacked, into $(VENV)/debian.

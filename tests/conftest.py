@@ -43,7 +43,7 @@ def pytest_configure(config):
     # quickest.
     config.option.loadscopereorder = False
     # With Python's default of 700 new objects, garbage collection takes about a tenth of the tests' time.
-    gc.set_threshold(50_000)
+    gc.set_threshold(50_000, 4, 4)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -53,10 +53,10 @@ def pytest_collection_modifyitems(config, items):
         items[:] = [item for item in items if not item.get_closest_marker("reference")]
     items.sort(key=schedule.rank)
     not_quick = set(schedule.NOT_QUICK.read_text().split())
+    for item in schedule.long_tests(items):
+        item.add_marker(pytest.mark.long)
     for item in items:
-        if schedule.is_long(item):
-            item.add_marker(pytest.mark.long)
-        elif schedule.function_of(item.nodeid) not in not_quick and not item.get_closest_marker("long"):
+        if schedule.function_of(item.nodeid) not in not_quick and not item.get_closest_marker("long"):
             item.add_marker(pytest.mark.quick)
 
 

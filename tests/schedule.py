@@ -1,35 +1,79 @@
 """Which tests belong to `make quick`, `make test` and `make test-long`, and the order in which the workers take files."""
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from pathlib import Path
 from statistics import fmean
 
 LONG = (
+    "tests/api/test_forwards.py::test_the_old_entry_point",
     "tests/cli/containers/test_concurrency.py",
+    "tests/cli/containers/test_fuzz.py",
+    "tests/cli/containers/test_host_gateway.py",
+    "tests/cli/containers/test_plugin.py::test_cni_del_cleans_up",
     "tests/cli/containers/test_plugin.py::test_cni_gc_cleans_up_after",
+    "tests/cli/containers/test_reclaim.py",
+    "tests/cli/test_central.py",
+    "tests/cli/test_flow_rows.py::test_detrace_with_rows_option",
+    "tests/cli/test_ic.py",
+    "tests/cli/test_json_values.py::test_values_round_trip",
+    "tests/cli/test_northd.py::test_only_one_of_several",
+    "tests/cli/test_ovsdb_server.py",
     "tests/cli/test_ovsdb_server_models.py",
+    "tests/cli/test_restricted_host.py",
     "tests/cli/test_wrong.py",
     "tests/controller/test_hostile.py",
+    "tests/controller/test_monitor_conditions.py::test_startup_during_changes_waits",
     "tests/controller/test_nonsense.py",
+    "tests/controller/test_stale.py",
+    "tests/daemons/test_abuse.py",
+    "tests/daemons/test_dbserver.py::test_database_is_converted_while",
+    "tests/diagnostics/map/test_browser.py",
+    "tests/diagnostics/map/test_lab.py",
+    "tests/diagnostics/observe/test_ipfix.py",
     "tests/diagnostics/observe/test_observe.py",
+    "tests/diagnostics/reach/test_clouds.py",
     "tests/diagnostics/reach/test_lab.py",
     "tests/diagnostics/why/test_across_hosts.py",
+    "tests/diagnostics/why/test_changes.py",
     "tests/diagnostics/why/test_forging.py",
     "tests/diagnostics/why/test_mistakes.py",
     "tests/diagnostics/why/test_preview.py::test_frames_change_only",
     "tests/diagnostics/why/test_processes.py",
     "tests/histories/test_cloud.py",
+    "tests/histories/test_compiler.py::test_outcome_does_not_depend",
+    "tests/histories/test_databases.py::test_outcome_does_not_depend",
+    "tests/integration/test_clients.py",
     "tests/integration/test_ctl_commands.py",
     "tests/integration/test_ovn_ctl.py",
     "tests/integration/test_safe_restarts.py",
     "tests/integration/test_saved_flows.py",
+    "tests/integration/test_standby.py",
+    "tests/lab/test_ageing.py",
     "tests/lab/test_agreement.py",
+    "tests/lab/test_daemons.py",
+    "tests/lab/test_docs.py::test_pytest_examples_of_the_testing",
+    "tests/lab/test_encap_addresses.py",
+    "tests/lab/test_external_ports.py",
+    "tests/lab/test_faults.py",
+    "tests/lab/test_health.py",
     "tests/lab/test_like_bash.py",
+    "tests/lab/test_migration.py",
+    "tests/lab/test_mirrors.py",
+    "tests/lab/test_nat.py",
+    "tests/lab/test_prefix_delegation.py",
+    "tests/lab/test_prompt.py::test_interactive_prompt_has_command",
+    "tests/lab/test_prompt.py::test_saved_network_loads_again",
+    "tests/lab/test_provider_network.py",
+    "tests/lab/test_services.py",
+    "tests/lab/test_tutorials.py::test_every_bundled_tutorial_runs",
+    "tests/northd/test_routed_vlans.py",
     "tests/programs/test_invitations.py",
     "tests/programs/test_revocation_and_renewal.py",
     "tests/vswitch/datapath/python/test_exact_match.py",
     "tests/vswitch/datapath/python/test_firewalls.py",
     "tests/vswitch/datapath/python/test_ovn_features.py",
+    "tests/vswitch/host/test_dummy.py",
+    "tests/vswitch/host/test_switch_start.py",
     "tests/vswitch/test_forwarding.py::test_forwarding_matches_upstream",
     "tests/vswitch/test_megaflow_histories.py",
     "tests/vswitch/test_mirrors.py::test_mirroring_matches_upstream",
@@ -38,16 +82,45 @@ LONG = (
 """The prefixes of the ids of long tests. Tests that are marked both `integration` and `slow` are long too, except those in
 `WHOLE_NETWORKS`.
 """
-WHOLE_NETWORKS = (
-    "tests/integration/test_getting_started.py",
-    "tests/integration/test_two_hosts.py::test_vms_communicate_with_only_pyovn",
-)
+WHOLE_NETWORKS = ("tests/integration/test_two_hosts.py::test_vms_communicate_with_only_pyovn",)
 FIRST_SEEDS = {
     "tests/histories/test_compiler.py": 4,
     "tests/histories/test_databases.py": 10,
-    "tests/diagnostics/reach/test_clouds.py": 1,
 }
 """For each file of seeded tests, the number of seeds that `make test` runs. The later seeds belong to `make test-long`."""
+SAMPLED = (
+    "tests/api/test_listing.py::test_each_command_runs_with_python",
+    "tests/api/test_listing.py::test_examples_print_the_output",
+    "tests/cli/containers/test_plugin.py::test_cni_check_names_the_broken",
+    "tests/cli/containers/test_plugin.py::test_default_mtu_fits_into",
+    "tests/cli/containers/test_plugin.py::test_requested_addresses_are_assigned",
+    "tests/cli/test_ovsdb_client.py::test_commands_print_the_expected",
+    "tests/cli/test_ovsdb_client.py::test_output_matches_upstream",
+    "tests/controller/test_incremental.py::test_incremental_result_equals_a_fresh",
+    "tests/controller/test_monitor_conditions.py::test_conditional_monitoring_gives_the_same",
+    "tests/daemons/test_program.py::test_startup_error_prints_one",
+    "tests/diagnostics/why/test_check.py::test_expectation_is_reported_as_ok",
+    "tests/diagnostics/why/test_check.py::test_never_line_fails_for_spoofed",
+    "tests/diagnostics/why/test_preview.py::test_changes_for_spoofed_packets",
+    "tests/diagnostics/why/test_preview.py::test_check_option_commits_only_changes",
+    "tests/diagnostics/why/test_preview.py::test_check_option_refuses_only_new",
+    "tests/diagnostics/why/test_releases.py::test_every_command_reads_database",
+    "tests/diagnostics/why/test_remedies.py::test_fix_opens_only_one",
+    "tests/diagnostics/why/test_verdicts.py::test_verdict_states_its_assumptions",
+    "tests/diagnostics/why/test_verdicts.py::test_working_traffic_gets_a_yes",
+    "tests/integration/test_conntrack_slices.py::test_dump_count_and_flush",
+    "tests/interconnect/test_incremental.py::test_fresh_daemon_writes_nothing",
+    "tests/interconnect/test_routes.py::test_routes_are_learned_by",
+    "tests/lab/test_fragments.py::test_reassembled_datagrams_cross_tunnels",
+    "tests/lab/test_network_functions.py::test_requests_and_replies_enter",
+    "tests/lab/test_play.py::test_page_is_read_alike",
+    "tests/lab/test_stateful_acls.py::test_connection_ends_when_an_acl",
+    "tests/northd/test_shadowed.py::test_shadowed_drop_is_reported",
+    "tests/openflow/test_faults.py::test_undefined_enum_values_raise",
+    "tests/vswitch/test_faults.py::test_megaflow_of_one_packet",
+)
+"""The prefixes of test functions with several slow cases. `make test` runs one case in `SAMPLE_STEP`, and `make test-long` the others."""
+SAMPLE_STEP = 4
 
 HEAVY = ("tests/integration/", "tests/histories/", "tests/diagnostics/", "tests/cli/", "tests/api/", "tests/northd/", "tests/lab/")
 """The directories with long-running test files. They run first, so that both pytest-xdist workers finish at about the same time, on
@@ -56,7 +129,7 @@ short files.
 
 NOT_QUICK = Path(__file__).with_name("not_quick.txt")
 """The test functions of `make test` whose cases take more than `QUICK_S` on average. `make record-quick` writes it."""
-QUICK_S = 0.05
+QUICK_S = 0.03
 
 
 def function_of(test_id):
@@ -70,8 +143,17 @@ def record_not_quick(reports):
     NOT_QUICK.write_text("".join(f"{name}\n" for name, cases in sorted(seconds.items()) if fmean(cases.values()) > QUICK_S))
 
 
-def is_long(item):
-    """Whether a test belongs to `make test-long`."""
+def long_tests(items):
+    """The tests that belong to `make test-long`."""
+    cases = Counter()
+    for item in items:
+        function = function_of(item.nodeid)
+        if _is_long(item) or (function.startswith(SAMPLED) and cases[function] % SAMPLE_STEP):
+            yield item
+        cases[function] += 1
+
+
+def _is_long(item):
     file = item.nodeid.partition("::")[0]
     if file in FIRST_SEEDS and "seed" in item.fixturenames:
         return item.callspec.params["seed"] >= FIRST_SEEDS[file]

@@ -14,5 +14,5 @@ def exists(prefix):
 
 def test_every_listed_test_exists():
     """A renamed test would otherwise move into `make quick` unnoticed."""
-    listed = (*schedule.LONG, *schedule.WHOLE_NETWORKS, *schedule.FIRST_SEEDS, *schedule.NOT_QUICK.read_text().split())
+    listed = (*schedule.LONG, *schedule.WHOLE_NETWORKS, *schedule.FIRST_SEEDS, *schedule.SAMPLED, *schedule.NOT_QUICK.read_text().split())
     assert [prefix for prefix in listed if not exists(prefix)] == []
