@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from pyovn.cli import operations as ops
-from pyovn.cli.containers.database import as_map, having, insert, inserted, named
+from pyovn.cli.containers.database import as_map, having, insert, inserted, named, select, with_uuid
+from pyovn.ovsdb.data.plain import plain
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
     from ipaddress import IPv4Interface, IPv6Interface
 
-    from pyovn.cli.containers.database import Json
+    from pyovn.cli.containers.database import Database, Json
     from pyovn.cli.containers.request import AddParameters
 
 PORT, UUID = "cni-port", "cni-port-uuid"
@@ -35,3 +36,14 @@ def add(ids: Mapping[str, str], wishes: AddParameters, addresses: Sequence[IPv4I
 def delete(ids: Mapping[str, str]) -> Json:
     """The operation that deletes the DNS rows with these external ids. A logical switch refers to them weakly, so it needs no update."""
     return ops.delete("DNS", [having(ids)])
+
+
+def delete_orphans(database: Database) -> None:
+    """Delete the DNS rows of all hosts' containers whose logical port no longer exists, because their addresses can be assigned again.
+    Ports are compared by name, since a restore changes their uuids.
+    """
+    rows, ports = database.transact(select("DNS", "_uuid external_ids"), select("Logical_Switch_Port", "name"))
+    names = {port["name"] for port in ports}
+    owners = ((row["_uuid"], plain(row["external_ids"]).get(PORT)) for row in rows)
+    if orphans := [uuid for uuid, port in owners if port and port not in names]:
+        database.transact(*(ops.delete("DNS", [with_uuid(uuid)]) for uuid in orphans))

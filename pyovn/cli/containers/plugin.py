@@ -114,7 +114,7 @@ class Plugin:
     def reclaim(self) -> list[str]:
         """Delete the ports of this host's containers that no longer exist; returns the names of the logical ports."""
         self._restart_clock()
-        return self._wiring().reclaim()
+        return self._wiring().reclaim(checks_names=True)
 
     def check(self) -> None:
         """The CHECK command: compare an attachment with the result of its ADD, and look for other faults that break the container's

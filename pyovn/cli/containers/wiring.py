@@ -202,14 +202,19 @@ class Wiring:
             self.try_to_detach(attachment)
             raise
 
-    def reclaim(self, but: Attachment | None = None) -> list[str]:
-        """Delete the ports of containers that no longer exist, in all networks; returns the names of the logical ports."""
+    def reclaim(self, but: Attachment | None = None, *, checks_names: bool = False) -> list[str]:
+        """Delete the ports of containers that no longer exist, in all networks; returns the names of the logical ports.
+
+        Finding DNS rows without a port reads all ports, so it is done only with `checks_names`, or after ports were deleted.
+        """
         down = northbound.ports_of(self._northbound, self.chassis.name, northbound.IS_DOWN)
         ports = self._lost({attachment: uuid for attachment, uuid in down.items() if attachment != but})
         bridge.delete_interfaces(self._local, self._lost(bridge.without_device(self._local)).values())
         if ports and self._registration_failure():
             return []
         northbound.delete_ports(self._northbound, ports.values())
+        if ports or checks_names:
+            dns.delete_orphans(self._northbound)
         return sorted(attachment.port(self.chassis.name) for attachment in ports)
 
     def _lost(self, rows: Mapping[Attachment, list[str]]) -> dict[Attachment, list[str]]:

@@ -138,3 +138,24 @@ def test_host_with_a_duplicate_chassis_name_does_not_delete_the_ports_of_the_ori
     assert "another machine uses the chassis name" in cni(clone, "ADD", "a", timeout=2, **remote(clone))["msg"]
     assert cni(clone, "DEL", "a", **remote(clone)) == {}
     assert remains(original) == before
+
+
+def test_reclaim_command_deletes_the_names_of_ports_that_an_operator_has_deleted(reclaim):
+    one, two = network(2)
+    cni(one, "ADD", "a", domain="internal")
+    one.sh("ovn-nbctl create DNS records:printer=10.5.0.9")
+    before = remains(one)
+    cni(two, "ADD", "b", FIXED, domain="internal", **remote(two))
+    port = one.sh("ovn-nbctl --bare --columns=name find Logical_Switch_Port external_ids:cni-name=web").strip()
+    one.sh(f"ovn-nbctl lsp-del {port}")
+    assert reclaim(one) == [] and remains(one) == before
+    assert "printer" in one.sh("ovn-nbctl list DNS")
+
+
+def test_add_reclaims_names_whose_ports_have_new_uuids_after_a_restore(host):
+    cni(host, "ADD", "a", FIXED, domain="internal")
+    row = host.sh("ovn-nbctl --bare --columns=_uuid list DNS").strip()
+    host.sh(f"ovn-nbctl set DNS {row} external_ids:cni-port-uuid=before-the-restore")
+    vanish(host, "a")
+    cni(host, "ADD", "b")
+    assert host.sh("ovn-nbctl list DNS") == ""
