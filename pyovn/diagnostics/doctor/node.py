@@ -31,6 +31,7 @@ class Node:
         self._default_southbound, self._rundir = default_sb_db(env), ovs_paths(env).rundir
         self._ovn_rundir = str(paths_of("ovn-", env).rundir).rstrip("/")
         self.ovn_directory = f"{paths_of('ovn-', env).sysconfdir}/ovn"
+        self._northbound_file = f"{paths_of('ovn-', env).dbdir}/ovnnb_db.db"
         self._connections: dict[str, Fetch | CannotCheck] = {}
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
 
@@ -49,9 +50,22 @@ class Node:
 
     @cached_property
     def has_northbound_server(self) -> bool:
-        """Whether the northbound database is served by this machine."""
+        """Whether the northbound database is served by this machine, or should be."""
         remote = self.remotes[NORTHBOUND]
-        return remote.startswith("unix:") and self.system.exists(remote.removeprefix("unix:"))
+        return remote.startswith("unix:") and (self.system.exists(remote.removeprefix("unix:")) or self._has_stopped_northbound_server())
+
+    def _has_stopped_northbound_server(self) -> bool:
+        """Whether this machine has the northbound database's file, and still runs or uses a local southbound server. A stopped server
+        leaves no socket, and the file alone may be left from a former central node.
+        """
+        if self._options.get("nb") or not self.system.exists(self._northbound_file):
+            return False
+        if self.system.exists(self._default_southbound.removeprefix("unix:")):
+            return True
+        try:
+            return self.has_switch and HostIds.ovn_remote(self.settings) == self._default_southbound
+        except CannotCheck:
+            return False
 
     @property
     def expects_northd(self) -> bool:
