@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -11,7 +12,6 @@ import pytest
 
 from pyovn.schemas.__main__ import write
 from tests.integration.needs import need
-from tests.runtime.processes import command
 from tests.waiting import PATIENCE_S
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
@@ -22,7 +22,7 @@ HOSTS = ("a", "b")
 
 def our(module: str) -> list[str]:
     """The command line that runs a pyovn program."""
-    return command(module.replace("_", "-"))
+    return [sys.executable, "-c", f"import sys; from pyovn.programs.{module} import main; sys.exit(main())"]
 
 
 class Lab:
