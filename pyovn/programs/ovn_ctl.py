@@ -282,8 +282,7 @@ class Control:
                 warn(line)
         before = partial(external_id, self.settings)
         remote = remote or before("ovn-remote") or self.settings["ovn-northd-sb-db"]
-        kept = before("ovn-encap-ip") if remote == before("ovn-remote") else ""
-        address = self.settings["encap-ip"] or (kept if kept != LOOPBACK else "") or choose_endpoint(remote)
+        address = self.settings["encap-ip"] or choose_endpoint(remote, before("ovn-remote"), before("ovn-encap-ip"))
         kind = self.settings["encap-type"] or before("ovn-encap-type") or "geneve"
         ids = {"ovn-remote": remote, "ovn-encap-type": kind, "ovn-encap-ip": address}
         vsctl(self.settings, "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))

@@ -44,6 +44,19 @@ def test_join_fails_until_the_host_is_usable(hosts):
     run(hosts, SECOND, "ovn-ctl join --encap-type=geneve,vxlan")
 
 
+def test_another_remote_keeps_the_tunnel_endpoint_while_the_host_has_that_address(hosts):
+    def endpoint_after(words):
+        run(hosts, SECOND, f"ovn-ctl join {words} --timeout=0")
+        return run(hosts, SECOND, "ovs-vsctl get Open_vSwitch . external_ids:ovn-encap-ip").strip('"\n')
+
+    run(hosts, SECOND, "ip link add tunnels type veth; ip address add 203.0.113.2/24 dev tunnels; ip link set tunnels up")
+    assert endpoint_after(f"{REMOTE} --encap-ip=203.0.113.2") == "203.0.113.2"
+    assert endpoint_after("tcp:192.0.2.1:16642") == "203.0.113.2"
+    run(hosts, SECOND, "ip link delete tunnels")
+    assert endpoint_after("") == "203.0.113.2"
+    assert endpoint_after(REMOTE) == "192.0.2.2"
+
+
 @pytest.mark.parametrize(
     "word", ["192.0.2.1:6642", "ptcp:6642", "--encap-ip=eth0", "--encap-ip=0.0.0.0", "--encap-type=gre", "--timeout=soon"]
 )

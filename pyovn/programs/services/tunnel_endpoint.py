@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import socket
-from itertools import filterfalse
 
 from pyovn.packet.address_list import is_loopback, is_unicast, parse_ip
 from pyovn.programs.services.commands import ServiceError
@@ -31,12 +30,20 @@ def check_options(remotes: str, addresses: str, types: str) -> None:
 
 def check_own(addresses: str) -> None:
     """Refuse tunnel endpoints that are not addresses of this host, because it could not send from them."""
-    for address in filterfalse(is_loopback, _listed(addresses)):
-        try:
-            with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
-                probe.bind((address, 0))
-        except OSError:
-            raise ServiceError(f"this host is unusable: the tunnel endpoint {address} is not one of its addresses") from None
+    for address in _listed(addresses):
+        if not _is_own(address):
+            raise ServiceError(f"this host is unusable: the tunnel endpoint {address} is not one of its addresses")
+
+
+def _is_own(address: str) -> bool:
+    if is_loopback(address):
+        return True
+    try:
+        with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+            probe.bind((address, 0))
+    except OSError:
+        return False
+    return True
 
 
 def _listed(text: str) -> list[str]:
@@ -66,10 +73,16 @@ def default_address() -> str:
     return ""
 
 
-def choose_endpoint(remotes: str) -> str:
-    """Choose the tunnel endpoint: the source address with which this host reaches the southbound database. If the database is on this
-    machine, use the source address of the default route or, without one, the loopback address.
+def choose_endpoint(remotes: str, stored_remotes: str = "", stored_endpoint: str = "") -> str:
+    """Choose the tunnel endpoint.
+
+    The stored endpoint stays, because tunnels may have a network of their own. It is replaced only if it is the loopback address, or if
+    the host moves to other remotes and no longer has that address. A new endpoint is the source address with which this host reaches the
+    southbound database. If the database is on this machine, it is the source address of the default route or, without one, the loopback
+    address.
     """
+    if stored_endpoint not in ("", LOOPBACK) and (remotes == stored_remotes or all(map(_is_own, _listed(stored_endpoint)))):
+        return stored_endpoint
     for host in hosts_in(remotes, "tcp", "ssl"):
         if not is_loopback(address := source_address(host)):
             return address
