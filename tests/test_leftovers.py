@@ -7,7 +7,7 @@ from tests import leftovers
 from tests.runtime.processes import Place
 
 
-def test_children_and_detached_daemons_are_ended(tmp_path):
+def test_cleanup_after_a_test_ends_its_child_processes_and_detached_daemons(tmp_path):
     assert Place(tmp_path).start("ovsdb-server", "--no-dbs", "--monitor").returncode == 0
     with subprocess.Popen(["sleep", "600"]) as child:
         assert len(list(leftovers.daemons(tmp_path))) == 2 and child.pid in leftovers.descendants(os.getpid())
@@ -16,7 +16,7 @@ def test_children_and_detached_daemons_are_ended(tmp_path):
     assert not list(leftovers.daemons(tmp_path))
 
 
-def test_the_daemons_of_a_neighboring_folder_are_left_alone(tmp_path):
+def test_cleanup_after_a_test_spares_the_daemons_of_a_directory_with_a_similar_name(tmp_path):
     for name in ("run1", "run10"):
         (tmp_path / name).mkdir()
     assert Place(tmp_path / "run10").start("ovsdb-server", "--no-dbs").returncode == 0

@@ -20,12 +20,12 @@ def test_yaml_alias_bomb_is_refused():
 
 
 @pytest.mark.parametrize("form", ['[switch.s]\nsubnet = "10.0.0.0/8"\nvms = [{}]\n', "switch:\n  s: {{subnet: 10.0.0.0/8, vms: [{}]}}\n"])
-def test_too_many_vms_are_refused(form):
+def test_topology_file_with_more_than_1000_vms_is_refused(form):
     with pytest.raises(TopologyFileError, match="line 1: a network has at most 1,000 VMs, not 1,001"):
         load(form.format(", ".join(f'"v{number}"' for number in range(1001))))
 
 
-def test_endless_expectations_file_is_refused(tmp_path):
+def test_pyovn_check_refuses_an_expectations_file_larger_than_4_mib(tmp_path):
     done = Place(tmp_path).program([sys.executable, "-m", pyovn.__name__, "check", "/dev/zero"])
     assert (done.returncode, done.stderr) == (2, "pyovn check: /dev/zero is larger than 4 MiB\n")
 
@@ -37,7 +37,7 @@ def clones(depth):
     return data
 
 
-def test_action_nesting_is_limited():
+def test_deeply_nested_actions_are_refused():
     with pytest.raises(OpenFlowError, match="nested more than 100 deep"):
         decode_actions(clones(MAX_NESTING + 1), OF15)
     assert format_actions(decode_actions(clones(MAX_NESTING), OF15)) == "clone(" * MAX_NESTING + "output:2" + ")" * MAX_NESTING

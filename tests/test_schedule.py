@@ -12,7 +12,7 @@ def exists(prefix):
     return (ROOT / file).is_file() and f"def {function}" in (ROOT / file).read_text()
 
 
-def test_every_listed_test_exists():
+def test_every_test_listed_in_the_schedule_exists():
     """A renamed test would otherwise move into `make quick` unnoticed."""
     listed = (*schedule.LONG, *schedule.WHOLE_NETWORKS, *schedule.FIRST_SEEDS, *schedule.SAMPLED, *schedule.NOT_QUICK.read_text().split())
     assert [prefix for prefix in listed if not exists(prefix)] == []

@@ -136,7 +136,7 @@ def package_of(module: str) -> str:
     return next((PART_OF.get(name, name) for name in prefixes if name in LEVEL or name in PART_OF), "") if top == "pyovn" else ""
 
 
-def test_every_module_is_in_a_layer() -> None:
+def test_every_module_belongs_to_an_import_layer() -> None:
     outside = {name_of(path) for path in SOURCES if not package_of(name_of(path).removesuffix(".py").replace("/", "."))}
     assert outside == {"pyovn/__init__.py", "pyovn/diagnostics/__init__.py"}
 
@@ -197,7 +197,7 @@ def test_use_of_the_operating_system_is_detected(line: str) -> None:
     assert uses_of_the_system(ast.parse(line))
 
 
-def test_only_the_listed_modules_use_the_system() -> None:
+def test_only_the_listed_modules_use_the_operating_system() -> None:
     inner = (path for path in SOURCES if not is_within(name_of(path), AROUND_THE_MACHINES))
     found = {name_of(path): uses for path in inner if path.stem != "__main__" and (uses := uses_of_the_system(parsed(path)))}
     assert found.keys() == USES_OF_THE_SYSTEM.keys(), found
@@ -269,7 +269,7 @@ def test_files_keep_the_size_import_and_docstring_rules(folder: str) -> None:
     assert not found, "\n".join(found)
 
 
-def test_the_files_that_docs_and_packages_name_exist() -> None:
+def test_python_files_named_in_the_manual_and_in_package_docstrings_exist() -> None:
     texts = {path: path.read_text() for path in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))}
     texts |= {path: ast.get_docstring(parsed(path)) or "" for path in SOURCES if path.stem == "__init__"}
     files = "".join(f"/{name_of(path)}\n" for path in (*EVERYTHING, ROOT / "setup.py"))

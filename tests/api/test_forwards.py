@@ -54,11 +54,11 @@ BYTES = {
 
 
 @pytest.mark.parametrize("name", ENCODED)
-def test_old_encoders_produce_the_same_bytes(name):
+def test_openflow_encoders_of_the_first_release_api_produce_the_same_bytes(name):
     assert ENCODED[name]().hex() == BYTES[name]
 
 
-def test_old_decoders_read_messages_and_refuse_bad_lengths():
+def test_openflow_decoders_of_the_first_release_api_read_messages_and_refuse_bad_lengths():
     assert match10.decode(b"xx" + ENCODED["match10"](), 2) == WEB
     assert match10.can_encode(WEB) and not match10.can_encode(Match.of({"reg0": 1}))
     counters = ENCODED["counters"]()
@@ -106,7 +106,7 @@ def test_guests_and_nodes_keep_the_attributes_of_earlier_releases():
     assert a.start_dhcp(net.now + 1).started == net.now + 1
 
 
-def test_caller_can_run_guests_with_the_old_interface():
+def test_guests_exchange_frames_through_the_api_of_the_first_release():
     a, b = Guest("a", 0x020000000001, "left"), Guest("b", 0x020000000002, namespace="right")
     for guest, address in ((a, "10.0.0.1/24"), (b, "10.0.0.2/24")):
         guest.up = True
@@ -135,6 +135,6 @@ def test_the_modules_of_a_moved_package_keep_their_old_names(old, new):
         import_module(f"{old}.missing")
 
 
-def test_the_old_entry_point_of_the_manual_writes_the_pages(tmp_path):
+def test_python_m_pyovn_manual_still_writes_the_man_pages(tmp_path):
     subprocess.run([sys.executable, "-m", "pyovn.manual", tmp_path], check=True, capture_output=True, timeout=300)
     assert list(tmp_path.rglob("ovn-nbctl.8"))

@@ -98,7 +98,7 @@ def test_version_option_prints_the_package_version_and_the_git_commit(capsys, tm
 
 
 @pytest.mark.parametrize("name", ["switches.py", "flow.py", "lab.py"])
-def test_examples_print_the_output_in_their_comments(name, ovn_sockets):
+def test_api_examples_print_the_output_shown_in_their_comments(name, ovn_sockets):
     text = re.search(rf"^```python\n# {name}.*?\n(.*?)^```", (ROOT / "docs" / "api.md").read_text(), re.MULTILINE | re.DOTALL)[1]
     done = python("-c", text, ovn_sockets.northbound)
     assert done.stdout.splitlines() == re.findall(r"^print.*    # (.*)", text, re.MULTILINE), done.stderr

@@ -13,7 +13,7 @@ NAMES = sorted(path.stem for path in LISTS.glob("*.txt"))
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_command_output_matches_the_recording(name: str) -> None:
+def test_ctl_command_output_matches_the_recording_from_upstream(name: str) -> None:
     recorded = read(LISTS / f"{name}.recorded")
     answers = ours([line for line, _ in recorded])
     assert [pair for pair in zip(recorded, answers) if pair[0] != pair[1]] == []
@@ -21,6 +21,6 @@ def test_command_output_matches_the_recording(name: str) -> None:
 
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.reference
-def test_recording_matches_upstream_output(name: str) -> None:
+def test_recorded_ctl_output_matches_the_live_output_of_upstream(name: str) -> None:
     folder = os.environ["PYOVN_REFERENCE"]
     assert reference(Path(folder), commands(LISTS / f"{name}.txt")) == read(LISTS / f"{name}.recorded")

@@ -43,13 +43,13 @@ def test_bad_arguments_get_an_error_and_an_exit_status(place: Place, name: str, 
     assert (done.returncode, done.stderr.splitlines()[-1]) == (status, f"{name}: {line.replace('HERE', str(place.folder))}")
 
 
-def test_a_daemon_is_found_by_name_and_by_socket(place: Place) -> None:
+def test_appctl_finds_its_target_by_daemon_name_or_by_socket_path(place: Place) -> None:
     pid = (place.folder / "ovsdb-server.pid").read_text().strip()
     for target in ("ovsdb-server", f"{place.folder}/ovsdb-server.{pid}.ctl"):
         assert place.appctl("version", target=target) == version_text("ovsdb-server")
 
 
-def test_json_format_wraps_the_reply(place: Place) -> None:
+def test_appctl_json_format_wraps_a_plain_text_reply_in_an_object(place: Place) -> None:
     done = place.run("ovs-appctl", "-f", "json", "-t", "ovsdb-server", "ovsdb-server/list-dbs")
     assert json.loads(done.stdout) == {"reply-format": "plain", "reply": "_Server\n"}
 

@@ -42,7 +42,7 @@ def test_wait_sb_returns_after_the_change_is_compiled(place: Place) -> None:
     assert place.appctl("ovsdb-server/list-dbs", target="ovn-central") == "OVN_Northbound\nOVN_Southbound\n_Server\n"
 
 
-def test_restart_keeps_compiled_rows_and_writes_nothing(place: Place) -> None:
+def test_ovn_central_restart_keeps_the_logical_flows_and_writes_nothing_to_the_southbound(place: Place) -> None:
     start(place)
     place.run("ovn-nbctl", "--wait=sb", "ls-add", "sw0")
     before = flows(place)

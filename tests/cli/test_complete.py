@@ -90,7 +90,7 @@ def asked(bench: Bench, line: str) -> tuple[int, list[str]]:
         ("vtep-ctl bind-ls ps1 p1 10 ", ["ls1"]),
     ],
 )
-def test_partial_command_line_gets_the_expected_completions(bench: Bench, line: str, words: list[str]) -> None:
+def test_tab_completion_offers_the_expected_candidates_for_a_partial_command_line(bench: Bench, line: str, words: list[str]) -> None:
     assert asked(bench, line) == (0, words)
 
 
@@ -108,7 +108,7 @@ def test_file_names_are_left_to_bash(bench: Bench) -> None:
         ("a 'b ", ["a", "b "]),
     ],
 )
-def test_lines_split_as_bash_does(line: str, words: list[str]) -> None:
+def test_completion_splits_a_command_line_into_words_as_bash_does(line: str, words: list[str]) -> None:
     assert split(line) == words
 
 

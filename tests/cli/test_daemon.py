@@ -30,7 +30,7 @@ NBCTL = [sys.executable, "-c", "from pyovn.programs.ovn_nbctl import main; main(
         (["--timeout=3", "ls-list"], ["--timeout=3", "ls-list"]),
     ],
 )
-def test_a_daemon_is_sent_the_command_line_without_its_socket(words: list[str], sent: list[str]) -> None:
+def test_command_line_is_sent_to_the_nbctl_daemon_without_the_unixctl_option(words: list[str], sent: list[str]) -> None:
     assert without_socket(words) == sent
 
 

@@ -29,7 +29,7 @@ COLUMNS: dict[str, tuple[Any, st.SearchStrategy[Any]]] = {
 
 @pytest.mark.parametrize("name", COLUMNS)
 @given(data=st.data())
-def test_printed_values_parse_back(name: str, data: st.DataObject) -> None:
+def test_column_values_round_trip_through_text(name: str, data: st.DataObject) -> None:
     kind, values = COLUMNS[name]
     column = column_of_json("c", {"type": kind})
     value = data.draw(values)
@@ -38,7 +38,7 @@ def test_printed_values_parse_back(name: str, data: st.DataObject) -> None:
 
 @pytest.mark.parametrize("name", COLUMNS)
 @given(data=st.data())
-def test_values_round_trip_through_json(name: str, data: st.DataObject) -> None:
+def test_column_values_round_trip_through_json(name: str, data: st.DataObject) -> None:
     kind, values = COLUMNS[name]
     column = column_of_json("c", {"type": kind})
     value = data.draw(values)
@@ -70,7 +70,7 @@ def test_values_round_trip_through_json(name: str, data: st.DataObject) -> None:
         ),
     ],
 )
-def test_invalid_value_gets_a_specific_error(kind: Any, text: str, error: str) -> None:
+def test_invalid_column_value_gets_a_specific_error(kind: Any, text: str, error: str) -> None:
     with pytest.raises(CommandError) as raised:
         datum_text.parse(column_of_json("c", {"type": kind}).type, text, {})
     assert str(raised.value) == error

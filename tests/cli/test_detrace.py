@@ -42,7 +42,7 @@ TRACE = """\
 """
 
 
-def test_each_step_is_followed_by_the_meaning_of_its_cookie():
+def test_detrace_follows_each_flow_with_the_database_rows_that_its_cookie_identifies():
     out, err = StringIO(), StringIO()
     assert run([], {}, TRACE.splitlines(keepends=True), out=out, err=err, connect=Server) == 0
     assert (

@@ -41,12 +41,12 @@ BAD = [
 
 
 @pytest.mark.parametrize(("words", "options"), GOOD)
-def test_valid_options_are_parsed(words: list[str], options: Options) -> None:
+def test_getopt_parses_valid_options(words: list[str], options: Options) -> None:
     assert parse_options(words, KNOWN) == options
 
 
 @pytest.mark.parametrize(("words", "text"), BAD)
-def test_invalid_options_are_refused(words: list[str], text: str) -> None:
+def test_getopt_refuses_invalid_options(words: list[str], text: str) -> None:
     with pytest.raises(OptionError) as caught:
         parse_options(words, KNOWN)
     assert str(caught.value) == text

@@ -29,7 +29,9 @@ def parsed(line: str) -> list[tuple[str, dict[str, Any], list[str]]]:
         ("--all destroy nat", [("destroy", {"all_": True}, ["nat"])]),
     ],
 )
-def test_lines_are_parsed_into_commands(line: str, calls: list[tuple[str, dict[str, Any], list[str]]]) -> None:
+def test_ctl_command_line_is_parsed_into_commands_options_and_arguments(
+    line: str, calls: list[tuple[str, dict[str, Any], list[str]]]
+) -> None:
     assert parsed(line) == calls
 
 
@@ -60,7 +62,7 @@ def test_global_options_are_parsed() -> None:
         ("--wait=me sync", 'argument to --wait must be "none", "sb", or "hv"'),
     ],
 )
-def test_invalid_lines_get_errors(line: str, error: str) -> None:
+def test_invalid_ctl_command_line_gets_a_specific_error(line: str, error: str) -> None:
     with pytest.raises(CommandError) as raised:
         parse(nbctl.PROGRAM, line.split())
     assert str(raised.value) == error

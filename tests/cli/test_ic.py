@@ -57,7 +57,7 @@ def switches(place: Place) -> list[str]:
 
 
 @pytest.mark.slow
-def test_only_one_of_several_daemons_is_active(place: Place) -> None:
+def test_only_one_of_several_ovn_ic_instances_is_active(place: Place) -> None:
     start(place, "first")
     add_switch(place, "a")
     start(place, "second")

@@ -16,7 +16,7 @@ VALUES = st.recursive(ATOMS, lambda inner: st.lists(inner) | st.dictionaries(st.
 
 
 @given(VALUES)
-def test_values_round_trip(value: Any) -> None:
+def test_json_values_round_trip_and_are_encoded_like_the_standard_library(value: Any) -> None:
     assert text_of(value) == json.dumps(value, ensure_ascii=False, separators=(",", ":"))
     assert text_of(value, spaced=True, sort_keys=True) == json.dumps(value, ensure_ascii=False, sort_keys=True)
     assert value_of(f" {text_of(value)}\n") == value

@@ -39,7 +39,7 @@ def packages(place: Path) -> None:
 
 @pytest.mark.parametrize("editable", [False, True])
 @pytest.mark.parametrize("linked", [False, True])
-def test_a_launcher_finds_its_package(tmp_path: Path, editable: bool, linked: bool) -> None:
+def test_launcher_script_finds_pyovn_in_regular_and_editable_installations(tmp_path: Path, editable: bool, linked: bool) -> None:
     file = launcher(tmp_path, str(ROOT) if editable else "")
     if not editable:
         packages(tmp_path)

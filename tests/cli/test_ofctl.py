@@ -86,7 +86,7 @@ FLOWS = [
 
 
 @pytest.mark.parametrize(("written", "shown"), FLOWS)
-def test_flows_are_added_and_shown(written: str, shown: str) -> None:
+def test_add_flow_installs_flows_that_dump_flows_shows(written: str, shown: str) -> None:
     ofctl = OfctlRunner()
     ofctl("add-flow", "br0", written)
     assert ofctl.stderr == []
@@ -125,14 +125,14 @@ def test_invalid_flow_changes_nothing(flow: str, column: int, error: str) -> Non
     assert ofctl.flows() == []
 
 
-def test_a_field_without_its_protocol_is_ignored_with_a_warning() -> None:
+def test_match_field_without_its_protocol_prerequisite_is_ignored_with_a_warning() -> None:
     ofctl = OfctlRunner()
     ofctl("add-flow", "br0", "tp_dst=80,actions=drop")
     assert ofctl.stderr[1:] == ["ofp_match|INFO| pre: tp_dst=80", "ofp_match|INFO|post: "]
     assert ofctl.flows() == ["actions=drop"]
 
 
-def test_flows_are_changed_and_deleted() -> None:
+def test_mod_flows_and_del_flows_apply_to_the_matching_flows() -> None:
     ofctl = OfctlRunner(files={"flows": "priority=5,tcp actions=1\nip actions=2\narp actions=1\n"})
     ofctl("add-flows", "br0", "flows")
     ofctl("mod-flows", "br0", "ip,actions=drop")
@@ -163,7 +163,7 @@ def test_replace_flows_is_not_confused_by_a_file_named_like_the_bridge() -> None
     assert ofctl.flows() == ["ip actions=output:2"]
 
 
-def test_a_bundle_changes_all_flows_or_none() -> None:
+def test_add_flows_with_the_bundle_option_installs_all_flows_or_none() -> None:
     ofctl = OfctlRunner(files={"flows": "ip actions=output:1\ntcp actions=group:9\n", "good": "ip actions=output:1\n"})
     ofctl("--bundle", "add-flows", "br0", "flows")
     assert ofctl.status == 1
@@ -208,7 +208,7 @@ def test_help_shows_every_command() -> None:
 
 
 @pytest.mark.parametrize("version", VERSION_NAMES.values())
-def test_flows_round_trip_in_every_version(version: str) -> None:
+def test_flows_round_trip_in_every_openflow_version(version: str) -> None:
     ofctl = OfctlRunner(
         files={"flows": "table=2,udp actions=mod_tp_dst:53,mod_vlan_vid:5,load:1->reg0[3],2\ndl_vlan=0xffff actions=controller"}
     )
@@ -217,7 +217,7 @@ def test_flows_round_trip_in_every_version(version: str) -> None:
     assert (ofctl("-O", version, "diff-flows", "br0", "flows"), ofctl.status) == ("", 0)
 
 
-def test_a_cookie_without_a_mask_deletes_nothing() -> None:
+def test_del_flows_refuses_a_cookie_without_a_mask() -> None:
     ofctl = OfctlRunner()
     ofctl("add-flow", "br0", "cookie=7,actions=drop")
     ofctl("del-flows", "br0", "cookie=8")
@@ -233,7 +233,7 @@ def test_openflow_version_is_negotiated_unless_an_option_fixes_it() -> None:
     assert ofctl.stderr == ["br0: version negotiation failed (we support OpenFlow10, peer supports OpenFlow13, OpenFlow15)"]
 
 
-def test_flows_are_shown_with_names_in_order_and_in_color() -> None:
+def test_dump_flows_supports_the_names_rsort_and_color_options() -> None:
     ofctl = OfctlRunner(files={"flows": "in_port=1 actions=2\nactions=drop\nin_port=2 actions=1"})
     ofctl("add-flows", "br0", "flows")
     shown = ofctl("--names", "--no-stats", "--rsort=in_port", "dump-flows", "br0")
@@ -282,7 +282,7 @@ def test_ofp_parse_pcap_finds_the_openflow_messages_in_a_capture() -> None:
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_arbitrary_arguments_succeed_or_print_an_error(name: str) -> None:
+def test_every_ofctl_command_succeeds_or_prints_an_error_for_arbitrary_arguments(name: str) -> None:
     words = ("", "1", "-", "{0}", "x=(²", "OpenFlow13", "99999999999")
     ofctl = OfctlRunner(files=dict.fromkeys((*words, "br0"), "x(\0\n"))
     for arguments in ([*first, *[word] * count] for word in words for count in range(3) for first in ([], ["br0"]) if count or not word):
@@ -336,7 +336,7 @@ def test_error_quotes_the_refused_flow() -> None:
     assert ofctl.stderr[0].endswith("ADD table:254 arp actions=output:1")
 
 
-def test_flows_with_header_matches_get_the_ethernet_packet_type() -> None:
+def test_only_flows_that_match_header_fields_imply_the_ethernet_packet_type() -> None:
     ofctl = OfctlRunner()
     ofctl.board.add("arp actions=1", "in_port=1 actions=2")
     assert ofctl("--no-stats", "dump-flows", "br0", "packet_type=(0,0)") == " arp actions=output:1\n"

@@ -60,11 +60,11 @@ HEAD = ['record 0: "T" schema, version="1.0.0", cksum=""', ""]
         ),
     ],
 )
-def test_log_records_are_formatted(more: int, lines: list[str]) -> None:
+def test_show_log_prints_records_with_the_requested_level_of_detail(more: int, lines: list[str]) -> None:
     assert list(log_lines(RECORDS, more)) == [*HEAD, *lines]
 
 
-def test_changed_columns_are_formatted() -> None:
+def test_show_log_prints_the_changed_columns_of_each_row() -> None:
     lines = list(log_lines(RECORDS, 2))
     assert lines[2:12] == [
         "record 1: 2023-11-14 22:13:20.123",

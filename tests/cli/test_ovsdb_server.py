@@ -42,7 +42,7 @@ def insert(table: str, **row: object) -> dict[str, object]:
     return {"op": "insert", "table": table, "row": row}
 
 
-def test_rows_survive_a_restart(place: Place) -> None:
+def test_rows_survive_an_ovsdb_server_restart(place: Place) -> None:
     client(place).call("transact", [NB, insert("Logical_Switch", name="a")])
     place.stop()
     assert place.start("ovsdb-server", "--remote=punix:db.sock", "nb.db").returncode == 0
@@ -50,7 +50,7 @@ def test_rows_survive_a_restart(place: Place) -> None:
     assert client(place).call("transact", [NB, select]) == [{"rows": [{"name": "a"}]}]
 
 
-def test_remotes_are_read_from_the_database_and_followed(place: Place, reserved_port: int) -> None:
+def test_server_opens_and_closes_listeners_as_connection_rows_are_added_and_deleted(place: Place, reserved_port: int) -> None:
     connection = insert("Connection", target=f"ptcp:{reserved_port}:127.0.0.1") | {"uuid-name": "c"}
     here = client(place)
     here.call("transact", [NB, connection, insert("NB_Global", connections=["named-uuid", "c"])])
@@ -94,7 +94,7 @@ MANAGEMENT = [
 ]  # fmt: skip
 
 
-def test_management_commands_answer(place: Place) -> None:
+def test_ovsdb_server_management_commands_give_the_expected_replies(place: Place) -> None:
     for words, answer in MANAGEMENT:
         assert place.appctl(*words) == answer, words
 
@@ -117,7 +117,7 @@ def raw(place: Place) -> socket.socket:
     return sock
 
 
-def test_bad_client_does_not_affect_others(place: Place) -> None:
+def test_misbehaving_client_does_not_affect_other_ovsdb_clients(place: Place) -> None:
     good = client(place)
     monitor = {"Logical_Switch": [{"columns": ["name", "external_ids"]}]}
     half, deep, deaf, flood = (raw(place) for _ in range(4))

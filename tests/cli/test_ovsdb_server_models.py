@@ -108,7 +108,7 @@ def test_relay_serves_rows_and_forwards_transactions(places: list[Place]) -> Non
     assert transact(relay, WAIT) == DONE, "a relay must keep serving its rows without its source"
 
 
-def test_relay_without_a_source_reports_unavailable(places: list[Place]) -> None:
+def test_relay_without_a_source_reports_its_database_as_not_yet_available(places: list[Place]) -> None:
     relay = places[1]
     assert relay.start("ovsdb-server", "--remote=punix:sock", f"relay:{NB}:unix:/nonexistent").returncode == 0
     columns = ("name", "model", "connected", "leader")
@@ -152,7 +152,7 @@ def test_configuration_file_is_applied_and_reloaded(places: list[Place]) -> None
     assert '"ovsdb-server/add-db" is not a valid command' in backup.appctl("ovsdb-server/add-db", "x")
 
 
-def test_run_time_changes_survive_a_crash(places: list[Place]) -> None:
+def test_databases_and_remotes_added_at_run_time_survive_a_crash_under_the_monitor(places: list[Place]) -> None:
     place = places[1]
     assert place.start("ovsdb-server", "--monitor", "--remote=punix:sock").returncode == 1, "there is no conf.db"
     assert place.start("ovsdb-server", "--monitor", "--no-dbs", "--remote=punix:sock").returncode == 0

@@ -77,7 +77,7 @@ def check(words: list[str], status: int, output: str) -> None:
         (["show-log", "db"], 'record 0: "ordinals" schema, version="5.1.3", cksum="12345678 9"\n\n'),
     ],
 )  # fmt: skip
-def test_commands_print_the_expected_output(words: list[str], output: str) -> None:
+def test_ovsdb_tool_commands_print_the_expected_output(words: list[str], output: str) -> None:
     check(words, 0, output)
 
 
@@ -147,7 +147,7 @@ def test_options_are_listed_for_completion(capsys: pytest.CaptureFixture[str]) -
 
 
 @pytest.mark.parametrize("words", [["db-is-clustered", "db"], ["db-is-standalone", "cluster"], ["compare-versions", "1.2.3", ">", "1.2.3"]])
-def test_negative_answer_has_exit_status_2(words: list[str]) -> None:
+def test_ovsdb_tool_predicate_command_exits_with_2_if_its_condition_is_false(words: list[str]) -> None:
     check(words, 2, "")
 
 
@@ -167,7 +167,7 @@ def test_database_is_created_changed_compacted_and_converted() -> None:
     assert err.getvalue() == "ovsdb-tool: I/O error: db: failed to lock lockfile (Resource temporarily unavailable)\n"
 
 
-def test_show_log_prints_the_records_before_the_damage() -> None:
+def test_show_log_prints_the_records_that_precede_a_corrupt_record() -> None:
     invocation, storage, out = new_invocation()
     end = len(storage.files["db"])
     storage.files["db"] += b"xxx\n"

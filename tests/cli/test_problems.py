@@ -10,7 +10,7 @@ from tests.cli.beside import Bench, Result
 from tests.diagnostics.picture.networks import ROUTED, Databases
 
 
-def test_problems_name_the_row_and_the_error() -> None:
+def test_nbctl_problems_names_each_invalid_row_its_error_and_a_fix() -> None:
     bench = Bench()
     assert bench.run("ovn-nbctl", *["ls-add", "sw0", "--", "lsp-add", "sw0", "p1", "--", "lsp-add", "sw0", "p2"]).status == 0
     assert bench.run("ovn-nbctl", "problems") == Result(0, "", "")

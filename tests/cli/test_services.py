@@ -38,7 +38,7 @@ SERVERS = [
 
 
 @pytest.mark.parametrize(("options", "words"), SERVERS)
-def test_server_command_has_the_given_options(options, words):
+def test_ovn_ctl_options_become_the_corresponding_ovsdb_server_arguments(options, words):
     assert words <= set(ovn.server("nb", ovn_settings(*options)).command)
 
 

@@ -34,7 +34,7 @@ def test_invalid_command_prints_one_error_line_and_changes_nothing(line: str) ->
     assert bench.run("ovn-nbctl", "ls-list").out == ""
 
 
-def test_chained_command_sees_earlier_changes() -> None:
+def test_chained_command_sees_the_changes_of_earlier_commands_in_its_transaction() -> None:
     bench = Bench()
     made = "ls-add a -- lsp-add a p -- lsp-set-type p router -- lsp-get-type p"
     line = f"{made} -- lsp-del p -- lsp-list a -- set logical_switch a name=b -- show b"
@@ -50,7 +50,7 @@ def test_create_prints_the_uuid_that_the_server_gave() -> None:
     assert bench.run("ovn-nbctl", "get", "address_set", "x", "_uuid").out.strip() == made
 
 
-def test_transaction_is_retried_after_a_race() -> None:
+def test_ctl_command_is_retried_after_a_conflicting_commit_by_another_client() -> None:
     bench = Bench()
     bench.run("ovn-nbctl", "ls-add", "a")
     call = bench.client.call
@@ -74,7 +74,7 @@ def test_dry_run_changes_nothing() -> None:
     assert bench.run("ovn-nbctl", "ls-list").out == ""
 
 
-def test_wait_increments_nb_cfg() -> None:
+def test_wait_option_increments_nb_cfg_only_if_the_command_changes_the_database() -> None:
     bench = Bench()
     bench.run("ovn-nbctl", "init")
     bench.run("ovn-nbctl", "set", "nb_global", ".", "sb_cfg=1")
@@ -115,7 +115,7 @@ def test_missing_server_gets_one_error_line() -> None:
     assert result == (1, "", "ovn-nbctl: unix:/nope: database connection failed (No such file or directory)\n")
 
 
-def test_an_interface_that_cannot_be_opened_is_reported() -> None:
+def test_vsctl_add_port_reports_an_interface_that_ovs_vswitchd_cannot_open() -> None:
     bench = Bench()
     bench.run("ovs-vsctl", "--no-wait", "add-br", "br0", "--", "set", "open", ".", "cur_cfg=5")
     call = bench.client.call

@@ -32,7 +32,7 @@ FAULTS = [
 
 
 @pytest.mark.parametrize(("argv", "message"), FAULTS)
-def test_invalid_arguments_get_an_error(argv: list[str], message: str) -> None:
+def test_invalid_ovn_trace_arguments_get_an_error(argv: list[str], message: str) -> None:
     out, err = io.StringIO(), io.StringIO()
     assert run(argv, {}, out=out, err=err, connect=Recorded().connect) == 1
     assert (out.getvalue(), err.getvalue()) == ("", message)
@@ -47,7 +47,7 @@ def test_options_may_follow_the_microflow() -> None:
     assert outputs[0] == outputs[1] and outputs[0].startswith("# reg14=0x2")
 
 
-def test_unknown_port_is_reported() -> None:
+def test_ovn_trace_reports_an_unknown_inport() -> None:
     out, err = io.StringIO(), io.StringIO()
     assert run(["ls1", 'inport=="nosuch"'], {}, out=out, err=err, connect=Recorded().connect) == 0
     assert out.getvalue() == "microflow does not specify ingress port"

@@ -25,7 +25,7 @@ from tests.cli.beside import Bench
         ("ovn-nbctl", "--options", ["--db=ARG", "-t ARG", "--may-exist", "--columns=ARG"]),
     ],
 )
-def test_help_texts_contain_the_expected_words(program: str, option: str, words: list[str]) -> None:
+def test_help_and_version_output_contains_the_expected_text(program: str, option: str, words: list[str]) -> None:
     result = Bench().run(program, option)
     assert (result.status, result.err) == (0, "")
     assert [word for word in words if word not in result.out] == []
@@ -50,7 +50,7 @@ def test_usage_line_is_converted_for_completion(usage: str, completion: str) -> 
     assert " ".join(completion_argument(*argument) for argument in arguments_of(usage)) == completion
 
 
-def test_schema_versions_match_the_schemas() -> None:
+def test_hard_coded_schema_versions_match_the_schema_modules() -> None:
     assert {module.SCHEMA: module.VERSION for module in (nb, sb, ic_nb, ic_sb, vswitch, vtep)} == SCHEMA_VERSIONS
 
 

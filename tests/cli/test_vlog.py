@@ -24,7 +24,9 @@ NOW = datetime(2026, 1, 2, 3, 4, 5, 6000)
         (["nbctl:off", "any:any:dbg"], "nbctl", "DBG", True),
     ],
 )
-def test_levels_select_log_lines(specifications: list[str], module: str, level: str, shown: bool) -> None:
+def test_verbose_option_selects_console_log_lines_by_module_and_level(
+    specifications: list[str], module: str, level: str, shown: bool
+) -> None:
     assert Console(specifications).shows(module, level) is shown
 
 
@@ -38,5 +40,5 @@ def test_levels_select_log_lines(specifications: list[str], module: str, level: 
         ("PATTERN:file:%m", "2026-01-02T03:04:05Z|00007|nbctl|WARN|text"),
     ],
 )
-def test_patterns_format_log_lines(pattern: str, line: str) -> None:
+def test_log_pattern_sets_the_format_of_console_lines(pattern: str, line: str) -> None:
     assert Console([pattern] if pattern else []).line("ovn-nbctl", ("nbctl", "WARN", "text"), 7, NOW) == line + "\n"

@@ -29,7 +29,7 @@ def test_errors_worded_differently_from_upstream_begin_with_the_program_name_and
 @pytest.mark.slow
 @pytest.mark.parametrize("name", COMPARED)
 @pytest.mark.reference
-def test_recording_matches_upstream_output(name: str) -> None:
+def test_recorded_error_messages_match_the_live_output_of_upstream(name: str) -> None:
     folder = os.environ["PYOVN_REFERENCE"]
     recorded = read(LISTS / f"{name}.recorded")
     assert answers([line for line, _ in recorded], reference_argv(Path(folder))) == recorded

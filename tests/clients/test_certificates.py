@@ -81,7 +81,7 @@ def test_a_new_ca_excludes_a_host_from_the_upstream_server():
         assert chassis(hosts) == ["compute1"] and run(hosts, "host2", CONNECTED).strip() == "connected"
 
 
-def test_join_stores_the_chassis_name():
+def test_ovn_ctl_join_keeps_the_chassis_name_across_restarts():
     with machines("host1") as hosts:
         run(hosts, "host1", "ovn-ctl start_northd; ovn-ctl join; ovn-ctl join --ovn-controller-system-id=compute1")
         run(hosts, "host1", "ovn-ctl stop_controller; ovs-ctl restart; ovn-ctl join")

@@ -26,7 +26,7 @@ def test_pinned_development_requirements_resolve_on_the_newest_python(prefix):
     subprocess.run([prefix / "bin/python", "-m", "pip", "install", "-q", "--dry-run", "-r", ROOT / "requirements-dev.txt"], check=True)
 
 
-def test_network_runs_on_the_newest_python(prefix, tmp_path):
+def test_two_host_network_forwards_packets_on_the_newest_python(prefix, tmp_path):
     need("unshare")
     source = tmp_path / "source"
     # Install from a copy, because pip builds in the source directory.

@@ -82,7 +82,7 @@ def assert_supervised_by_systemd_alone(machine):
     assert machine.run("pgrep -x monitor").stdout == ""
 
 
-def test_each_daemon_has_one_supervisor_and_a_backup_is_restored(machine):
+def test_systemd_alone_supervises_the_daemons_through_restarts_and_a_backup_restore(machine):
     machine.install()
     machine.sh(f"systemctl stop openvswitch-switch; ovn-ctl start_northd --db-nb-create-insecure-remote=yes; ovn-ctl join; {PORTS}{VMS}")
     machine.sh("ovs-vsctl add-br br0; ovs-ofctl add-flow br0 cookie=0x77,udp,actions=drop")
@@ -140,7 +140,7 @@ def test_package_is_installed_upgraded_rebooted_and_removed(machine):
     machine.until(PING)
 
 
-def test_package_replaces_debians_and_keeps_their_ovsdb_server_for_a_cluster(machine):
+def test_package_replaces_debians_packages_but_keeps_their_ovsdb_server_for_a_raft_cluster(machine):
     cluster = "OVN_CTL_OPTS='--db-sb-cluster-local-addr=127.0.0.1'"
     machine.sh(f"{APT} ovn-central ovn-host")
     machine.until("ovn-nbctl show && ovn-sbctl show && systemctl start ovsdb-server")
@@ -193,7 +193,7 @@ def test_flows_survive_migration_from_debians_package_an_upgrade_and_migration_b
         assert ("pyovn" in machine.sh("ovs-appctl version"), machine.sh(state)) == (is_ours, before)
 
 
-def test_package_takes_over_a_pip_installation(machine):
+def test_debian_package_takes_over_the_databases_of_a_pip_installation(machine):
     machine.install()
     machine.sh(f"""
         systemctl stop openvswitch-switch

@@ -6,7 +6,7 @@ from tests.clients.test_podman import GET, PORTS, add_neighbor, follow, set_up
 LAYER = test_podman.LAYER
 
 
-def test_addresses_are_reclaimed_and_published_ports_work_again(machine):
+def test_addresses_are_reclaimed_and_published_ports_work_after_a_power_cut_or_failed_cni_del(machine):
     machine.join()
     set_up(machine)
     follow(machine, "Publish ports and reach the outside")

@@ -88,23 +88,23 @@ def assert_rule_tests_pass(path, folder, tests):
 
 
 @pytest.mark.parametrize("alert", RULES)
-def test_an_alert_fires_for_its_fault_only(path, tmp_path, alert):
+def test_each_alert_fires_for_its_fault_and_not_for_a_harmless_condition(path, tmp_path, alert):
     faulty, harmless = CASES[alert]
     assert_rule_tests_pass(path, tmp_path, [rule_test(faulty, [alert]), rule_test(harmless, [])])
     assert f"`{alert}`" in (ROOT / PAGE).read_text()
 
 
-def test_restore_that_lowers_the_numbers_fires_no_alert(path, tmp_path):
+def test_database_restore_that_lowers_nb_cfg_fires_no_alert(path, tmp_path):
     restores = (f"1450x{minute - 1} 12+1x{20 - minute}" for minute in range(15, 21))
     assert_rule_tests_pass(path, tmp_path, [rule_test(dict.fromkeys((NORTH, SOUTH, CHASSIS), values), []) for values in restores])
 
 
-def test_host_that_keeps_its_number_from_before_a_restore_lags(path, tmp_path):
+def test_host_that_keeps_its_nb_cfg_from_before_a_restore_fires_the_lagging_alert(path, tmp_path):
     series = dict.fromkeys((NORTH, SOUTH), "1450x9 12+1x10") | {CHASSIS: "1450x20"}
     assert_rule_tests_pass(path, tmp_path, [rule_test(series, ["OvnHostLagging"])])
 
 
-def test_a_scrape_of_real_daemons_fires_an_alert(path, tmp_path):
+def test_prometheus_scrapes_real_daemons_and_alerts_on_an_expiring_certificate(path, tmp_path):
     need("unshare", "openssl")
     (config,) = blocks(PAGE, "Set up Prometheus", language="yaml")
     (tmp_path / "prometheus.yml").write_text(f"global: {{scrape_interval: 5s, evaluation_interval: 1s}}\n{config}")

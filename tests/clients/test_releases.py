@@ -37,12 +37,12 @@ def sh(request, tmp_path_factory):
 
 
 @pytest.mark.parametrize(("line", "status", "part"), COMMANDS, ids=[line.splitlines()[-1][-50:] for line, *_ in COMMANDS])
-def test_tool_gives_its_expected_output_with_older_schemas(sh, line, status, part):
+def test_diagnostic_tools_work_with_the_schemas_of_older_ovn_releases(sh, line, status, part):
     done = sh(line)
     assert (done.returncode, part in done.stdout + done.stderr, "Traceback" in done.stderr) == (status, True, False), done
 
 
-def test_doctor_finds_only_the_missing_northd(sh):
+def test_doctor_reports_only_the_missing_northd_with_the_schemas_of_older_ovn_releases(sh):
     checks = json.loads(sh("pyovn doctor --json").stdout)["checks"]
     assert {check["name"]: check["status"] for check in checks if check["status"] != "passed"} == {"central daemons": "failed"}, checks
     assert all("ovn-northd" in fault["problem"] for check in checks for fault in check["faults"])

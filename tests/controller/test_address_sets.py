@@ -60,7 +60,7 @@ def selects(flows, packet):
 
 @pytest.mark.parametrize("grouped", [False, True])
 @pytest.mark.parametrize("match", MATCHES)
-def test_flows_match_the_right_packets_as_their_address_sets_change(match, grouped):
+def test_openflow_flows_match_exactly_the_current_members_of_their_address_sets(match, grouped):
     db, desired, draw = network(match, grouped), Desired(), random.Random(f"{match}{grouped}")
     for _ in range(6):
         sets = []

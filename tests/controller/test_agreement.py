@@ -34,7 +34,7 @@ def check(recording: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("path", sorted(RECORDED.glob("*.json.gz")), ids=lambda path: path.name.split(".")[0])
-def test_flows_match_the_recording(path: Path) -> None:
+def test_openflow_flows_match_the_recording_from_upstream(path: Path) -> None:
     check(read(path))
 
 
@@ -83,7 +83,7 @@ def build(made: Deployment, network: Network) -> None:
 @pytest.mark.slow
 @pytest.mark.reference
 @pytest.mark.parametrize("network", NETWORKS, ids=lambda network: network.name)
-def test_flows_match_upstream(network: Network) -> None:
+def test_openflow_flows_match_those_of_upstream_ovn_controller(network: Network) -> None:
     with kernel_of(network), deployment() as made:
         build(made, network)
         recordings = {host: made.record(host) for host in HOSTS}

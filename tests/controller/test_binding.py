@@ -89,7 +89,7 @@ def test_port_can_be_bound_to_a_tunnel_interface_that_ovn_did_not_create() -> No
     assert is_here(db, PORT)
 
 
-def test_port_is_claimed_then_set_up_once_its_flows_are_installed() -> None:
+def test_port_is_claimed_first_and_marked_up_once_its_flows_are_installed() -> None:
     db = host()
     plugged(db, "p")
     port(db)
@@ -114,14 +114,14 @@ def test_recreated_port_is_not_up_until_its_new_flows_are_installed() -> None:
     assert not db.items(UNMARKED)
 
 
-def test_port_of_another_chassis_is_marked_as_taken() -> None:
+def test_claim_of_a_port_bound_to_another_chassis_is_marked_as_a_takeover() -> None:
     db = host()
     plugged(db, "p")
     port(db, chassis=OTHER)
     assert [wanted.taken for wanted in db.items(UNBOUND)] == [True]
 
 
-def test_released_virtual_port_loses_its_parent() -> None:
+def test_releasing_a_virtual_port_clears_its_virtual_parent() -> None:
     """Otherwise the port would be claimed again together with its parent, although another VM may have its address by then."""
     db = host()
     port(db, type="virtual", virtual_parent="parent", chassis=OURS, up=True)
@@ -146,7 +146,7 @@ def test_port_without_an_interface_is_released() -> None:
     [({"encap-ip": "192.0.2.7"}, 0x21), ({"encap-ip": "192.0.2.8"}, 0x23), ({"encap-ip": "192.0.2.9"}, None), ({}, 0x23)],
     ids=str,
 )
-def test_interface_can_choose_the_encapsulation(asked: dict[str, str], number: int | None) -> None:
+def test_encap_ip_of_the_interface_selects_the_encap_of_its_port_binding(asked: dict[str, str], number: int | None) -> None:
     db = host()
     feed(db, sb.Encap, uuid(0x21), type="geneve", ip="192.0.2.7", chassis_name="hv1")
     feed(db, sb.Encap, uuid(0x22), type="vxlan", ip="192.0.2.8", chassis_name="hv1", options={"is_default": "true"})
@@ -169,7 +169,9 @@ def test_interface_can_choose_the_encapsulation(asked: dict[str, str], number: i
     ],
     ids=str,
 )
-def test_additional_chassis_is_recorded(asked: str, said: dict[str, object], unsaid: list[tuple[bool, None]]) -> None:
+def test_host_adds_itself_to_additional_chassis_as_requested_chassis_specifies(
+    asked: str, said: dict[str, object], unsaid: list[tuple[bool, None]]
+) -> None:
     db = host()
     plugged(db, "p")
     port(db, options={"requested-chassis": asked}, **said)

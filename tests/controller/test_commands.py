@@ -46,7 +46,7 @@ def running() -> Host:
         ("debug/dump-mac-bindings", "Local MAC bindings:\n"),
     ],
 )
-def test_commands_print_the_expected_output(command: str, answer: str) -> None:
+def test_controller_management_commands_print_the_expected_output(command: str, answer: str) -> None:
     assert asked(running(), []).call(command, []) == answer
 
 
@@ -91,7 +91,7 @@ def test_paused_controller_does_nothing_until_resumed() -> None:
     assert commands.call("debug/status", []) == "running\n"
 
 
-def test_recompute_sends_everything_again_and_keeps_learned_flows() -> None:
+def test_recompute_resends_all_openflow_flows_and_keeps_learned_flows() -> None:
     host = running()
     before, learned = dict(host.switch.rules), {(69, 1, "learned"): FlowMod()}
     host.switch.rules = dict(learned)

@@ -56,7 +56,7 @@ def interface(host: Host, uuid: str) -> vswitch.Interface:
     return next(row for row in host.ovs.rows(vswitch.Interface).values() if row.uuid == uuid)
 
 
-def test_host_creates_its_bridge_and_its_chassis() -> None:
+def test_controller_creates_the_integration_bridge_and_its_chassis_row() -> None:
     host = Host()
     host.run()
     bridge = next(iter(host.ovs.find(vswitch.Bridge, "name", "br-int")))
@@ -78,7 +78,7 @@ def test_host_without_a_system_id_creates_no_chassis_and_warns_once(caplog: pyte
     assert caplog.messages.count("'system-id' in Open_vSwitch database is missing.") == 1
 
 
-def test_a_port_plugged_in_is_claimed_installed_and_up() -> None:
+def test_plugged_in_port_is_claimed_and_marked_ovn_installed_and_up() -> None:
     host = Host()
     host.run()
     network(host)
@@ -125,7 +125,7 @@ def test_stale_ovn_installed_is_cleared_until_flows_are_installed() -> None:
     assert interface(host, plugged).external_ids["ovn-installed"] == "true"
 
 
-def test_a_port_unplugged_is_released() -> None:
+def test_unplugged_port_is_released_and_its_output_flows_are_removed() -> None:
     host = Host()
     host.run()
     network(host)
@@ -137,7 +137,7 @@ def test_a_port_unplugged_is_released() -> None:
     assert not any(place[0] == 65 and place[1] for place in host.switch.rules)
 
 
-def test_requested_chassis_is_obeyed() -> None:
+def test_port_is_claimed_only_by_its_requested_chassis() -> None:
     host = Host()
     host.run()
     (uuid,) = network(host)
@@ -150,7 +150,7 @@ def test_requested_chassis_is_obeyed() -> None:
     assert port(host).chassis is not None
 
 
-def test_two_hosts_reclaim_a_port_at_most_every_two_seconds() -> None:
+def test_port_plugged_in_on_two_hosts_changes_chassis_at_most_every_two_seconds() -> None:
     southbound = database(sb, 1)
     first, second = Host("hv1", southbound), Host("hv2", southbound, "192.0.2.2")
     network(first)
@@ -233,7 +233,7 @@ def test_nb_cfg_timestamp_is_the_same_in_the_bridge_and_in_chassis_private() -> 
     assert held["ovn-nb-cfg-ts"] == str(private(host).nb_cfg_timestamp)
 
 
-def test_change_runs_only_the_affected_queries() -> None:
+def test_plugging_in_a_port_sends_few_flows_and_an_idle_controller_runs_no_queries() -> None:
     host = Host()
     host.run()
     network(host, ports=50)
@@ -271,7 +271,7 @@ def test_restart_replaces_the_flows_in_one_bundle() -> None:
     assert len(commits) == 1
 
 
-def test_zones_survive_a_restart() -> None:
+def test_conntrack_zone_assignments_survive_a_restart_without_a_flush() -> None:
     host = Host()
     host.run()
     network(host, ports=2)
@@ -298,7 +298,7 @@ def remembered(host):
     return restore(next(iter(host.ovs.find(vswitch.Bridge, "name", "br-int"))).external_ids)
 
 
-def test_zone_is_flushed_before_it_is_recorded():
+def test_conntrack_zone_is_flushed_before_its_assignment_is_stored_in_the_bridge():
     host = Host()
     host.run()
     network(host, ports=2)
@@ -323,7 +323,7 @@ def test_zone_is_flushed_before_it_is_recorded():
     assert remembered(host)["p2"] == zones["p1"]
 
 
-def test_zone_is_flushed_after_the_flows_of_its_old_owner_are_gone():
+def test_conntrack_zone_flush_is_sent_after_the_flow_bundle_and_before_the_barrier():
     host = Host()
     host.run()
     network(host, ports=1)
@@ -386,7 +386,7 @@ def test_meter_changes_are_sent_to_the_switch():
     assert [message.command for message in host.switch.heard] == [MeterCommand.DELETE]
 
 
-def test_meter_id_is_reused():
+def test_id_of_a_deleted_meter_is_reused():
     host = Host()
     host.run()
     network(host)
@@ -424,7 +424,7 @@ def test_tunnel_is_created_to_every_other_host() -> None:
     assert not list(host.ovs.find(vswitch.Port, "name", "ovn-hv2-0"))
 
 
-def test_cleanup_removes_tunnels_and_keeps_patch_ports() -> None:
+def test_cleanup_on_exit_removes_tunnels_and_keeps_patch_ports() -> None:
     host = Host()
     host.run()
     host.network(
@@ -444,7 +444,7 @@ def test_cleanup_removes_tunnels_and_keeps_patch_ports() -> None:
     assert [row.other_config for row in host.ovs.rows(vswitch.OpenvSwitch).values()] == [{"vlan-limit": "0"}]
 
 
-def test_cleanup_removes_the_chassis() -> None:
+def test_cleanup_on_exit_removes_the_chassis_rows_and_releases_the_ports() -> None:
     host = Host()
     host.run()
     network(host)
@@ -469,7 +469,7 @@ def test_reply_to_a_packet_in_is_sent_at_once() -> None:
     assert any(isinstance(message, Resume) for message in host.switch.heard)
 
 
-def test_learned_binding_is_written_again_after_a_reconnect(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_learned_mac_binding_is_written_again_after_a_southbound_reconnect(monkeypatch: pytest.MonkeyPatch) -> None:
     host = Host()
     host.run()
     network(host)

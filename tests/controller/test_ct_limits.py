@@ -31,7 +31,7 @@ def limits(host):
     return {zones.get(number, number): host.ovs.rows(vswitch.CTZone)[ref].limit for number, ref in datapath.ct_zones.items()}
 
 
-def test_a_port_has_its_own_limit_or_that_of_its_switch():
+def test_port_uses_its_own_ct_zone_limit_or_else_that_of_its_switch():
     host, (datapath, port) = running({"ct-zone-limit": "10"})
     assert limits(host) == {"ls_dnat": 10, "ls_snat": 10, "p1": 10}
     host.network(Update(sb.PortBinding, by_uuid(port), {"options": {"ct-zone-limit": "5"}}))

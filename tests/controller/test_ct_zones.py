@@ -29,7 +29,7 @@ from tests.controller.rows import BRIDGE, OURS, feed, host, uuid
         ({}, {"a": None, "b": None, "c": None}, (5, 6), {"a": 5, "b": 6}),
     ],
 )
-def test_zones_are_assigned_within_the_range(held, users, span, zones):
+def test_conntrack_zones_are_assigned_within_the_configured_range(held, users, span, zones):
     assert arrange(held, [User(*user) for user in users.items()], span) == zones
 
 
@@ -45,7 +45,7 @@ def test_zones_are_assigned_within_the_range(held, users, span, zones):
         ({"r": 7}, {"r": 7, "s": 7}, set()),
     ],
 )
-def test_reassigned_zones_are_flushed(before, after, emptied):
+def test_reassigned_conntrack_zones_are_flushed(before, after, emptied):
     assert to_empty(before, after) == emptied
 
 
@@ -56,7 +56,7 @@ def test_reassigned_zones_are_flushed(before, after, emptied):
         ({"ct-zone-p1": "seven", "ct-zone-p2": "-1", "ct-zone-p3": "65536"}, {}),
     ],
 )
-def test_zones_are_restored_from_external_ids(external_ids, zones):
+def test_conntrack_zones_are_restored_from_external_ids(external_ids, zones):
     assert restore(external_ids) == zones
 
 
@@ -71,7 +71,7 @@ def test_invalid_zone_range_is_logged(said, span, complaints, caplog):
 
 
 @given(st.lists(st.dictionaries(st.text("abcdef", min_size=1, max_size=2), st.none() | st.integers(0, 9))))
-def test_zones_are_shared_only_on_request(steps):
+def test_conntrack_zone_is_shared_only_if_it_is_explicitly_requested(steps):
     zones = {}
     for asked in steps:
         zones = arrange(zones, [User(*user) for user in asked.items()], (1, 65535))

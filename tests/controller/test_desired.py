@@ -26,20 +26,20 @@ def check(rules: list[Rule], actions: Actions, cookie: int = 0) -> None:
         assert (content.actions, content.cookie) == (actions, cookie)
 
 
-def test_single_flow_is_installed_unchanged() -> None:
+def test_flow_without_a_conflict_keeps_its_actions_and_cookie() -> None:
     check([rule(resubmit(9), cookie=7)], (resubmit(9),), 7)
 
 
-def test_parts_of_conjunctions_are_joined() -> None:
+def test_conjunction_actions_of_flows_with_the_same_match_are_merged() -> None:
     first, second = Conjunction(1, 1, 2), Conjunction(2, 2, 2)
     check([rule(second), rule(first)], (first, second))
 
 
-def test_flow_with_actions_overrides_a_conjunction_part() -> None:
+def test_flow_with_ordinary_actions_overrides_a_conjunction_flow_with_the_same_match() -> None:
     check([rule(Conjunction(1, 1, 2)), rule(resubmit(9), cookie=3)], (resubmit(9),), 3)
 
 
-def test_first_of_conflicting_flows_stays() -> None:
+def test_first_of_several_flows_with_the_same_match_wins_until_it_is_removed() -> None:
     desired, rules = Desired(), [rule(resubmit(9), cookie=5), rule(resubmit(10), cookie=4), rule(resubmit(11), cookie=6)]
     for one in rules:
         update(desired, [one], ())
@@ -48,7 +48,7 @@ def test_first_of_conflicting_flows_stays() -> None:
     assert content_of(desired, PLACE) == Content((resubmit(10),), 4)
 
 
-def test_removed_flow_is_deleted() -> None:
+def test_flow_removed_from_the_desired_set_is_reported_as_changed_once() -> None:
     desired = Desired()
     one = rule(resubmit(9))
     update(desired, [one], ())
@@ -59,7 +59,7 @@ def test_removed_flow_is_deleted() -> None:
     assert take_changed(desired) == {}
 
 
-def test_flow_of_two_rows_stays_until_both_are_gone() -> None:
+def test_flow_desired_by_two_rows_stays_until_both_are_removed() -> None:
     desired, one = Desired(), rule(resubmit(9))
     update(desired, [one, one], ())
     update(desired, (), [one])

@@ -35,14 +35,14 @@ def test_tunnels_stay_within_a_transport_zone(ours: str, theirs: tuple[str, ...]
     assert bool(db.items(MISSING)) is joined
 
 
-def test_tunnel_needs_a_common_type() -> None:
+def test_chassis_without_a_common_encap_type_gets_no_tunnel_and_is_reported() -> None:
     db = host()
     chassis(db, 0x10, "hv2", "192.0.2.2", type="vxlan")
     assert not db.items(MISSING)
     assert [problem.text for problem in db.take(PROBLEMS).gained] == ["No common tunnel type with chassis hv2"]
 
 
-def test_tunnel_has_the_expected_options() -> None:
+def test_tunnel_interface_gets_the_csum_key_ip_and_tos_options() -> None:
     db = host(ovn_encap_tos="inherit")
     chassis(db, 0x10, "hv2", "192.0.2.2")
     (wanted,) = db.items(MISSING)
@@ -51,14 +51,14 @@ def test_tunnel_has_the_expected_options() -> None:
     }  # fmt: skip
 
 
-def test_correct_tunnel_is_not_modified() -> None:
+def test_up_to_date_tunnel_is_not_modified() -> None:
     db = host()
     chassis(db, 0x10, "hv2", "192.0.2.2")
     tunnel(db, 0x20, "hv2", "192.0.2.2", 5)
     assert tunnel_operations(db) == []
 
 
-def test_unwanted_tunnel_is_deleted_and_a_wrong_one_updated() -> None:
+def test_tunnel_to_an_unknown_chassis_is_deleted_and_an_outdated_tunnel_is_updated() -> None:
     db = host()
     tunnel(db, 0x20, "hv2", "192.0.2.2", 5)
     assert list(db.items(SURPLUS)) == [uuid(0x20)]
@@ -92,7 +92,7 @@ def test_ipsec_tunnels_have_the_options_for_the_ike_daemon() -> None:
     }  # fmt: skip
 
 
-def test_vtep_tunnel_is_marked_and_keeps_foreign_keys() -> None:
+def test_tunnel_to_a_vtep_gets_is_vtep_and_keeps_its_other_config_keys() -> None:
     db = host()
     chassis(db, 0x10, "hv2", "192.0.2.2")
     tunnel(db, 0x20, "hv2", "192.0.2.2", 5)

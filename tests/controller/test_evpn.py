@@ -74,7 +74,7 @@ def test_per_vni_local_ip_overrides_the_default() -> None:
     assert sorted(wrong) == [f"'{text}' in ovn-evpn-local-ip is neither IP nor VNI-IP" for text in ("16777216-192.0.2.3", "nonsense")]
 
 
-def test_port_keys_are_stable_and_reused() -> None:
+def test_remote_vtep_keeps_its_binding_key_and_freed_keys_are_reused() -> None:
     db = fabric(ovn_evpn_local_ip="192.0.2.1")
     keys = PortKeys(db)
 
@@ -107,7 +107,7 @@ def test_local_ports_get_one_copy_of_a_broadcast_to_vteps_of_both_ip_versions() 
     )
 
 
-def test_unreachable_vtep_is_reported() -> None:
+def test_remote_vtep_without_a_matching_local_ip_or_udp_port_is_reported() -> None:
     db = fabric()
     receive(db, "192.0.2.10", port=4790)
     assert sorted(problem.text for problem in db.take(PROBLEMS).gained if "VTEP" in problem.text) == [
@@ -134,7 +134,7 @@ def test_addresses_learned_on_local_vms_and_localnet_ports_are_advertised() -> N
     assert advertised() == ["02:00:00:00:01:03"]
 
 
-def test_evpn_commands_list_the_learned_state() -> None:
+def test_evpn_commands_list_remote_vteps_bindings_macs_and_ips() -> None:
     db = fabric(ovn_evpn_local_ip="192.0.2.1")
     receive(db, "192.0.2.10")
     receive(db, "192.0.2.10", mac=MAC)

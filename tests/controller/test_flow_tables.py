@@ -26,7 +26,7 @@ def test_ipv4_and_ipv6_prefixes_are_set_and_restored_in_the_flow_tables():
     assert (tables(host).uuid, tables(host).prefixes) == (settings.uuid, settings.prefixes)
 
 
-def test_old_schema_allows_three_prefixes():
+def test_flow_table_gets_only_three_prefixes_if_the_ovs_schema_allows_no_more():
     host = Host()
     host.run()
     known = host.agent.db.get(HostDatabase, HOST_DATABASE)

@@ -46,7 +46,7 @@ def test_meter_gets_the_rate_and_burst_of_a_set_meter_action() -> None:
     assert [(band.rate, band.burst) for band in made.bands] == [(7, 3)]
 
 
-def test_large_group_is_sent_in_parts() -> None:
+def test_large_group_is_sent_as_an_add_followed_by_insert_bucket_messages() -> None:
     allocators = Allocators()
     buckets = tuple(Bucket(bucket_id=number, weight=100, actions=(resubmit(9),) * 8) for number in range(600))
     group = group_mod(allocators, number_of(allocators.groups, GroupSpec(buckets=buckets, hash_fields="")))

@@ -49,13 +49,13 @@ def peers(state: str, third: str) -> Engine:
     ],
     ids=["alone", "first", "second", "second, first is dead", "first, second is dead", "cut off"],
 )
-def test_highest_live_chassis_is_active(ours: int, theirs: int | None, second: str, third: str, led: bool) -> None:
+def test_live_chassis_with_the_highest_priority_is_active(ours: int, theirs: int | None, second: str, third: str, led: bool) -> None:
     db = peers(second, third)
     group(db, ours, theirs, (uuid(0x20),))
     assert leads(db, GROUP) is led
 
 
-def test_bfd_runs_between_members_and_to_their_senders() -> None:
+def test_bfd_runs_between_ha_group_members_and_to_their_ref_chassis() -> None:
     db = peers("down", "down")
     group(db, 20, 10, (uuid(0x20),))
     assert SESSIONS(db, uuid(0x10)) == (GROUP,)
@@ -74,7 +74,7 @@ def test_gateway_starts_bfd_only_after_its_router_rows_have_arrived() -> None:
     assert len(bfd_operations(db)) == 2
 
 
-def test_a_new_backup_starts_its_session_with_the_active_gateway_at_once() -> None:
+def test_new_backup_gateway_starts_bfd_with_the_active_gateway_at_once() -> None:
     db = peers("down", "down")
     db.feed([Fact(Conditional, CONDITIONAL, None, Conditional())])
     group(db, 10, 20, (uuid(0x20),))
@@ -89,7 +89,7 @@ def test_bfd_to_compute_hosts_continues_while_the_backup_has_no_chassis_row() ->
     assert SESSIONS(db, uuid(0x20)) == (GROUP,)
 
 
-def test_a_lone_gateway_needs_no_sessions() -> None:
+def test_sole_member_of_an_ha_chassis_group_runs_no_bfd_sessions() -> None:
     db = peers("down", "down")
     group(db, 20, None, (uuid(0x20),))
     assert bfd_operations(db) == []

@@ -99,7 +99,7 @@ class Network:
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("PYOVN_SEEDS", "4"))))
-def test_datapaths_have_recent_complete_states(seed, monkeypatch):
+def test_rows_of_each_local_datapath_equal_a_recent_southbound_snapshot(seed, monkeypatch):
     monkeypatch.setattr("pyovn.controller.monitor_conditions.WIDE_S", 0.5)
     host, random, plugged, history, checked = Remote(database(sb, 1)), Random(seed), set(), [], 0
     network, db = Network(host, random), host.agent.db

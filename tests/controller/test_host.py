@@ -47,7 +47,7 @@ def test_per_chassis_setting_takes_precedence() -> None:
     assert bridge_name(host({"system-id": "b", "ovn-bridge-a": "br1"})) == "br-int"
 
 
-def test_each_encap_type_is_offered_at_each_address() -> None:
+def test_chassis_gets_an_encap_for_each_combination_of_encap_type_and_encap_ip() -> None:
     db = host({"system-id": "a", "ovn-encap-type": "geneve,vxlan,stt", "ovn-encap-ip": "192.0.2.1,192.0.2.2", "ovn-encap-csum": "false"})
     assert [(encap.type, encap.ip) for encap in encapsulations(db)] == [
         ("geneve", "192.0.2.1"), ("geneve", "192.0.2.2"), ("vxlan", "192.0.2.1"), ("vxlan", "192.0.2.2"),

@@ -193,7 +193,7 @@ TABLES = [
 
 
 @pytest.mark.parametrize(("module", "table"), TABLES, ids=lambda value: getattr(value, "__table__", ""))
-def test_bad_value_affects_only_its_own_row(module, table, host):
+def test_invalid_column_value_affects_only_its_own_row(module, table, host):
     """`PYOVN_SEEDS` multiplies the number of attempts. The test also fails if any exception is logged; the `ear` fixture checks that."""
     for _ in hostility(host, module, table, Random(table.__table__)):
         host.run(0.5)
@@ -249,7 +249,7 @@ def asked_of_the_desk(host):
 
 
 @pytest.mark.parametrize("opcode", Opcode, ids=lambda opcode: opcode.name)
-def test_bad_packet_affects_no_other_packet(opcode, host):
+def test_malformed_packet_ins_do_not_disrupt_the_controller(opcode, host):
     random = Random(opcode.name)
     payloads, frames = asked_of_the_desk(host)[opcode], list(sane_frames())
     keys = [row.tunnel_key for row in host.sb.rows(sb.DatapathBinding).values()]

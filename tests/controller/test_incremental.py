@@ -54,7 +54,7 @@ def turned(change: Sequence[Fact]) -> list[Fact]:
 
 
 @pytest.mark.parametrize("path", RECORDINGS, ids=lambda path: path.name.removesuffix(".json.gz"))
-def test_incremental_result_equals_a_fresh_start(path: object) -> None:
+def test_incrementally_computed_flows_equal_those_of_a_freshly_started_controller(path: object) -> None:
     recording = read(path)  # type: ignore[arg-type]
     rows = {fact.uuid: fact for module, name in ((sb, "sb"), (vswitch, "ovs")) for fact in facts(module, recording[name])}
     draw, numbers, desired = random.Random(7), Allocators(), Desired()

@@ -13,7 +13,7 @@ from tests.controller.test_commands import running
 TO = "eth.src == 02:00:00:00:00:01 && eth.dst == 02:00:00:00:00:02 && ip4.src == 10.0.0.1 && ip4.dst == 10.0.0.2 && ip.ttl == 64"
 
 
-def test_injected_packet_enters_by_its_interface() -> None:
+def test_injected_packet_enters_at_the_ofport_of_its_inport() -> None:
     message = injected(running().agent.db, f'inport == "p1" && {TO} && udp.dst == 53')
     flow = parse_flow(message.data)
     assert (message.in_port, flow[slot.NW_DST], flow[slot.TP_DST], flow[slot.NW_TTL]) == (5, 0x0A000002, 53, 64)

@@ -115,14 +115,14 @@ def test_first_update_replaces_all_flows_and_later_ones_send_differences() -> No
     assert bench.step() == []
 
 
-def test_short_lived_flow_is_never_sent() -> None:
+def test_flow_added_and_removed_between_two_updates_is_never_sent() -> None:
     bench = synced(rule(1))
     bench.switch.want([rule(2)], ())
     bench.switch.want((), [rule(2)])
     assert bench.step() == []
 
 
-def test_an_update_is_confirmed_by_its_barrier() -> None:
+def test_flow_update_is_confirmed_by_its_barrier_reply() -> None:
     bench = synced(rule(1))
     assert bench.switch.confirmed == bench.switch.mark()
 
@@ -167,7 +167,7 @@ def test_deleted_meter_is_removed_although_flows_refer_to_it():
     assert commands == [MeterCommand.DELETE, MeterCommand.ADD, MeterCommand.MODIFY]
 
 
-def test_refused_flow_is_retried_when_it_changes():
+def test_flow_refused_by_the_switch_is_sent_again_when_its_actions_change():
     bench = Bench()
     bench.switch.want([rule(1), rule(2)], ())
     bench.step()
@@ -177,7 +177,7 @@ def test_refused_flow_is_retried_when_it_changes():
     assert flows(bench.step()) == [(FlowCommand.ADD, 1)]
 
 
-def test_unrelated_error_skips_no_flow():
+def test_openflow_error_for_a_packet_out_causes_no_flow_to_be_resent():
     bench = synced(rule(1))
     bench.peer.send(Error(4, 9), bench.switch.channel.send(PacketOut(b"", ())))
     assert [message for message in bench.step() if not isinstance(message, PacketOut)] == []

@@ -42,7 +42,7 @@ def plug(db: Engine, plugged: bool) -> None:
         ("l3gateway", "hv1", True, {LS1, R, LS2}),
     ],
 )
-def test_reachable_datapaths_are_local(kind: str, chassis: str, plugged: bool, local: set[str]) -> None:
+def test_datapaths_reachable_from_a_local_port_are_local(kind: str, chassis: str, plugged: bool, local: set[str]) -> None:
     db = network(kind, chassis)
     plug(db, plugged)
     assert local_datapaths(db) == local
@@ -56,7 +56,7 @@ def test_only_datapaths_linked_to_a_plugged_vm_are_local() -> None:
     assert (is_local(db, LS2), is_local(db, ALONE)) == (False, False)
 
 
-def test_router_peered_with_a_gateway_router_is_local_with_it() -> None:
+def test_router_peered_with_a_gateway_router_is_local_only_on_the_gateway_chassis() -> None:
     """The routers are peered directly. The gateway's host needs the other router, whereas other hosts reach the gateway
     through a tunnel.
     """

@@ -20,7 +20,7 @@ GROUPS = [
 
 
 @pytest.mark.parametrize(("groups", "members"), GROUPS)
-def test_port_group_has_only_local_members(groups: dict[str, tuple[str, ...]], members: tuple[str, ...] | None) -> None:
+def test_port_group_in_a_match_expands_to_its_local_ports_only(groups: dict[str, tuple[str, ...]], members: tuple[str, ...] | None) -> None:
     db = host()
     feed(db, sb.DatapathBinding, uuid(0x50), tunnel_key=7)
     feed(db, sb.PortBinding, uuid(0x51), logical_port="vm", datapath=uuid(0x50), tunnel_key=1, chassis=OURS)

@@ -9,7 +9,7 @@ from tests.controller.host import Host
 from tests.controller.test_controller import network, port
 
 
-def test_parsed_addresses_are_forgotten_when_their_flows_are_gone(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_address_parse_cache_is_cleared_when_the_logical_flows_are_deleted(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pyovn.controller.controller.MIN_REMOVED", 0)
     host = Host()
     network(host)

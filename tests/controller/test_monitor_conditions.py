@@ -112,7 +112,7 @@ def test_host_monitors_only_the_flows_of_its_datapaths(far: Far) -> None:
     assert any(place[1] == 2 for place in far.switch.rules)
 
 
-def test_ovn_monitor_all_fetches_everything(far: Far) -> None:
+def test_ovn_monitor_all_replicates_the_flows_of_all_datapaths(far: Far) -> None:
     (top,) = far.near.ovs.rows(vswitch.OpenvSwitch).values()
     far.near.configure(Update(vswitch.OpenvSwitch, by_uuid(top.uuid), {"external_ids": {**top.external_ids, "ovn-monitor-all": "true"}}))
     far.run()
@@ -131,7 +131,7 @@ def test_port_is_up_and_nb_cfg_acknowledged_only_with_all_flows(far: Far) -> Non
     assert (True, False) not in seen
 
 
-def test_condition_change_is_flushed_before_the_loop_sleeps(far: Far) -> None:
+def test_monitor_condition_change_is_sent_before_the_event_loop_sleeps(far: Far) -> None:
     """Otherwise the process would sleep before the request has been sent."""
     far.near.plug("tap1", "vm-b", 5)
     far.run()
@@ -181,7 +181,7 @@ def test_host_monitors_no_ports_or_address_sets_of_other_datapaths(far):
     assert not any(far.replica.rows(table) for table in (sb.AddressSet, sb.PortBinding, sb.LogicalFlow, sb.DatapathBinding))
 
 
-def test_a_port_is_installed_only_with_the_flows_of_its_address_sets(far):
+def test_ovn_installed_is_set_only_after_the_flows_for_the_ports_address_sets_are_installed(far):
     far.sb.transact(guard(far, "vm-a", "a", ("10.0.0.1", "10.0.0.2")))
     interface = far.near.plug("tap1", "vm-a", 5)
     seen = [("ovn-installed" in far.near.ovs.rows(vswitch.Interface)[interface].external_ids, guarded(far)) for _ in far.turns()]
@@ -282,7 +282,7 @@ def test_acl_and_new_port_take_effect_during_continuous_changes(far, change):
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_controller_starts_and_acknowledges_during_continuous_changes(far, change):
+def test_controller_starts_and_acknowledges_nb_cfg_during_continuous_changes(far, change):
     far.near.plug("tap1", "vm-a", 5)
     far.start()
     commit(far, Update(sb.SBGlobal, [], {"nb_cfg": 8}))
@@ -290,7 +290,7 @@ def test_controller_starts_and_acknowledges_during_continuous_changes(far, chang
     assert has_flow(far, 1) and binding_of(far, "vm-a").up and far.acknowledged == 8
 
 
-def test_routers_of_other_tenants_delay_a_start_only_briefly(far):
+def test_continuously_added_routers_of_other_tenants_delay_controller_startup_only_briefly(far):
     far.near.plug("tap1", "vm-a", 5)
     far.start()
     list(busy_turns(far, foreign_router, 16))
@@ -313,7 +313,7 @@ def test_startup_during_changes_waits_for_all_routers_of_a_long_chain(far):
     assert {(has_flow(far, 1), has_flow(far, 1013)) for _ in busy_turns(far, new_router, 90)} == {(False, False), (True, True)}
 
 
-def test_a_port_is_installed_with_the_flows_of_its_router(far):
+def test_flows_of_a_ports_switch_and_of_its_router_are_installed_together(far):
     commit(far, *new_router(far, 9))
     far.near.plug("tap1", "vm-a", 5)
     assert {(has_flow(far, 1), has_flow(far, 5)) for _ in far.turns()} == {(False, False), (True, True)}
@@ -342,7 +342,7 @@ def test_other_datapaths_and_port_claims_do_not_wait_for_a_missing_address_set(b
     assert (has_flow(both, 88), has_flow(both, 99), both.agent.sb.count) == (False, True, written + 1)
 
 
-def test_datapath_is_held_with_a_waiting_datapath_that_shares_its_flow(both):
+def test_flow_updates_of_a_datapath_are_deferred_while_a_datapath_that_shares_the_flow_is_loading(both):
     a, b = (binding_of(both, name).datapath for name in ("vm-a", "vm-b"))
     commit(both, Insert(sb.LogicalDPGroup, {"datapaths": (a, b)}, uuid_name="g"), flow(Named("g"), 50), flow(b, 88))
     both.run()
@@ -426,7 +426,7 @@ def gateway_port(far, name, datapath):
     )
 
 
-def test_a_gateway_keeps_its_flows_while_its_port_and_group_are_replaced(far):
+def test_datapath_keeps_its_flows_while_its_gateway_port_and_ha_chassis_group_are_replaced(far):
     datapath = binding_of(far, "vm-a").datapath
     commit(far, *gateway_port(far, "old", datapath))
     far.run()
@@ -435,7 +435,7 @@ def test_a_gateway_keeps_its_flows_while_its_port_and_group_are_replaced(far):
     assert {has_flow(far, 1) for _ in far.turns()} == {True} and binding_of(far, "new").chassis
 
 
-def test_a_router_keeps_its_flows_while_its_port_gets_a_gateway(both):
+def test_router_keeps_its_flows_while_its_port_becomes_a_distributed_gateway_port(both):
     commit(both, *new_router(both, 9))
     both.run()
     port = binding_of(both, "r9")
@@ -457,7 +457,9 @@ def localnet(far, port):
 
 @pytest.mark.parametrize("is_provider", [False, True])
 @pytest.mark.parametrize("is_one_transaction", [False, True])
-def test_a_router_waits_with_its_switch_but_on_a_provider_network_only_for_shared_transactions(both, is_provider, is_one_transaction):
+def test_router_updates_wait_for_a_loading_switch_but_for_a_provider_switch_only_in_the_same_transaction(
+    both, is_provider, is_one_transaction
+):
     commit(both, *new_router(both, 9), *([localnet(both, "vm-a")] if is_provider else []))
     both.run()
     removal = Delete(sb.LogicalFlow, [Condition("priority", "==", 5)])
@@ -472,7 +474,7 @@ def test_a_router_waits_with_its_switch_but_on_a_provider_network_only_for_share
     assert (guarded(both), has_flow(both, 5)) == (1, False)
 
 
-def test_a_transaction_is_held_as_a_whole_across_provider_networks(both):
+def test_transaction_that_spans_provider_networks_is_installed_atomically(both):
     commit(both, *new_router(both, 9), localnet(both, "vm-a"), localnet(both, "vm-b"))
     both.run()
     router = binding_of(both, "r9").datapath
@@ -508,7 +510,7 @@ def test_host_stops_monitoring_all_address_sets_after_the_changes_have_ended(bot
 
 
 @pytest.mark.parametrize("change", [foreign_router, new_group])
-def test_conditions_do_not_grow_with_other_tenants(both, change):
+def test_monitor_conditions_do_not_grow_with_the_rows_of_other_tenants(both, change):
     commit(both, *change(both, 5))
     for number in range(100, 100 + MANY):
         commit(both, *change(both, number))

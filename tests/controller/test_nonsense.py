@@ -85,7 +85,7 @@ def test_ports_with_cyclic_parents_are_not_bound() -> None:
     assert [binding.chassis for binding in host.sb.rows(sb.PortBinding).values()] == [None] * 3
 
 
-def test_valid_network_is_served() -> None:
+def test_valid_southbound_rows_give_a_bound_port_with_flows() -> None:
     host = Host()
     host.run()
     sane_network(host)

@@ -75,7 +75,7 @@ def test_second_host_with_the_same_chassis_name_stops_and_reports_the_conflict(f
     assert second.agent.left and is_bound(first) and status(first) == "ready"
 
 
-def test_a_chassis_is_taken_over_if_its_machine_does_not_answer(first):
+def test_second_host_takes_over_a_chassis_name_if_the_first_does_not_answer_the_election(first):
     second = twin_of(first, SECOND)
     run(ELECTION_S - 1, second)
     assert status(second).startswith("waiting: ") and ips(second) == [FIRST] and is_bound(second)
@@ -83,7 +83,7 @@ def test_a_chassis_is_taken_over_if_its_machine_does_not_answer(first):
     assert (status(second), ips(second), keys(second)) == ("ready", [SECOND], [])
 
 
-def test_a_machine_that_was_cut_off_gets_its_chassis_back(first):
+def test_host_that_was_disconnected_regains_its_chassis_name_from_the_second_host(first):
     second = twin_of(first, SECOND)
     run(3 * ELECTION_S, second)
     run(2 * ELECTION_S, first, second)
@@ -105,7 +105,7 @@ def test_controller_without_election_support_keeps_its_chassis(first):
 
 
 @pytest.mark.parametrize("remedy", ["new name", "first is removed"])
-def test_the_second_machine_registers_when_the_conflict_ends(first, remedy):
+def test_second_host_registers_its_chassis_when_the_name_conflict_ends(first, remedy):
     second = twin_of(first, SECOND)
     run(2, second, first)
     assert status(second).startswith("failed: ")

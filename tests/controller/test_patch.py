@@ -86,7 +86,7 @@ def test_existing_patch_port_is_reused() -> None:
     assert marked == {uuid(0x70): {"ovn-localnet-port": "ln"}, uuid(0x71): {"ovn-localnet-port": "ln"}}
 
 
-def test_both_ends_of_a_patch_are_deleted_if_only_one_is_marked() -> None:
+def test_both_patch_ports_are_deleted_if_only_one_has_ovn_external_ids() -> None:
     db = network()
     for number, name, peer, ids in ((0x70, "in", "out", {"ovn-localnet-port": "gone"}), (0x80, "out", "in", {})):
         feed(db, vswitch.Interface, uuid(number + 1), name=name, type="patch", options={"peer": peer})

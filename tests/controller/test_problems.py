@@ -30,7 +30,7 @@ SENSELESS = 'Open_vSwitch: external_ids:ovn-monitor-all "yes" is neither true no
         ({"vm_backup": "x"}, []),
     ],
 )
-def test_invalid_settings_are_reported(settings, texts):
+def test_invalid_host_settings_are_reported(settings, texts):
     db = host(**settings)
     chassis(db, 0x50, "hv2", "192.0.2.2")
     assert [problem.text for problem in db.take(PROBLEMS).gained] == texts
@@ -135,7 +135,7 @@ def test_unencrypted_ipsec_traffic_is_reported():
 
 
 @pytest.mark.parametrize(("wanted", "lines"), [("hv1", []), ("hv2", ["Not claiming lport p, chassis hv1 requested-chassis hv2"])])
-def test_not_claiming_is_logged_at_startup_only_for_a_port_requested_elsewhere(wanted, lines, caplog):
+def test_not_claiming_lport_is_logged_at_startup_only_for_a_port_requested_elsewhere(wanted, lines, caplog):
     caplog.set_level("INFO", "binding")
     hv = Host()
     hv.run()

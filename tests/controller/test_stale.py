@@ -7,7 +7,7 @@ from tests.controller.host import Host, database
 from tests.controller.test_controller import network, port
 
 
-def test_a_release_that_arrives_late_leaves_the_port_to_its_new_host(monkeypatch):
+def test_late_release_by_the_old_host_does_not_unbind_a_port_from_its_new_host(monkeypatch):
     southbound = database(sb, 1)
     old, new = Host("hv1", southbound), Host("hv2", southbound, "192.0.2.2")
     (uuid,) = network(old)
@@ -61,7 +61,7 @@ commands:
 """
 
 
-def test_a_gateway_that_was_cut_off_does_not_announce_an_address_that_has_moved():
+def test_reconnected_gateway_sends_no_garp_for_a_nat_address_that_has_moved():
     net = load(FLOATING)
 
     def next_hop():

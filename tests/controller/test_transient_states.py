@@ -62,7 +62,7 @@ def gateway():
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-def test_a_gateway_keeps_its_connections_until_it_is_in_its_group_again(gateway, restarts):
+def test_gateway_keeps_its_conntrack_zones_until_its_recreated_chassis_rejoins_the_ha_group(gateway, restarts):
     zones = dict(gateway.agent.zones.of)
     lose_chassis(gateway, restarts=restarts)
     gateway.network(Update(sb.HAChassis, EVERY, {"chassis": next(iter(gateway.sb.rows(sb.Chassis)))}))
@@ -150,7 +150,7 @@ def test_connections_are_flushed_at_once_if_rows_are_deleted_well_after_a_reconn
     assert {type(message) for message in flushes(far)} == {CtFlush, CtFlushZone}
 
 
-def test_a_zone_is_kept_only_for_a_limited_time_while_datapaths_load(far):
+def test_unused_conntrack_zone_is_released_after_the_grace_period_even_while_datapaths_load(far):
     with unanswered():
         far.near.plug("tap2", "vm-a", 2)
         stall(far, *removal(far))
@@ -185,7 +185,7 @@ def test_host_exchanges_routes_only_for_its_own_gateways_even_without_a_chassis_
 
 
 @pytest.mark.parametrize("deleted", [(sb.Chassis, sb.IGMPGroup), (sb.IGMPGroup,)], ids=["with the chassis", "alone"])
-def test_deleted_igmp_rows_are_written_again(deleted):
+def test_deleted_igmp_group_rows_are_written_again(deleted):
     host = Host()
     host.network(*switch(1), PORT, Insert(sb.IPMulticast, {"datapath": Named("d"), "enabled": True}))
     host.run()

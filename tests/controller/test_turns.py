@@ -9,7 +9,7 @@ from pyovn.schemas import sb
 from tests.controller.host import Host
 
 
-def test_many_flows_take_several_ticks_and_the_port_is_up_only_after_the_last(monkeypatch):
+def test_large_flow_update_spans_several_loop_iterations_and_the_port_is_up_only_after_the_last(monkeypatch):
     monkeypatch.setattr("pyovn.controller.controller.UNITS_A_TURN", 10)
     monkeypatch.setattr("pyovn.controller.ofctrl.installed.FLOWS_A_TURN", 50)
     host = Host()

@@ -43,7 +43,7 @@ def test_flooded_destinations_leave_queue_space_for_another_destination_of_the_p
     assert has_room(sum(waiting), 0)
 
 
-def test_destination_ignores_source_address_and_vlan_tag():
+def test_fair_queue_key_ignores_the_source_address_and_vlan_tag():
     frame = udp("10.0.0.1", "10.0.0.2", 1, 2)
     tagged = frame[:12] + b"\x81\x00\x00\x07" + frame[12:]
     assert destination_of(frame) == destination_of(tagged) == destination_of(udp("10.0.0.9", "10.0.0.2", 3, 4))

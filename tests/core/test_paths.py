@@ -18,7 +18,9 @@ CASES = [
 
 
 @pytest.mark.parametrize(("env", "program", "folders"), CASES)
-def test_directories_follow_the_environment(env: dict[str, str], program: str, folders: tuple[str, str, str]) -> None:
+def test_environment_variables_override_the_run_db_and_log_directories(
+    env: dict[str, str], program: str, folders: tuple[str, str, str]
+) -> None:
     found = paths.paths_of(program, env)
     assert (found.rundir, found.dbdir, found.logdir) == folders
 

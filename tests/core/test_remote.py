@@ -36,7 +36,7 @@ def test_invalid_remotes_are_refused(text: str) -> None:
         parse_remote(text)
 
 
-def test_addresses_are_formatted() -> None:
+def test_host_and_port_are_formatted_with_brackets_for_ipv6() -> None:
     assert [format_address(host, 1) for host in ("10.0.0.1", "::1")] == ["10.0.0.1:1", "[::1]:1"]
 
 
@@ -51,5 +51,5 @@ def test_addresses_are_formatted() -> None:
         ("unix:/a", "unix:/a"),
     ],
 )
-def test_default_port_is_added(text, full):
+def test_default_port_is_added_to_a_remote_without_one(text, full):
     assert with_port(text, 6653) == full

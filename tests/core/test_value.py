@@ -27,7 +27,7 @@ def make(kinds: ModuleType) -> tuple[type, type]:
 
 
 @pytest.mark.parametrize("before", [0, plain_value.FEW + 1], ids=["few", "many"])
-def test_values_are_equal_only_with_the_same_class_and_fields(kinds: ModuleType, before: int) -> None:
+def test_value_objects_are_equal_only_with_the_same_class_and_fields(kinds: ModuleType, before: int) -> None:
     point, other = make(kinds)
     for x in range(before):
         point(x)
@@ -43,7 +43,9 @@ def test_values_are_equal_only_with_the_same_class_and_fields(kinds: ModuleType,
 
 @pytest.mark.parametrize("before", [0, plain_value.FEW + 1], ids=["few", "many"])
 @pytest.mark.parametrize(("values", "named"), [((), {}), ((1, 2, 3), {}), ((1,), {"z": 1}), ((1,), {"x": 1})])
-def test_missing_and_unknown_fields_are_refused(kinds: ModuleType, before: int, values: tuple[int, ...], named: dict[str, int]) -> None:
+def test_value_constructor_refuses_missing_and_unknown_fields(
+    kinds: ModuleType, before: int, values: tuple[int, ...], named: dict[str, int]
+) -> None:
     point, _ = make(kinds)
     for x in range(before):
         point(x)

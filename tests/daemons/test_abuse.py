@@ -71,7 +71,7 @@ def server(tmp_path: Path) -> Iterator[Flooded]:
     place.end()
 
 
-def test_endless_message_is_refused_within_the_memory_limit(server: Flooded) -> None:
+def test_server_refuses_an_endless_json_rpc_message_with_bounded_memory(server: Flooded) -> None:
     before, piece = server.memory(), b"x" * MEGABYTE
     with server.stranger() as stranger:
         stranger.sendall(b'{"id":1,"method":"echo","params":["')
@@ -83,7 +83,7 @@ def test_endless_message_is_refused_within_the_memory_limit(server: Flooded) -> 
     assert server.memory() - before < LARGEST_REQUEST + 64 * MEGABYTE
 
 
-def test_client_that_does_not_read_gets_no_more_replies(server: Flooded) -> None:
+def test_server_buffers_only_one_reply_for_a_client_that_does_not_read(server: Flooded) -> None:
     assert server.client.call("transact", ["OVN_Northbound", *[INSERT] * ROWS])
     before = server.memory()
     strangers = [server.stranger() for _ in range(READERS)]

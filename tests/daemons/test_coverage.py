@@ -17,7 +17,7 @@ from tests.ovsdb.reference import program
 from tests.runtime.processes import Place
 
 
-def test_each_name_has_one_counter() -> None:
+def test_counter_returns_the_same_object_for_the_same_name() -> None:
     assert counter("test_only") is counter("test_only") is ALL.pop("test_only")
 
 
@@ -29,7 +29,7 @@ def test_parent_counter_includes_each_child_counter_only_once() -> None:
     assert [Coverage(0.0, counters).read(name) for name in counters] == ["5\n", "6\n"]
 
 
-def test_long_iterations_are_counted_and_long_waits_are_not(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_event_loop_iterations_are_counted_but_long_poll_waits_are_not(monkeypatch: pytest.MonkeyPatch) -> None:
     now = [0.0]
 
     def take(seconds: float) -> list[object]:
@@ -56,7 +56,9 @@ RATES: list[tuple[list[Rise], float, tuple[str, str, str, int]]] = [
 
 
 @pytest.mark.parametrize(("rises", "end", "shown"), RATES)
-def test_rates_are_averaged_over_each_period(rises: list[Rise], end: float, shown: tuple[str, str, str, int]) -> None:
+def test_coverage_show_averages_rates_over_five_seconds_a_minute_and_an_hour(
+    rises: list[Rise], end: float, shown: tuple[str, str, str, int]
+) -> None:
     counters = {name: Counter(name) for name in ("one", "none")}
     coverage = Coverage(0.0, counters)
     for when, count in rises:
@@ -85,7 +87,7 @@ def test_database_server_increments_its_coverage_counters(tmp_path: Path) -> Non
         place.end()
 
 
-def test_output_format_matches_upstream(tmp_path: Path) -> None:
+def test_coverage_show_format_matches_upstream(tmp_path: Path) -> None:
     place = Place(tmp_path)
     server = program("ovsdb-server")
     words = ["--detach", "--no-chdir", "--pidfile", "--no-db", "-vconsole:off", "--remote=punix:db.sock"]

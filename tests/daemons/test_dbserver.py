@@ -35,12 +35,12 @@ def server(tmp_path: Path) -> Iterator[DatabaseServer]:
     loop.close()
 
 
-def test_file_is_opened_only_once(server: DatabaseServer, tmp_path: Path) -> None:
+def test_adding_a_database_file_that_is_already_open_is_refused(server: DatabaseServer, tmp_path: Path) -> None:
     with pytest.raises(OvsdbError, match="already open"):
         server.add_file(str(tmp_path / "nb.db"))
 
 
-def test_unavailable_socket_is_retried(server: DatabaseServer, tmp_path: Path) -> None:
+def test_listener_that_failed_to_bind_is_retried(server: DatabaseServer, tmp_path: Path) -> None:
     server.add_remote("punix:folder/sock")
     endpoint = server.endpoints.open["punix:folder/sock"]
     assert endpoint.error == "No such file or directory" and endpoint.listener is None
@@ -111,7 +111,7 @@ def ask(place: Place, transaction: str) -> str:
     return place.run("ovsdb-client", "transact", "unix:sock", transaction).stdout
 
 
-def test_full_disk_fails_only_the_transaction(tmp_path: Path) -> None:
+def test_full_disk_fails_the_transaction_but_leaves_the_server_and_its_file_usable(tmp_path: Path) -> None:
     place = Place(tmp_path)
     create_file(disk_world(tables_for), str(tmp_path / "nb.db"), schema_of(nb))
     assert place.start("ovsdb-server", "--remote=punix:sock", "nb.db").returncode == 0

@@ -27,7 +27,7 @@ def lines(log: vlog.Log) -> list[str]:
     return Path(log.file).read_text().splitlines()
 
 
-def test_log_line_has_the_expected_format(log: vlog.Log) -> None:
+def test_log_line_has_timestamp_sequence_number_module_level_and_message(log: vlog.Log) -> None:
     logging.getLogger("pyovn.binding").warning("claimed %s", "lp1")
     last = lines(log)[-1]
     assert re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z\|00002\|binding\|WARN\|claimed lp1", last)
@@ -47,7 +47,7 @@ LEVELS = [
 
 
 @pytest.mark.parametrize(("specifications", "level", "logged"), LEVELS)
-def test_levels_select_messages(log: vlog.Log, specifications: list[str], level: str, logged: bool) -> None:
+def test_log_level_specs_select_which_messages_are_logged(log: vlog.Log, specifications: list[str], level: str, logged: bool) -> None:
     logger = logging.getLogger("binding")
     for specification in specifications:
         vlog.set_levels(log, specification)
@@ -64,7 +64,7 @@ PATTERNS = [
 
 
 @pytest.mark.parametrize(("specification", "line"), PATTERNS)
-def test_patterns_format_lines(log: vlog.Log, specification: str, line: str | None) -> None:
+def test_log_pattern_sets_the_format_of_log_lines(log: vlog.Log, specification: str, line: str | None) -> None:
     vlog.set_levels(log, specification)
     logging.getLogger("binding").warning("here")
     assert (lines(log)[-1] == line) if line else lines(log)[-1].endswith("|binding|WARN|here")
@@ -76,12 +76,12 @@ def test_pattern_for_an_unknown_destination_is_refused(log: vlog.Log) -> None:
             vlog.set_levels(log, specification)
 
 
-def test_unknown_word_is_refused(log: vlog.Log) -> None:
+def test_log_level_spec_with_an_unknown_word_is_refused(log: vlog.Log) -> None:
     with pytest.raises(vlog.VlogError, match='no destination, level, or module "nope"'):
         vlog.set_levels(log, "nope:info")
 
 
-def test_levels_are_listed(log: vlog.Log) -> None:
+def test_log_levels_are_listed_by_module_and_destination(log: vlog.Log) -> None:
     logging.getLogger("binding")
     vlog.set_levels(log, "binding:console:dbg")
     assert vlog.list_levels(log).startswith("                 console    syslog    file\n                 -------    ------    ------\n")

@@ -42,7 +42,7 @@ def test_second_instance_is_refused_by_the_pid_file(place: Place) -> None:
 
 
 @pytest.mark.parametrize("how", ["exit", "SIGTERM"])
-def test_exit_leaves_only_the_log(place: Place, how: str) -> None:
+def test_daemon_removes_its_pid_file_and_sockets_on_exit(place: Place, how: str) -> None:
     place.start("ovsdb-server", "--no-dbs", "--remote=punix:db.sock")
     pid = int((place.folder / "ovsdb-server.pid").read_text())
     watched = pidfd_open(pid)
@@ -61,7 +61,7 @@ def wait_for_end(pidfd: int) -> None:
     os.close(pidfd)
 
 
-def test_with_a_monitor_a_killed_daemon_comes_back(place: Place) -> None:
+def test_monitor_restarts_a_daemon_that_crashed(place: Place) -> None:
     place.start("ovsdb-server", "--no-dbs", "--monitor", "--remote=punix:db.sock")
     pid = int((place.folder / "ovsdb-server.pid").read_text())
     watched = pidfd_open(pid)
@@ -84,7 +84,7 @@ sys.exit(run_program(Program("failing", "", setup, max_operands=1)))
 """
 
 
-def test_with_a_monitor_a_daemon_comes_back_after_an_exception_but_not_from_a_failed_start(place: Place) -> None:
+def test_monitor_restarts_a_daemon_after_an_exception_but_not_after_a_failed_start(place: Place) -> None:
     command = [sys.executable, "-c", FAILING, "--detach", "--monitor", "--pidfile", "--log-file"]
     assert place.program([*command, "at-once"]).returncode == 1
     assert place.program(command).returncode == 0
@@ -131,7 +131,7 @@ def test_help_and_version_are_printed(place: Place) -> None:
     assert place.run("ovsdb-server", "-V").stdout.startswith("ovsdb-server (Open vSwitch) 3.7.0")
 
 
-def test_a_server_without_its_database_says_how_to_make_it(tmp_path):
+def test_ovsdb_server_without_its_database_file_suggests_ovsdb_tool_create(tmp_path):
     done = Place(tmp_path).run("ovsdb-server")
     assert done.returncode == 1
     assert done.stderr == f"ovsdb-server: {tmp_path}/conf.db does not exist; `ovsdb-tool create` makes it\n"

@@ -58,7 +58,7 @@ def recorded(folder: Path) -> Recorder:
     return tape
 
 
-def test_recorded_events_are_replayed(tmp_path: Path) -> None:
+def test_recorded_socket_events_and_times_are_replayed(tmp_path: Path) -> None:
     began, end = time.monotonic(), recorded(tmp_path).now
     tape, stream = Player(str(tmp_path)), Told()
     tape.asked("listen", OSError)
@@ -89,7 +89,7 @@ def test_missing_or_invalid_recording_is_refused(tmp_path: Path, text: bytes | N
         Player(str(tmp_path))
 
 
-def test_truncated_recording_raises_only_tape_errors(tmp_path: Path) -> None:
+def test_truncated_recording_raises_only_replay_or_os_errors(tmp_path: Path) -> None:
     recorded(tmp_path)
     whole = (tmp_path / FILE).read_bytes()
     for end in range(len(whole)):

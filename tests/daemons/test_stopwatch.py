@@ -9,7 +9,7 @@ from pyovn.core.stopwatch import Stopwatch
 from pyovn.daemons.real.stopwatch import offer_stopwatches
 
 
-def test_statistics_of_samples_are_printed() -> None:
+def test_stopwatch_prints_the_statistics_of_its_samples() -> None:
     watch = Stopwatch("loop")
     for ms in (2.0, 4.0, 1.0):
         watch.sample(ms)

@@ -63,14 +63,14 @@ REFUSALS = [
 ]
 
 
-def test_commands_are_run(call: Callable[..., object]) -> None:
+def test_unixctl_runs_registered_commands_and_lists_them(call: Callable[..., object]) -> None:
     assert call("greet", "you") == "hello you"
     listing = "The available commands are:\n  fail                    \n  greet                   NAME [NAME]\n  list-commands           \n"
     assert call("list-commands") == listing
 
 
 @pytest.mark.parametrize(("words", "text"), REFUSALS)
-def test_invalid_commands_get_errors(call: Callable[..., object], words: list[str], text: str) -> None:
+def test_invalid_unixctl_command_gets_an_error_reply(call: Callable[..., object], words: list[str], text: str) -> None:
     with pytest.raises(CallError) as caught:
         call(*words)
     assert caught.value.error == text
@@ -88,7 +88,7 @@ def test_set_options_switches_replies_to_json_and_invalid_json_closes_the_connec
 
 
 @pytest.mark.parametrize(("option", "file"), [("none", ""), ("/x/y", "/x/y"), ("y", "/run/y")])
-def test_socket_path_follows_the_option(option: str, file: str) -> None:
+def test_unixctl_option_sets_the_control_socket_path(option: str, file: str) -> None:
     assert socket_file("/run", "prog", option) == file
 
 

@@ -40,7 +40,7 @@ def test_vlog_close_and_reopen_close_and_reopen_the_log_file(tmp_path: Path) -> 
         (["vlog/disable-rate-limit", "nope"], "unknown module"),
     ],
 )  # fmt: skip
-def test_vlog_commands_accept_their_arguments(words: list[str], refused: str) -> None:
+def test_vlog_commands_accept_valid_arguments_and_refuse_invalid_ones(words: list[str], refused: str) -> None:
     commands = offered(vlog.Log("prog"))
     if not refused:
         assert commands.call(words[0], words[1:]) == ""
@@ -49,7 +49,7 @@ def test_vlog_commands_accept_their_arguments(words: list[str], refused: str) ->
         commands.call(words[0], words[1:])
 
 
-def test_patterns_are_listed() -> None:
+def test_vlog_list_pattern_shows_the_pattern_of_each_destination() -> None:
     commands = offered(vlog.Log("prog"))
     commands.call("vlog/set", ["PATTERN:console:%m"])
     listed = str(commands.call("vlog/list-pattern", [])).splitlines()
@@ -57,7 +57,7 @@ def test_patterns_are_listed() -> None:
     assert listed[3].split() == ["CONSOLE", "none", "%m"] and listed[4].endswith("|%05N|%c%T|%p|%m")
 
 
-def test_missing_console_is_listed_as_off() -> None:
+def test_vlog_list_shows_a_closed_console_as_off() -> None:
     log = vlog.Log("prog")
     vlog.close_console(log)
     assert vlog.list_levels(log).splitlines()[2].split()[1:] == ["OFF", "INFO", "INFO"]

@@ -106,7 +106,7 @@ def module_of(source, folder):
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("PYOVN_SEEDS", "30"))))
-def test_random_programs_match_python(seed, maps, tmp_path):
+def test_random_programs_compute_the_same_in_ebpf_as_in_cpython(seed, maps, tmp_path):
     dice = random.Random(seed)
     module = module_of("".join(Author(dice, level).function() for level in range(3)) + MAIN, tmp_path)
     program, shared = maps.load(compile_program(module["main"], FAILED)), maps.array(module["DATA"])

@@ -43,7 +43,7 @@ FOUND = {
 
 
 @pytest.mark.parametrize("name", FOUND)
-def test_past_failures_stay_fixed(name):
+def test_cloud_histories_that_once_failed_now_keep_the_invariants(name):
     play(*FOUND[name])
 
 
@@ -58,7 +58,7 @@ def test_invariants_hold_when_daemons_work_in_tiny_batches(monkeypatch):
 REPLAY = "from random import Random; from tests.histories.cloud import draw, play; print(play(2, draw(Random(2), 40)))"
 
 
-def test_outcome_does_not_depend_on_the_python_hash_seed():
+def test_cloud_simulation_does_not_depend_on_the_python_hash_seed():
     other = "2" if os.environ.get("PYTHONHASHSEED") == "1" else "1"
     environment = os.environ | {"PYTHONHASHSEED": other}
     done = subprocess.run([sys.executable, "-c", REPLAY], env=environment, capture_output=True, text=True, check=True)

@@ -49,7 +49,7 @@ print(history.site.simulation.now, hashlib.sha256(repr(rows).encode()).hexdigest
 """
 
 
-def test_outcome_does_not_depend_on_the_python_hash_seed():
+def test_database_contents_do_not_depend_on_the_python_hash_seed():
     def digest(hash_seed):
         environment = os.environ | {"PYTHONHASHSEED": hash_seed}
         return subprocess.run([sys.executable, "-c", DIGEST, "10"], env=environment, capture_output=True, text=True, check=True).stdout

@@ -49,14 +49,14 @@ KNOWN = {
 
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("name", KNOWN)
-def test_past_failures_stay_fixed(name, seed):
+def test_database_histories_that_once_failed_now_keep_the_invariants(name, seed):
     # The first step gives all clients time to connect.
     error = HISTORIES.failure(seed, [["start", "source", 5], *KNOWN[name]])
     if error is not None:
         raise error
 
 
-def test_outcome_does_not_depend_on_the_python_hash_seed():
+def test_database_simulation_does_not_depend_on_the_python_hash_seed():
     code = "from random import Random; from tests.histories.databases import *; print([play(n, draw(Random(n))) for n in range(4)])"
     printed = {
         subprocess.check_output([sys.executable, "-c", code], env={**os.environ, "PYTHONHASHSEED": salt}, cwd=Path(__file__).parents[2])

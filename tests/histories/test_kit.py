@@ -46,7 +46,7 @@ def names(replica):
     return sorted(row.name for row in replica.rows(nb.LogicalSwitch).values())
 
 
-def test_data_sent_during_a_stall_arrives_after_it():
+def test_data_sent_on_a_stalled_connection_is_delivered_when_the_stall_ends():
     site = Site()
     _, replica = site.client("a")
     site.wires.path("a", "central").stalled = True

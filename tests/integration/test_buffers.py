@@ -38,7 +38,7 @@ def linear_length(veths, sender: str, receiver: str, address: str) -> int | None
     return linear if segment else None
 
 
-def test_gso_buffers_of_guests_and_of_the_host_keep_their_layout(veths):
+def test_gso_buffers_of_guests_and_of_the_host_keep_their_payload_out_of_the_linear_area(veths):
     need_fast_path(veths)
     connect(veths, kind="geneve")
     veths.guest("a", "g3", "10.0.0.3")

@@ -113,14 +113,14 @@ def test_concurrent_cni_adds_share_one_host_gateway_and_never_get_the_same_addre
     eventually(lambda: runtime.sh("""echo '{"type": "ovn-cni"}' | ovn-cni reclaim /dev/stdin""") == "" and runtime.remains() == [])
 
 
-def test_endless_input_is_refused():
+def test_cni_plugin_refuses_a_configuration_longer_than_1_mib_on_stdin():
     with open("/dev/zero") as endless:
         words = [Path(sys.executable).with_name("ovn-cni")]
         done = subprocess.run(words, env={"CNI_COMMAND": "ADD"}, stdin=endless, capture_output=True, timeout=PATIENCE_S)
     assert json.loads(done.stdout)["msg"] == "the configuration is longer than 1048576 bytes"
 
 
-def test_frozen_database_is_named_in_the_error(runtime):
+def test_cni_add_error_names_the_database_that_does_not_respond(runtime):
     server = int((runtime.place.folder / "ovnnb_db.pid").read_text())
     os.kill(server, signal.SIGSTOP)
     answer = runtime.cni("ADD", runtime.a, timeout=1)
@@ -128,7 +128,7 @@ def test_frozen_database_is_named_in_the_error(runtime):
     assert answer["code"] == 11 and answer["msg"].endswith("ovnnb_db.sock: no answer")
 
 
-def test_ports_are_removed_while_the_controller_hangs(runtime):
+def test_cni_del_removes_ports_while_ovn_controller_hangs(runtime):
     runtime.cni("ADD", runtime.a)
     controller = int((runtime.place.folder / "ovn-controller.pid").read_text())
     os.kill(controller, signal.SIGSTOP)

@@ -81,7 +81,7 @@ def bridge(hosts, request):  # noqa: F811
         yield Bridge(hosts, request.param, near, far)
 
 
-def test_a_flood_of_unanswered_datagrams_evicts_its_own_connections(bridge):
+def test_udp_flood_evicts_only_its_own_unreplied_conntrack_entries(bridge):
     assert all(bridge.connect(QUIET, port) for port in range(2000, 2020))
     assert bridge.passes(udp(4, QUIET, SERVER, 2000, 53))
     assert all(bridge.passes(udp(4, GREEDY, SERVER, port, 53)) for port in range(2000, 2000 + 2 * TABLE))
@@ -93,7 +93,7 @@ def test_a_flood_of_unanswered_datagrams_evicts_its_own_connections(bridge):
     assert (bridge.lab.folder / "a/ovs-vswitchd.log").read_text().count("are evicted") == 1
 
 
-def test_established_connections_of_one_zone_leave_room_for_the_others(bridge):
+def test_established_connections_of_one_zone_leave_conntrack_space_for_other_zones(bridge):
     assert all(bridge.connect(QUIET, port) for port in range(2000, 2020))
     taken = bridge.fill(range(2000, 2000 + TABLE))
     assert 0.4 * TABLE < taken < 0.44 * TABLE
@@ -113,7 +113,7 @@ def test_syn_flood_does_not_evict_other_clients_handshakes_in_a_shared_zone(brid
     assert bridge.count(SHARED, BEHIND_ROUTER) == 10
 
 
-def test_a_zone_does_not_grow_by_evicting_from_its_routers_zone(bridge):
+def test_zone_cannot_gain_conntrack_entries_by_evicting_those_of_its_routers_zone(bridge):
     """Otherwise each query by a neighbor would hand a free conntrack entry to the greedy zone, until no entry is left."""
     assert all(bridge.passes(tcp(4, BEHIND_ROUTER, REMOTE, (port, 80), SYN)) for port in range(3000, 3020))
     assert bridge.fill(range(2000, 2000 + TABLE // 2)) < TABLE // 2
@@ -128,7 +128,7 @@ def test_zone_over_its_share_cannot_take_the_entries_that_other_zones_have_freed
         assert not bridge.connect(GREEDY, 1000 + port)
 
 
-def test_one_client_leaves_room_for_the_others_in_its_zone(bridge):
+def test_one_client_cannot_use_all_conntrack_entries_of_its_zone(bridge):
     assert bridge.fill(range(2000, 2600), FAR_GREEDY) == 600
     assert bridge.flood(range(3000, 3020), FAR_QUIET) == 20
     bridge.flood(range(3000, 3400), FAR_GREEDY)
@@ -148,7 +148,7 @@ def test_flooding_client_loses_entries_when_other_clients_open_connections(bridg
     assert bridge.fill(range(3000, 3025), BEHIND_ROUTER) == 25
 
 
-def test_a_flood_from_many_addresses_leaves_room_in_its_zone_and_in_others(bridge):
+def test_flood_from_many_addresses_leaves_conntrack_space_in_its_zone_and_in_others(bridge):
     assert bridge.fill(range(2000, 2020), FAR_QUIET) == 20
     for client in CROWD:
         bridge.flood(range(2000, 2008), client)

@@ -51,11 +51,11 @@ def compare(oracle, others):
         pytest.fail("\n\n".join(failures), pytrace=False)
 
 
-def test_both_datapaths_agree_with_nftables(lab):
+def test_conntrack_of_the_ebpf_and_python_datapaths_agrees_with_nftables(lab):
     compare(Router(lab[0], "r", lab[1]), ours(lab))
 
 
-def test_both_datapaths_agree_with_the_openvswitch_module(lab):
+def test_conntrack_of_the_ebpf_and_python_datapaths_agrees_with_the_openvswitch_module(lab):
     """Unlike nftables, the module can pass a packet through `ct` twice, and makes TCP window tracking liberal by itself."""
     if not os.path.exists("/sys/module/openvswitch"):
         pytest.skip("the openvswitch module is not loaded")

@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 
 @pytest.mark.parametrize("provider", ["ebpf", "python"])
-def test_packet_with_swapped_addresses_is_an_established_reply(hosts, provider):  # noqa: F811
+def test_second_ct_pass_with_swapped_addresses_sees_an_established_reply(hosts, provider):  # noqa: F811
     """A logical router swaps the addresses in this way when it answers a ping."""
     hosts.vsctl("a", "set", "open_vswitch", ".", f"other_config:datapath-provider={provider}")
     for number in (1, 2):

@@ -111,7 +111,7 @@ def test_dump_count_and_flush_find_the_matching_entries_and_a_dump_pauses_regula
 
 
 @pytest.mark.parametrize("name", ["python", "in_ebpf", "in_linux"])
-def test_a_flush_pauses_before_it_has_deleted_everything(request, name):
+def test_large_conntrack_flush_yields_to_the_event_loop_before_it_finishes(request, name):
     tracker, now = request.getfixturevalue(name), time.monotonic()
     assert any(0 < sum(tracker.count(now)) < COUNT for _ in tracker.flush(CtFlush()))
 

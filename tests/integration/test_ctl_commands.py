@@ -51,7 +51,7 @@ def test_ovn_ctl_starts_reports_and_stops_each_daemon(place, what):
 
 
 @pytest.mark.parametrize(("role", "name"), ROLES.items())
-def test_a_server_in_the_foreground_is_demoted_and_promoted(place, role, name):
+def test_ovn_ctl_demotes_and_promotes_a_database_server_that_runs_in_the_foreground(place, role, name):
     what = f"{name.replace('-', '_')}_ovsdb"
     server = subprocess.Popen([*command("ovn-ctl"), f"run_{what}"], env=place.env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
@@ -65,7 +65,7 @@ def test_a_server_in_the_foreground_is_demoted_and_promoted(place, role, name):
         server.wait()
 
 
-def test_host_daemons_start_and_stop(place):
+def test_ovs_ctl_starts_reports_and_stops_the_host_daemons(place):
     def vsctl(*words):
         return place.must("ovs-vsctl", "--no-wait", *words).strip()
 

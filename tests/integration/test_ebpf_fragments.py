@@ -138,7 +138,7 @@ def test_overlapping_and_malformed_fragments_are_counted_and_treated_as_in_linux
             assert whole(arriving(ends[1])) == marker, case
 
 
-def test_fragment_settings_take_effect(hosts, ends):  # noqa: F811
+def test_ipf_set_min_frag_and_max_nfrags_take_effect(hosts, ends):  # noqa: F811
     set_flows(hosts, "a", PLAIN)
     warm(ends)
     appctl(hosts, "a", "dpctl/ipf-set-min-frag", "v4", "1000")
@@ -152,7 +152,7 @@ def test_fragment_settings_take_effect(hosts, ends):  # noqa: F811
     )
 
 
-def test_two_processors_reassemble_the_same_datagrams(hosts, ends):  # noqa: F811
+def test_datagrams_are_reassembled_correctly_when_two_cpus_receive_their_fragments(hosts, ends):  # noqa: F811
     """The test requires only most datagrams to arrive, because a CPU drops a fragment if the other CPU is descheduled while it holds
     the lock, as happens in VMs.
     """

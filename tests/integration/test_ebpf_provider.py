@@ -177,7 +177,7 @@ def test_daemon_with_a_newer_map_layout_takes_over_the_connections_and_zone_limi
                 assert bpf.name_of(program.fileno()) == f"ov_{kernel.LAYOUT}receive"
 
 
-def test_an_update_from_the_first_release_keeps_devices_and_connections(pair):
+def test_upgrade_from_the_first_release_keeps_devices_and_connections(pair):
     """The first release is imitated by an eBPF program that has its name and its conntrack map, and drops all frames."""
     stored = RESTART["connections"][0]
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false")
@@ -200,7 +200,7 @@ def test_an_update_from_the_first_release_keeps_devices_and_connections(pair):
 
 
 @pytest.mark.parametrize("provider", ["ebpf", "python"])
-def test_an_update_from_layout_6_keeps_the_connections(pair, provider):
+def test_upgrade_from_ebpf_map_layout_6_keeps_the_connections(pair, provider):
     """The earlier release is imitated by an eBPF program with a copy of its conntrack table."""
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false")
     stop_switch(pair, "a")
@@ -269,7 +269,7 @@ def test_a_tunnel_works_once_its_udp_port_is_free(pair, fast):
     eventually(lambda: ":4789" in pair.run("ss", "-4lun", host="a") and "error" not in pair.vsctl("a", "show"))
 
 
-def test_exit_cleanup_leaves_nothing_behind(pair):
+def test_exit_with_cleanup_removes_the_devices_of_the_datapath(pair):
     ask(pair, "exit", "--cleanup")
     eventually(lambda: "ovs" not in pair.run("ip", "-brief", "link", host="a"))
     assert "m2" not in pair.run("ip", "-brief", "link", host="a")

@@ -58,7 +58,7 @@ def test_network_runs_without_memfd_create_and_pidfd_open(tmp_path):
     run_network(PYTHONPATH=str(tmp_path))
 
 
-def test_end_of_a_process_is_seen_without_pidfd_open(monkeypatch):
+def test_process_exit_is_detected_without_pidfd_open(monkeypatch):
     """The launchers of ovn-ctl and ovs-ctl ignore PYTHONPATH, so the previous test does not cover their fallback for a missing
     `os.pidfd_open`.
     """

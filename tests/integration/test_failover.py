@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 
 @pytest.mark.parametrize("third", ["", OPEN_VSWITCH], ids=["ours", "open_vswitch"])
-def test_the_second_gateway_takes_over(tmp_path: Path, third: str) -> None:
+def test_standby_gateway_chassis_takes_over_and_fails_back(tmp_path: Path, third: str) -> None:
     need(*([third] if third else []))
     printed = run_script(tmp_path, AFTER=str(HERE / "failover.sh"), THIRD=third)
     assert re.findall("leader: (.*)", printed) == ["hv1", "hv2", "hv1"]

@@ -67,7 +67,7 @@ def answered(end, mac: int) -> set[str]:
 
 @pytest.mark.parametrize("kind", ["veth", "card"])
 @pytest.mark.parametrize("fast", ["true", "false"])
-def test_host_stack_receives_no_frames_of_a_port(veths, fast, kind):
+def test_host_stack_receives_no_frames_from_a_device_while_it_is_a_switch_port(veths, fast, kind):
     veths.vsctl("a", "set", "open_vswitch", ".", f"other_config:fast-path={fast}")
     end = machine(veths, kind)
     mac = int(veths.run("ip", "-br", "link", "show", "nic", host="a").split()[2].replace(":", ""), 16)
@@ -91,7 +91,7 @@ def test_host_stack_receives_no_frames_of_a_port(veths, fast, kind):
         end.close()
 
 
-def test_both_datapaths_keep_frames_from_the_host_stack(veths):
+def test_host_stack_receives_no_frames_of_a_switch_port_when_the_datapath_is_changed(veths):
     """The datapath is switched to Python and back while the daemon runs."""
     end = machine(veths, "veth")
     mac = int(veths.run("ip", "-br", "link", "show", "nic", host="a").split()[2].replace(":", ""), 16)

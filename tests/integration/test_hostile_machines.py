@@ -20,7 +20,7 @@ FRAMES = 3000
 
 
 @pytest.mark.parametrize("fast", ["true", "false"])
-def test_hostile_frames_affect_no_other_guest(veths, fast):
+def test_malformed_offload_frames_from_one_guest_affect_no_other_guest(veths, fast):
     veths.vsctl("a", "set", "open_vswitch", ".", f"other_config:fast-path={fast}")
     veths.guest("a", "g1", "10.0.0.1")
     veths.guest("a", "g2", "10.0.0.2")

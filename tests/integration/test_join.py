@@ -18,7 +18,7 @@ def refusal(hosts, host, words):
     return output.splitlines()[-1]
 
 
-def test_join_fails_until_the_host_is_usable(hosts):
+def test_ovn_ctl_join_fails_until_the_host_is_a_reachable_chassis(hosts):
     assert f"no connection to the southbound database at {REMOTE}" in refusal(hosts, SECOND, f"{REMOTE} --timeout=5")
     run(hosts, SECOND, f"ovn-ctl join {REMOTE} --timeout=0; ovn-ctl stop_controller")
 
@@ -44,7 +44,7 @@ def test_join_fails_until_the_host_is_usable(hosts):
     run(hosts, SECOND, "ovn-ctl join --encap-type=geneve,vxlan")
 
 
-def test_another_remote_keeps_the_tunnel_endpoint_while_the_host_has_that_address(hosts):
+def test_join_with_a_new_remote_keeps_the_encap_ip_while_the_host_still_has_that_address(hosts):
     def endpoint_after(words):
         run(hosts, SECOND, f"ovn-ctl join {words} --timeout=0")
         return run(hosts, SECOND, "ovs-vsctl get Open_vSwitch . external_ids:ovn-encap-ip").strip('"\n')
@@ -60,6 +60,6 @@ def test_another_remote_keeps_the_tunnel_endpoint_while_the_host_has_that_addres
 @pytest.mark.parametrize(
     "word", ["192.0.2.1:6642", "ptcp:6642", "--encap-ip=eth0", "--encap-ip=0.0.0.0", "--encap-type=gre", "--timeout=soon"]
 )
-def test_bad_argument_starts_nothing(tmp_path, word):
+def test_join_with_a_bad_argument_starts_no_daemon(tmp_path, word):
     done = Place(tmp_path).run("ovn-ctl", "join", word)
     assert (done.returncode, done.stderr.count("\n")) == (1, 1) and not list(tmp_path.iterdir())

@@ -45,7 +45,7 @@ def carried(near, far, data):
     return received
 
 
-def test_our_switch_interoperates_with_open_vswitch(tmp_path):
+def test_pyovn_vswitchd_interoperates_with_open_vswitch(tmp_path):
     need(OPEN_VSWITCH)
     data = random.Random(1).randbytes(3_000_000)
     with network(tmp_path) as net:

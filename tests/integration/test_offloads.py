@@ -55,14 +55,14 @@ def check_traffic(pair, address):  # noqa: F811
 
 
 @pytest.mark.parametrize(("underlay", "kind"), [("wire", "vxlan"), ("wire", "geneve"), ("br-ex", "geneve")])
-def test_offloads_work_between_hosts(pair, underlay, kind):  # noqa: F811
+def test_gso_and_checksum_offloads_work_through_tunnels_between_hosts(pair, underlay, kind):  # noqa: F811
     join(pair, underlay, kind)
     for _ in every_mixture(pair):
         check_traffic(pair, "10.0.0.3")
 
 
 @pytest.mark.parametrize("kind", ["vxlan", "geneve"])
-def test_offloads_work_in_a_guests_own_tunnel(pair, kind):  # noqa: F811
+def test_gso_and_checksum_offloads_work_in_a_tunnel_that_the_guest_terminates(pair, kind):  # noqa: F811
     join(pair, "wire", kind)
     for own, other in ((1, 3), (3, 1)):
         made = f"ip link add own up type vxlan id 1 remote 10.0.0.{other} dstport 4789 dev eth0 && ip addr add 10.1.0.{own}/24 dev own"

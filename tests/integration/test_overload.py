@@ -58,7 +58,7 @@ def udp6(source, target, source_port, port):
     return ipv6(source, target, 17, build(Udp(source_port, port, b""), int(ip_address(source)), int(ip_address(target))))
 
 
-def test_the_kernel_hashes_selection_fields_like_the_daemon(hosts, wire):  # noqa: F811
+def test_ebpf_datapath_hashes_select_group_fields_like_the_python_datapath(hosts, wire):  # noqa: F811
     buckets = "".join(f",bucket=bucket_id:{each},actions=ct(commit,zone=1,exec(set_field:{each}->ct_mark))" for each in range(1, 28))
     group = f"group_id=1,type=select,selection_method=hash,fields(ip_src,ip_dst,ipv6_src,ipv6_dst,nw_proto,udp_src,udp_dst){buckets}"
     hosts.program("ovs_ofctl", "-O", "OpenFlow15", "add-group", "br0", group, host="a")

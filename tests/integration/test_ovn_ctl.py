@@ -25,7 +25,7 @@ def place(tmp_path):
     here.run("ovn-ctl", "stop_nb_ovsdb")
 
 
-def test_a_server_starts_once_and_stops(place):
+def test_second_start_of_a_database_server_reports_that_it_is_already_running(place):
     assert place.run("ovn-ctl", "status_ovnnb").stdout == "not-running\n"
     first, second = (place.run("ovn-ctl", "start_nb_ovsdb") for _ in range(2))
     assert (first.returncode, second.returncode) == (0, 0), first.stderr
@@ -36,7 +36,7 @@ def test_a_server_starts_once_and_stops(place):
     assert "net0" in place.run("ovn-nbctl", "show").stdout
 
 
-def test_a_database_with_an_old_schema_is_converted_and_kept(place):
+def test_database_with_an_old_schema_is_converted_and_backed_up(place):
     old = schema_of(nb).to_json()
     del old["tables"]["NB_Global"]["columns"]["options"]
     old["version"] = "7.0.0"
@@ -48,7 +48,7 @@ def test_a_database_with_an_old_schema_is_converted_and_kept(place):
     assert place.run("ovsdb-tool", "db-version", "ovnnb_db.db.backup7.0.0").stdout == "7.0.0\n"
 
 
-def test_damaged_database_is_reported_and_kept(place):
+def test_damaged_database_file_is_reported_and_not_modified(place):
     (place.folder / "ovnnb_db.db").write_text("not a database")
     started = place.run("ovn-ctl", "start_nb_ovsdb")
     assert started.returncode == 1
@@ -69,7 +69,7 @@ def test_tcp_port_in_use_is_reported_and_bind_is_retried(place, reserved_port):
     assert place.run("ovn-nbctl", f"--db=tcp:127.0.0.1:{port}", "show").returncode == 0
 
 
-def test_status_reports_the_disconnected_database(place):
+def test_status_northd_reports_a_missing_database_connection(place):
     place.run("ovn-ctl", "start_northd", "--ovn-manage-ovsdb=no")
     status = place.run("ovn-ctl", "status_northd", "--ovn-manage-ovsdb=no")
     place.run("ovn-ctl", "stop_northd")
@@ -186,7 +186,7 @@ def test_row_refused_by_the_southbound_is_reported_and_blocks_no_other(place):
     assert name in (place.folder / "ovn-northd.log").read_text()
 
 
-def test_status_northd_reports_only_ovn_northd(place):
+def test_status_northd_exit_status_depends_only_on_ovn_northd(place):
     place.run("ovn-ctl", "start_northd")
     eventually(lambda: place.run("ovn-ctl", "status_northd").stdout.count("\n") == 1)
     healthy = place.run("ovn-ctl", "status_northd", "--db-nb-pidfile=elsewhere", "--db-nb-file=elsewhere")

@@ -35,7 +35,7 @@ def sent(veths):
 @pytest.mark.parametrize(
     ("fast", "version", "kind"), [("true", 4, "vxlan"), ("true", 4, "geneve"), ("true", 6, "geneve"), ("false", 4, "vxlan")]
 )
-def test_tcp_finds_the_mtu_of_a_tunnel(veths, fast, version, kind):
+def test_guest_tcp_discovers_the_path_mtu_of_a_tunnel(veths, fast, version, kind):
     connect(veths, version, kind)
     for number, host in enumerate("ab", 1):
         veths.vsctl(host, "set", "open_vswitch", ".", f"other_config:fast-path={fast}")

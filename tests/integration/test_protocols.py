@@ -84,7 +84,7 @@ def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Network]:
         yield net
 
 
-def test_gre_passes_after_the_allowed_end_has_sent(guarded: Network) -> None:
+def test_stateful_acl_passes_gre_in_reverse_only_after_the_allowed_side_has_sent(guarded: Network) -> None:
     assert heard(guarded, "vm2", ADDRESSES["vm1"], GRE, KEEPALIVE, patience_s=1.0) == "nothing"
     assert heard(guarded, "vm1", ADDRESSES["vm2"], GRE, KEEPALIVE) == KEEPALIVE
     assert heard(guarded, "vm2", ADDRESSES["vm1"], GRE, KEEPALIVE) == KEEPALIVE

@@ -26,7 +26,7 @@ def topology(tmp_path):
     return file
 
 
-def test_vms_reach_each_other_and_the_outside(topology):
+def test_vms_of_the_real_lab_reach_each_other_and_the_external_network(topology):
     # Resolve the neighbors first with a ping that has a long deadline, because `pingall` waits only a second for each reply.
     reaching = ("a ping -c 2 -w 120 b", "pingall", "a ping -c 1 -W 60 172.16.0.1")
     lines = (*reaching, "links b down", "a ping -c 1 -W 0.2 b", "node1 ovn-sbctl show")
@@ -51,7 +51,7 @@ def test_killed_lab_leaves_no_process(topology):
         assert processes.end_by_themselves()
 
 
-def test_page_runs_real_programs_on_a_read_only_file_system(topology, tmp_path):
+def test_real_lab_runs_a_tutorial_page_on_a_read_only_file_system(topology, tmp_path):
     page = tmp_path / "page.txt"
     page.write_text(
         "box:~$ sudo apt-get install ovn-host && systemctl is-active ovn-host | grep -x active\n"

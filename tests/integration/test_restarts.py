@@ -43,7 +43,7 @@ def devices(veths, host):
             for each in found if not each["ifname"].startswith(("ovs", "lo"))}  # fmt: skip
 
 
-def test_devices_outlast_restarts_with_and_without_the_fast_path_until_the_final_exit(veths):
+def test_internal_and_tap_devices_survive_restarts_until_exit_with_cleanup(veths):
     veths.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false", "--", "del-br", "br0")
     veths.vsctl("a", "add-br", "br0", "--", "add-port", "br0", "tap0", "--", "set", "interface", "tap0", "type=tap")
     veths.machine("a", "m1", "10.0.0.1")
@@ -67,7 +67,7 @@ def test_devices_outlast_restarts_with_and_without_the_fast_path_until_the_final
     eventually(lambda: not {"br0", "tap0"} & set(devices(veths, "a")))
 
 
-def test_frames_during_a_start_are_attributed_to_the_right_port(veths):
+def test_frames_received_during_a_restart_are_counted_on_their_own_port(veths):
     """The ports are added in a different order from the order in which a restarted ovs-vswitchd opens them."""
     need_fast_path(veths)
     names = ["p3", "p1", "p4", "p2"]

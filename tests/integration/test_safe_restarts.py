@@ -64,7 +64,7 @@ def test_restart_survives_the_loss_of_its_terminal(host):
     host.assert_complete()
 
 
-def test_restarted_cluster_member_ends_on_sigint_and_sighup(central):
+def test_restarted_cluster_member_exits_on_sigint_and_sighup(central):
     for number in (signal.SIGINT, signal.SIGHUP):
         central.ovn("restart_nb_ovsdb", *member("nb"))
         os.kill(int((central.folder / "ovnnb_db.pid").read_text()), number)

@@ -68,7 +68,7 @@ def host(tmp_path):
     made.ctl("stop")
 
 
-def test_restart_keeps_all_tables(host):
+def test_ovs_ctl_restart_keeps_flows_groups_meters_and_tlv_maps(host):
     before = host.tables()
     done = host.ctl("restart")
     assert (done.returncode, done.stderr) == (0, "")
@@ -135,7 +135,7 @@ def test_restart_with_a_bad_option_stops_nothing(host):
         assert (done.returncode, done.stdout, done.stderr.count("\n")) == (1, "", 1)
 
 
-def test_tables_move_to_open_vswitch_and_back(host):
+def test_saved_flows_can_be_restored_to_open_vswitch_and_back(host):
     if not os.access(OPEN_VSWITCH, os.X_OK):
         pytest.skip("needs Debian's Open vSwitch")
     before = host.tables()
@@ -153,7 +153,7 @@ def test_tables_move_to_open_vswitch_and_back(host):
     assert host.tables() == before
 
 
-def test_refused_entries_are_reported_and_the_others_restored(host):
+def test_invalid_saved_flows_are_reported_and_the_others_are_restored(host):
     before = host.tables()
     assert host.ctl("save-flows").returncode == host.ctl("stop").returncode == 0
     file = host.folder / "saved-flows/br0.flows"
@@ -165,7 +165,7 @@ def test_refused_entries_are_reported_and_the_others_restored(host):
     host.assert_complete()
 
 
-def test_interrupted_restart_is_completed(host):
+def test_interrupted_flow_restore_is_completed_by_the_next_start(host):
     before = host.tables()
     assert host.ctl("save-flows").returncode == host.ctl("--no-ovsdb-server", "stop").returncode == 0
     waiting = "--no-wait set Open_vSwitch . other_config:flow-restore-wait=true external_ids:ovs-ctl-restores-flows=true"
@@ -178,6 +178,6 @@ def test_interrupted_restart_is_completed(host):
     host.assert_complete()
 
 
-def test_save_flows_replaces_no_other_files(host):
+def test_save_flows_refuses_a_directory_that_contains_other_files(host):
     done = host.ctl("save-flows", str(host.folder))
     assert (done.returncode, done.stderr) == (1, f"ovs-ctl: {host.folder} has other files\n")

@@ -71,7 +71,7 @@ def manager(tmp_path):
     ("unit", "pidfile"),
     [("ovsdb-server", "ovsdb-server"), ("ovn-ovsdb-server-sb", "ovnsb_db"), ("ovn-northd", "ovn-northd")],
 )
-def test_unit_runs_one_daemon_that_reports_its_pid_and_readiness(manager, unit, pidfile):
+def test_systemd_unit_runs_one_daemon_that_reports_its_pid_and_readiness(manager, unit, pidfile):
     assert manager.run(unit, "ExecCondition") == 0
     pids = []
     for key in ("ExecStart", "ExecReload"):
@@ -101,7 +101,7 @@ def test_a_unit_restarts_a_daemon_that_was_started_by_hand(manager, unit, pidfil
     assert manager.run(unit, "ExecStop") == 0
 
 
-def test_database_units_are_skipped_where_northd_runs_alone(manager):
+def test_database_units_are_skipped_if_ovn_manage_ovsdb_is_no(manager):
     assert manager.run("ovn-ovsdb-server-nb", "ExecCondition", "--ovn-manage-ovsdb=no") == 1
     assert manager.run("ovn-northd", "ExecCondition", "--ovn-manage-ovsdb=no") == 0
 
@@ -126,7 +126,7 @@ def test_systemd_analyze_accepts_the_units(tmp_path):
     assert (done.returncode, [line for line in done.stderr.splitlines() if "ovn" in line or "ovs" in line]) == (0, [])
 
 
-def test_the_limit_of_open_files_is_raised(tmp_path):
+def test_daemon_raises_its_open_file_limit_to_the_hard_limit(tmp_path):
     place = Place(tmp_path)
     words = [*command("ovsdb-server"), "--no-dbs", "--detach", "--pidfile"]
     assert place.program(["sh", "-c", 'ulimit -Sn 256; ulimit -Hn 2000; exec "$@"', "sh", *words]).returncode == 0

@@ -136,7 +136,7 @@ def interface(veths, name, column):
 
 
 @pytest.mark.parametrize("fast", ["true", "false"])
-def test_devices_are_reopened_when_they_return(veths, fast):
+def test_deleted_device_is_reopened_when_it_is_recreated(veths, fast):
     veths.vsctl("a", "set", "open_vswitch", ".", f"other_config:fast-path={fast}")
     veths.guest("a", "g1", "10.0.0.1")
     veths.guest("a", "g2", "10.0.0.2")
@@ -236,7 +236,7 @@ def test_tunnel_without_a_route_reports_an_error(veths):
     assert interface(veths, "tun", "error") == "[]"
 
 
-def test_device_status_is_reported(veths):
+def test_interface_row_and_port_description_report_driver_speed_and_link_state(veths):
     veths.guest("a", "g1", "10.0.0.1")
     eventually(lambda: "driver_name=veth" in interface(veths, "g1", "status"))
     assert interface(veths, "g1", "link_speed") == "10000000000" and interface(veths, "g1", "duplex") == "full"

@@ -90,7 +90,7 @@ def test_vms_communicate_with_each_pyovn_program_among_upstream_programs(tmp_pat
 
 
 @pytest.mark.reference
-def test_controllers_replace_each_other_under_traffic(tmp_path: Path) -> None:
+def test_upstream_and_pyovn_controllers_replace_each_other_without_packet_loss(tmp_path: Path) -> None:
     """Upstream's ovn-controller is replaced by pyovn's and back. No packet is lost, and pyovn's changes no OpenFlow flow.
 
     The flows after the change back are not compared, because upstream's ovn-controller assigns new conntrack zones at every start.

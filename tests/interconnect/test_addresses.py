@@ -35,7 +35,7 @@ def prefix(text: str) -> Prefix:
         ("2005:1234::/21", "2005:1834:5678::1/50", False),
     ],
 )  # fmt: skip
-def test_prefix_holds_only_the_prefixes_within_it(outer: str, inner: str, holds: bool) -> None:
+def test_prefix_contains_only_the_prefixes_within_it(outer: str, inner: str, holds: bool) -> None:
     assert prefix(outer).holds(prefix(inner)) is holds
 
 
@@ -48,7 +48,7 @@ def test_link_local_prefixes_are_recognized(text: str, beyond: bool) -> None:
 
 
 @pytest.mark.parametrize(("text", "usable"), [("169.254.0.1", True), ("fe80::1", False), ("fe80:10::2", True), ("fd00::1", True)])
-def test_usable_next_hops_are_recognized(text: str, usable: bool) -> None:
+def test_ipv6_link_local_address_is_not_a_usable_next_hop(text: str, usable: bool) -> None:
     assert is_next_hop(prefix(text)) is usable
 
 

@@ -21,7 +21,7 @@ LINES = 60
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_fresh_daemon_writes_nothing_after_random_changes(seed: int) -> None:
+def test_restarted_ovn_ic_writes_nothing_after_random_changes(seed: int) -> None:
     random, zones, played = Random(seed), Zones(*ZONES), list(START)
     zones.run(*START)
     for _ in range(LINES):

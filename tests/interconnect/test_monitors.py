@@ -19,7 +19,7 @@ def monitors(zones: Zones, name: str) -> list[tuple[object, ...]]:
     return zones.said(name, sb.ServiceMonitor, "logical_port", "remote", "ic_learned", "src_mac", "status")
 
 
-def test_monitor_requested_by_one_zone_is_probed_by_the_other() -> None:
+def test_service_monitor_requested_by_one_zone_is_created_in_the_zone_of_the_backend() -> None:
     zones = Zones("az1", "az2")
     zones.run(*BACKEND, *BALANCER)
     assert monitors(zones, "az1") == [("p2", True, False, "00:00:00:00:00:01", None)]
@@ -31,7 +31,7 @@ def test_monitor_requested_by_one_zone_is_probed_by_the_other() -> None:
     assert monitors(zones, "az1") == [("p2", True, False, "00:00:00:00:00:01", "offline")]
 
 
-def test_monitors_are_removed_with_their_request() -> None:
+def test_service_monitors_of_both_zones_are_removed_with_the_load_balancer() -> None:
     zones = Zones("az1", "az2")
     zones.run(*BACKEND, *BALANCER, "az1: ovn-nbctl lb-del lb1")
     assert monitors(zones, "az1") == monitors(zones, "az2") == [] and not zones.rows("az1", ic_sb.ServiceMonitor)

@@ -136,7 +136,7 @@ def test_all_routes_to_one_destination_are_learned() -> None:
     assert learned(zones, "az3") == [THERE, "10.2.0.0/24 10.9.0.2 - static"]
 
 
-def test_two_routers_of_one_zone_learn_from_each_other() -> None:
+def test_two_routers_of_one_availability_zone_learn_each_others_routes() -> None:
     zones = start("az1", "az2")
     zones.run(
         "az1: ovn-nbctl lr-add lr3 -- lrp-add lr3 up3 aa:aa:aa:aa:aa:03 10.9.0.3/24",

@@ -16,7 +16,7 @@ def test_every_named_zone_is_registered() -> None:
     assert names(zones) == [("az1",), ("az2",)]
 
 
-def test_renamed_zone_keeps_its_rows() -> None:
+def test_renamed_availability_zone_keeps_its_row_and_its_gateways() -> None:
     zones = Zones("az1", "az2")
     zones.run(*chassis("gw1", "az1", "192.0.2.1"))
     before = {row.uuid for row in zones.rows("az1", ic_sb.AvailabilityZone)}

@@ -19,7 +19,7 @@ def add_address(net, vm, address):
     ("addresses", "is_enforced"),
     [(" 10.0.1.2,10.0.1.9", True), (",10.0.1.2, 10.0.1.9/255.255.255.0", True), (" 10.0.1.2 10.0.1.300", False)],
 )
-def test_port_security_is_enforced_or_reported_as_off(addresses, is_enforced):
+def test_port_security_is_enforced_or_reported_as_off_if_its_syntax_is_invalid(addresses, is_enforced):
     net = load(TOPOLOGY)
     net.must("node1", f"ovn-nbctl --wait=hv lsp-set-port-security vm1 '{mac_of(net, 'vm1')}{addresses}'")
     add_address(net, "vm1", "10.0.1.77")

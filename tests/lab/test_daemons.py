@@ -71,7 +71,7 @@ def test_host_with_a_stopped_controller_cannot_reach_a_newly_created_switch(net,
     assert [row.tunnel_key for row in net.rows(sb.DatapathBinding)] == [2]
 
 
-def test_controllers_spread_over_the_listed_servers():
+def test_controllers_are_distributed_over_the_servers_listed_in_ovn_remote():
     net = load("hosts = 12")
     net.must("node1", "ovn-sbctl set-connection ptcp:7001 ptcp:7002 ptcp:7003")
     for host in net.hosts():
@@ -80,7 +80,7 @@ def test_controllers_spread_over_the_listed_servers():
     assert all(row.is_connected for row in net.rows(sb.Connection))
 
 
-def test_a_server_compacts_its_file_and_starts_from_it(net):
+def test_database_server_restarts_from_its_compacted_file(net):
     disk = net.nodes["node1"].disk
     net.must("node1", "ovn-appctl -t ovnnb_db ovsdb-server/compact")
     assert disk.read("/var/lib/ovn/ovnnb_db.db").count(b"OVSDB JSON") == 2
@@ -99,7 +99,7 @@ def test_power_cut_can_lose_unsynced_commits(net):
     assert sorted(row.name for row in net.rows(nb.LogicalSwitch)) == ["kept", "web"]
 
 
-def test_a_full_disk_refuses_a_change(net):
+def test_transaction_fails_while_the_disk_is_full(net):
     net.nodes["node1"].disk.is_full = True
     assert "No space left on device" in net.sh("node1", "ovn-nbctl ls-add more").err
     net.nodes["node1"].disk.is_full = False

@@ -15,7 +15,7 @@ def test_demo_prints_a_tutorial_by_section(monkeypatch, capsys):
     assert "64 commands on 2 simulated hosts, all as written" in printed
 
 
-def test_a_difference_is_shown_below_its_section(monkeypatch, capsys):
+def test_demo_shows_unexpected_output_below_its_section(monkeypatch, capsys):
     page = b"# Title\n## Names\n```console\nnode1# hostname\nnode9\n```\n"
     monkeypatch.setattr(demo, "PAGES", ("page",))
     monkeypatch.setattr(demo, "load", lambda name: page)

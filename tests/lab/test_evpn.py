@@ -65,7 +65,7 @@ def test_packets_cross_the_evpn_fabric() -> None:
     assert lab.known() == []
 
 
-def test_configured_addresses_are_advertised() -> None:
+def test_evpn_advertises_local_macs_and_ips_as_the_redistribute_option_specifies() -> None:
     lab = Lab()
     bare = {Table(Family.FDB, "vxlan-10", ()), Table(Family.FDB, "advertise-10", ()), Table(Family.IPV4, "bridge-10", ()),
             Table(Family.IPV6, "bridge-10", ())}  # fmt: skip

@@ -18,7 +18,7 @@ def ends() -> Ends:
     return routed()
 
 
-def test_loss_is_the_same_in_every_run() -> None:
+def test_simulated_packet_loss_is_the_same_in_every_run() -> None:
     runs = []
     for _ in range(2):
         _, client, server = routed()
@@ -56,7 +56,7 @@ def test_an_underlay_with_a_small_mtu_loses_large_packets(ends: Ends) -> None:
     assert client.ping(THERE, size=1472, timeout=1).received == 0
 
 
-def test_guests_keep_their_settings_when_daemons_restart(ends: Ends) -> None:
+def test_guests_keep_their_addresses_and_routes_when_daemons_restart(ends: Ends) -> None:
     net, client, _ = ends
     node = net.nodes["node1"]
     before = client.addresses, client.mac, client.stack.routing.added

@@ -22,7 +22,7 @@ def test_default_fixture_has_two_hosts_and_no_switches(ovn):
 
 
 @pytest.mark.ovn('hosts = 1\n[switch.web]\nsubnet = "10.0.0.0/24"\nvms = ["a", "b"]')
-def test_marker_selects_another_topology(ovn):
+def test_ovn_marker_sets_the_topology_of_the_fixture(ovn):
     assert list(ovn.nodes) == ["node1"]
     assert ovn.vms["a"].ping("10.0.0.3")
 

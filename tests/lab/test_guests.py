@@ -74,7 +74,7 @@ def test_traceroute_lists_the_routers(ends: Ends, there: str, router: str) -> No
     assert [(str(hop.router), hop.reached) for hop in hops] == [(router, False), (there, True)]
 
 
-def test_a_guest_reaches_itself(ends: Ends) -> None:
+def test_guest_can_ping_and_connect_to_its_own_addresses(ends: Ends) -> None:
     guest = ends[0]
     guest.serve_tcp(90, lambda said: b"me" if said else None)
     for own in ("127.0.0.1", "::1", "10.0.1.1", "fd00:1::1"):
@@ -102,7 +102,7 @@ def test_dhcpv6_assigns_an_address() -> None:
     assert guest.ping("fd00:2::1").received == 1
 
 
-def test_dhcp_option_of_a_newer_northd_is_served() -> None:
+def test_controller_encodes_a_dhcp_option_that_only_the_southbound_database_defines() -> None:
     net, _, _ = routed()
 
     def userdata() -> str:

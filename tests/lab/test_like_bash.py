@@ -192,14 +192,14 @@ def net():
         ("arping -c1 -s 10.0.1.9 10.0.1.3", "arp.op == 1 && arp.spa == 10.0.1.9"), ("arping -A -c1 10.0.1.9", "arp.op == 2"),
     ],
 )  # fmt: skip
-def test_tool_options_change_the_packets(net, line, match):
+def test_source_address_and_port_options_of_network_tools_apply_to_the_packets(net, line, match):
     with net.vms["a"].capture(match) as frames:
         net.sh("a", line)
     assert len(frames) == 1
 
 
 @pytest.mark.parametrize("server", ["nc -lk 10.0.1.9 80", "nc -lk -s 10.0.1.9 -p 80", "python3 -m http.server -b 10.0.1.9 80"])
-def test_a_server_listens_at_its_address_only(net, server):
+def test_server_bound_to_one_address_accepts_no_connections_on_another(net, server):
     net.must("a", f"{server} &")
     assert [net.sh("b", f"nc -z {address} 80").status for address in ("10.0.1.9", "10.0.1.2")] == [0, 1]
     assert "10.0.1.9:80" in net.must("a", "ss -ltn")

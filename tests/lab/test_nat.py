@@ -41,7 +41,7 @@ def forward(net: Network, vip: str, backend: str) -> None:
 @pytest.mark.parametrize("common_zone", ["false", "true"])
 @pytest.mark.parametrize("gateway", ["node1", "node2"])
 @pytest.mark.parametrize(("vip", "backend", "port"), [("192.0.2.30:2222", "10.0.0.2:80", 2222), ("192.0.2.30", "10.0.0.2", 80)])
-def test_backend_answers_at_its_distributed_address_and_at_the_vip(vip, backend, port, gateway, common_zone):
+def test_backend_answers_at_both_its_floating_ip_and_the_vip(vip, backend, port, gateway, common_zone):
     net = provider_network()
     net.must("node1", f"ovn-nbctl lrp-del-gateway-chassis r1-up node1 -- lrp-set-gateway-chassis r1-up {gateway}")
     net.must("node1", f"ovn-nbctl {FLOATING} -- set NB_Global . options:use_common_zone={common_zone}")
@@ -51,7 +51,7 @@ def test_backend_answers_at_its_distributed_address_and_at_the_vip(vip, backend,
 
 
 @pytest.mark.parametrize("gateway", ["port", "common zone", "router"])
-def test_snat_address_may_be_a_vip_without_a_port(gateway):
+def test_snat_address_can_also_be_a_vip_without_an_l4_port(gateway):
     net = provider_network()
     if gateway == "router":
         net.must("node1", "ovn-nbctl clear logical_router_port r1-up gateway_chassis -- set logical_router r1 options:chassis=node1")

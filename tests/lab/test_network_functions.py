@@ -53,11 +53,11 @@ class Redirected:
         ("to-lport 1000 'outport == \"p2\" && ip4'", ["nf-out", "nf-in"]),
     ],
 )
-def test_requests_and_replies_enter_by_opposite_ports(host: str, acl: str, entered: list[str]) -> None:
+def test_requests_and_replies_enter_the_network_function_by_opposite_ports(host: str, acl: str, entered: list[str]) -> None:
     assert Redirected(host, acl).ping() == (True, entered)
 
 
-def test_function_that_fails_its_health_check_is_not_used() -> None:
+def test_network_function_that_fails_its_health_check_gets_no_traffic() -> None:
     setup = Redirected("node2", "from-lport 1000 'inport == \"p1\" && ip4'")
     setup.nbctl("set nb_global . options:svc_monitor_ip=169.254.0.1 options:svc_monitor_ip_dst=169.254.0.2")
     pace = "options:interval=1 options:timeout=1"

@@ -74,12 +74,12 @@ def test_every_installed_program_is_available_in_the_labs_shell(net):
         ("tcpdump -ni ens3 > seen & ip netns exec vm1 ping -c1 10.0.0.3; kill $!; cat seen", 0, "Geneve"),
     ],
 )  # fmt: skip
-def test_commands_have_the_expected_output_and_status(net, line, status, part):
+def test_ovn_and_ovs_commands_in_the_lab_give_the_expected_output_and_status(net, line, status, part):
     outcome = net.sh("node1", line)
     assert outcome.status == status and part in outcome.out + outcome.err, outcome
 
 
-def test_services_start_and_stop_the_daemons():
+def test_systemctl_and_init_scripts_start_and_stop_the_daemons():
     net = load(TOPOLOGY)
     net.stop("node2", "ovn-controller")
     assert net.sh("node2", "systemctl is-active ovn-host").out == "inactive\n"

@@ -38,7 +38,7 @@ PROMPTS = [
 
 
 @pytest.mark.parametrize(("line", "host"), PROMPTS)
-def test_commands_are_found_by_their_prompts(line: str, host: str) -> None:
+def test_commands_in_a_page_are_recognized_by_their_shell_prompts(line: str, host: str) -> None:
     expected = [(host, "ovn-nbctl show", ("switch 1 (net0)", "    port p1"))]
     block = f"{line}\nswitch 1 (net0)\n    port p1"
     indented = block.replace("\n", "\n    ")
@@ -77,7 +77,7 @@ cidr=10.0.0.0/24)"
         "# ip addresses\n\nSome text",
     ],
 )
-def test_other_text_has_no_commands(text: str) -> None:
+def test_prose_and_non_shell_code_blocks_yield_no_commands(text: str) -> None:
     assert commands(text) == []
 
 
@@ -85,7 +85,7 @@ def test_deeply_nested_command_is_parsed_as_one_step_without_a_recursion_error()
     assert len(steps_of("$ echo " + "$(" * 3000)) == 1
 
 
-def test_hash_is_recognized_as_a_prompt_or_a_comment() -> None:
+def test_hash_sign_is_recognized_as_a_prompt_or_a_comment() -> None:
     assert commands("```\n# ovn-nbctl ls-add a\n# #ovn-nbctl ls-add b\n# ovn-nbctl ls-list\n1 (a)\n```") == [
         ("", "ovn-nbctl ls-add a", ()),
         ("", "ovn-nbctl ls-list", ("1 (a)",)),
@@ -137,7 +137,7 @@ On node2:
         ("a (b) [c]", "a (b) [c]\n", True),
     ],
 )
-def test_lab_pages_match_output_exactly(expected: str, printed: str, same: bool) -> None:
+def test_output_comparison_for_lab_pages_tolerates_only_reordering_and_wildcards(expected: str, printed: str, same: bool) -> None:
     assert matches(tuple(expected.splitlines()), printed) is same
 
 

@@ -142,7 +142,7 @@ FORMS = {
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_page_is_read_alike_in_every_file_format(form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_page_gives_the_same_results_in_every_file_format(form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     main(["-q", write(tmp_path, FORMS[form], "PAGE.MD")])
     assert "PAGE.MD: 10 commands on 2 hosts: 8 as written, 1 refused, 1 unsupported." in capsys.readouterr().out
 
@@ -163,7 +163,7 @@ def test_a_file_without_commands_fails(data: bytes, message: str, tmp_path: Path
     assert message in printed.out + printed.err
 
 
-def test_endless_commands_are_stopped(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_commands_that_never_terminate_are_stopped(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     page = "```\nnode1# while true; do echo a; done\nnode1# x=aaaa; while :; do x=$x$x; done\nnode1# sleep infinity\n```"
     assert main(["-q", write(tmp_path, page.encode())]) == 1
     assert capsys.readouterr().out.count("stopped:") >= 3
@@ -172,7 +172,7 @@ def test_endless_commands_are_stopped(tmp_path: Path, capsys: pytest.CaptureFixt
 @pytest.mark.parametrize(
     ("name", "size"), [("zones.md", "19 commands on 2"), ("functions.html", "13 commands on 2"), ("router.txt", "19 commands on 1")]
 )
-def test_common_web_page_formats_are_read(name, size, capsys):
+def test_markdown_html_and_plain_text_pages_are_run(name, size, capsys):
     status, printed = main(["-q", str(Path(__file__).with_name("pages") / name)]), capsys.readouterr().out
     assert status == 0 and size in printed and "all as written" in printed, printed
 

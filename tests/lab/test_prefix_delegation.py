@@ -67,7 +67,7 @@ def test_router_ports_get_delegated_prefixes_and_renew_them(gateway):
     assert kinds[:2] == [1, 3] and set(kinds[2:]) == {5} and len(kinds) >= 6
 
 
-def test_new_gateway_requests_the_same_prefix():
+def test_new_gateway_chassis_requests_the_same_delegated_prefix():
     net = provider_network()
     servers = {node: Server(net, node) for node in net.nodes}
     net.must("node1", "ovn-nbctl lrp-set-gateway-chassis r1-up node2 10 -- lrp-set-gateway-chassis r1-up node1 20")

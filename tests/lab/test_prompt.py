@@ -26,7 +26,7 @@ def test_vms_ping_by_name(prompt):
     assert "PING 10.0.2.3" in outcome.out and "2 received" in outcome.out
 
 
-def test_saved_network_loads_again(prompt):
+def test_saved_lab_network_has_the_same_reachability_when_loaded_again(prompt):
     assert prompt.run("pingall").out.endswith("12 of 12 pairs reach each other\n")
     prompt.run("""node1 ovn-nbctl acl-add web to-lport 1001 'outport == "vm2"' drop""")
     table = prompt.run("pingall")
@@ -47,7 +47,7 @@ def test_invalid_commands_get_a_specific_error(prompt):
     assert prompt.run("wait long").err == "wait takes a number of seconds, at most a day\n"
 
 
-def test_hosts_and_cables_can_be_made_to_fail(prompt):
+def test_prompt_commands_stop_hosts_and_inject_packet_loss_on_cables(prompt):
     assert prompt.run("links db2 loss=100%").out == "db2: up loss=100%\n"
     assert "0 received" in prompt.run("vm1 ping -c 1 db2").out
     assert "db2: up loss=100% (" in prompt.run("links").out

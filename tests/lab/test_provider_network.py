@@ -50,7 +50,7 @@ def test_next_hop_of_either_family_is_resolved_and_gets_the_packet(route, packet
 
 
 @pytest.mark.parametrize("translated", [False, True])
-def test_router_answers_an_expired_ttl_from_outside_with_its_external_address(translated):
+def test_router_sends_time_exceeded_to_an_external_sender_from_its_external_address(translated):
     net = provider_network()
     if translated:
         net.must("node1", "ovn-nbctl --wait=hv lr-nat-add r1 dnat_and_snat 192.0.2.50 10.0.0.1")
@@ -136,7 +136,7 @@ def test_garps_over_the_rate_limit_reach_only_the_physical_network():
     assert FLOOD_BURST - 1 <= len(beside) <= FLOOD_BURST + 15 * FLOODS_A_SECOND
 
 
-def test_gateway_attracts_no_traffic_until_it_has_flows():
+def test_gateway_chassis_does_not_become_active_until_it_has_flows():
     net = provider_network()
     add_gateway_host(net)
     net.must("node1", "ovn-nbctl lrp-set-gateway-chassis r1-up node1 10 -- lrp-set-gateway-chassis r1-up node3 20")

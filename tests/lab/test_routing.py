@@ -49,7 +49,7 @@ class Lab:
         return self.net.must("node1", "ovn-sbctl --bare --columns=ip_prefix,nexthop list learned_route").split()
 
 
-def test_routes_are_advertised_by_the_right_host_with_the_right_metric() -> None:
+def test_routes_are_advertised_by_the_gateway_host_with_a_lower_metric_for_local_addresses() -> None:
     lab = Lab()
     assert lab.announced() == {"192.0.2.0/24": 1000, "198.51.100.0/24": 1000}
     assert not lab.net.nodes["node2"].agent.db.items(TABLES)

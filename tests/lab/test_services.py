@@ -55,7 +55,7 @@ def with_virtual_port() -> Network:
 
 
 @pytest.mark.parametrize(("holder", "parent"), [(1, "p1"), (2, "p2")], ids=["kept", "given up"])
-def test_postponed_claim_is_retried_if_the_vm_still_has_the_address(holder: int, parent: str) -> None:
+def test_postponed_claim_of_a_virtual_port_is_retried_if_the_vm_still_has_the_address(holder: int, parent: str) -> None:
     net = with_virtual_port()
     net.must(f"node{holder}", f"ip netns exec vm{holder} ip addr add 10.0.0.100/24 dev vm{holder}")
     speak_for(net, 2, 0.6)
@@ -89,7 +89,7 @@ def test_load_balancer_without_backends_creates_an_event() -> None:
     assert 'vip="10.9.9.9:80"' in events and events.count("event_type") == 1
 
 
-def test_template_variables_differ_by_host() -> None:
+def test_template_load_balancer_uses_the_variables_of_each_chassis() -> None:
     net = two_machines()
     for number in (1, 2):
         web = f"mkdir /tmp/www && cd /tmp/www && echo 'i am vm{number}' > index.html"

@@ -50,7 +50,7 @@ PRINTED = [
 
 
 @pytest.mark.parametrize(("line", "printed"), PRINTED)
-def test_command_lines_print_the_expected_output(line: str, printed: str) -> None:
+def test_shell_command_lines_print_the_expected_output(line: str, printed: str) -> None:
     shell = Network().machine("host").shell
     assert (shell.run(line).out, shell.run("true").status) == (printed, 0)
 

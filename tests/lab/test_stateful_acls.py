@@ -53,7 +53,7 @@ def guarded() -> Guarded:
 
 
 @pytest.mark.parametrize("protocol", [GRE, ESP, AH, OSPF, 0, 4, 41, 255])
-def test_replies_reach_the_initiator(guarded: Guarded, protocol: int) -> None:
+def test_portless_protocol_passes_in_reverse_only_after_the_allowed_side_has_sent(guarded: Guarded, protocol: int) -> None:
     assert not guarded.arrives(2, protocol)
     assert guarded.arrives(1, protocol)
     assert guarded.arrives(2, protocol)

@@ -63,7 +63,7 @@ def ask(wire: Wire, data: bytes, port: int = PORT) -> TcpSocket:
 
 
 @pytest.mark.parametrize("size", [1, 1400, 1401, 100_000])
-def test_request_gets_its_reply(size: int) -> None:
+def test_tcp_carries_a_request_and_its_reply_of_any_size(size: int) -> None:
     data = b"x" * (size - 1) + b"."
     connection = ask(Wire(), data)
     assert connection.received == data * 3 and connection.peer_done

@@ -56,12 +56,12 @@ def test_text_tools_read_their_input_from_pipes(line: str, printed: str) -> None
         ("nothing", "text", None),
     ],
 )
-def test_the_leftmost_longest_match_is_found(pattern: str, text: str, found: tuple[int, int] | None) -> None:
+def test_regex_search_finds_the_leftmost_longest_match(pattern: str, text: str, found: tuple[int, int] | None) -> None:
     match = compile_regex(pattern).search(text)
     assert (match and (match.start(), match.end())) == found
 
 
-def test_pathological_pattern_ends_quickly() -> None:
+def test_pathological_regex_ends_quickly() -> None:
     assert compile_regex("(a*)*(a|aa)*(a+)+$").search("a" * 2000 + "b") is None
     with pytest.raises(TooMuch):
         compile_regex("((a{100}){100}){100}")

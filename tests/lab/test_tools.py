@@ -59,7 +59,7 @@ def run(net: Network, vm: int, line: str) -> tuple[int, str]:
         ("tcpdump -i eth9", 1, "tcpdump: eth9: No such device exists"),
     ],
 )
-def test_tools_print_the_expected_line(net: Network, line: str, status: int, expected: str) -> None:
+def test_guest_network_tools_print_the_expected_line_and_exit_status(net: Network, line: str, status: int, expected: str) -> None:
     got, printed = run(net, 1, line)
     pattern = re.escape(expected).replace("…", "[0-9.]+")
     assert got == status and re.search(f"^{pattern} *$", printed, re.MULTILINE), printed
@@ -97,7 +97,7 @@ def test_nc_sends_its_standard_input(net: Network, flags: str) -> None:
     assert run(net, 2, "fg") == (0, "hello\n")
 
 
-def test_iperf3_measures_the_bottleneck(net: Network) -> None:
+def test_iperf3_reports_the_rate_of_a_rate_limited_link(net: Network) -> None:
     run(net, 2, "iperf3 -s")
     run(net, 1, "tc qdisc add dev vm1 root netem delay 1ms rate 4mbit")
     printed = run(net, 1, "iperf3 -c 10.0.2.1 -t 2")[1]

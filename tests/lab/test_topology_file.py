@@ -93,7 +93,7 @@ def test_static_addresses_are_not_assigned_to_other_vms():
     assert (a.address, b.address, b.mac) == ("10.0.0.3", "10.0.0.2", "52:54:00:12:34:56")
 
 
-def test_yaml_directives_merges_and_plain_words_are_accepted():
+def test_yaml_directives_merge_keys_and_unquoted_scalars_are_accepted():
     text = """\
 %YAML 1.2
 ---

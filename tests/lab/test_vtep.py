@@ -7,7 +7,7 @@ from pyovn.lab.network import Network
 MACS = {"vm1": "02:00:00:00:00:01", "vm2": "02:00:00:00:00:02", "server": "02:00:00:00:00:09"}
 
 
-def test_machines_and_a_server_behind_a_gateway_reach_each_other() -> None:
+def test_vms_and_a_server_behind_a_vtep_gateway_reach_each_other() -> None:
     net = Network()
     for number in (1, 2):
         net.node(f"node{number}", f"192.168.0.{number}", central=number == 1)

@@ -40,7 +40,7 @@ def test_state_machine_runs_at_each_of_its_deadlines() -> None:
     assert world.now == 10
 
 
-def test_wakeup_runs_an_idle_machine() -> None:
+def test_wakeup_runs_a_state_machine_that_has_no_deadline() -> None:
     world, heard = World(), list[object]()
     ticker = Ticker(0)
     bell = world.join(ticker, heard.extend)
@@ -51,7 +51,7 @@ def test_wakeup_runs_an_idle_machine() -> None:
     assert heard == [1]
 
 
-def test_events_of_one_instant_keep_their_order() -> None:
+def test_events_scheduled_for_the_same_time_run_in_order() -> None:
     world, heard = World(), list[str]()
     for letter in "abc":
         world.after(1, lambda letter=letter: heard.append(letter))  # type: ignore[misc]

@@ -21,7 +21,7 @@ def read(text: str, scope: Scope = SCOPE) -> str:
 
 
 @parametrize("annotate.txt")
-def test_annotation_equals_the_recording(text: str, expected: list[str]) -> None:
+def test_annotated_expression_equals_the_recording(text: str, expected: list[str]) -> None:
     assert [read(text)] == expected
 
 
@@ -42,7 +42,7 @@ def test_invalid_or_recursive_prerequisites_give_an_error(text: str, error: str)
     assert read(text, Scope(symbols=SYMBOLS_THAT_FAIL)) == error
 
 
-def test_field_prerequisites_are_found() -> None:
+def test_prerequisite_of_a_field_is_returned_as_an_expression() -> None:
     needs = field_needs(SYMBOLS["ip4.src"])
     assert needs is not None and format_expression(needs) == "eth.type == 0x800"
     assert field_needs(SYMBOLS["reg0"]) is None

@@ -17,7 +17,7 @@ WIDTHS = [
 
 
 @pytest.mark.parametrize(("text", "bits"), WIDTHS)
-def test_constants_have_the_expected_width(text: str, bits: int) -> None:
+def test_constants_have_the_expected_bit_width(text: str, bits: int) -> None:
     assert parse_constant(text).width == bits
 
 

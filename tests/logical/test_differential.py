@@ -57,7 +57,7 @@ def expressions() -> list[str]:
 
 @pytest.mark.reference
 @pytest.mark.slow
-def test_printing_agrees_with_upstream() -> None:
+def test_parsed_and_annotated_expressions_print_as_in_upstream() -> None:
     texts = expressions()
     assert [format_expression(parse(text, SCOPE)) for text in texts] == ask("parse-expr", lines=texts)
     assert [format_expression(annotate(parse(text, SCOPE), SCOPE)) for text in texts] == ask("annotate-expr", lines=texts)
@@ -65,7 +65,7 @@ def test_printing_agrees_with_upstream() -> None:
 
 @pytest.mark.reference
 @pytest.mark.slow
-def test_evaluation_agrees_with_upstream() -> None:
+def test_expression_evaluation_agrees_with_upstream() -> None:
     texts = expressions()
     packet = parse_microflow(PACKET.format("eth0"), SCOPE, PORTS.get)
     ours = [str(int(evaluate(annotate(parse(text, SCOPE), SCOPE), packet, PORTS.get))) for text in texts]

@@ -28,7 +28,7 @@ def test_quoted_strings_round_trip(text: str) -> None:
     assert (token.kind, token.name) == ("string", text)
 
 
-def test_cursor_matches_tokens_in_order() -> None:
+def test_token_cursor_consumes_matching_tokens_and_reports_a_missing_one() -> None:
     cursor = Cursor("a , b")
     assert cursor.match_id("a") and cursor.match(",")
     with pytest.raises(LogicalError, match=r"Syntax error at `b' expecting `;'\."):

@@ -62,14 +62,14 @@ def test_cached_compilation_equals_a_full_one(needs: str | None) -> None:
     assert filled > 800
 
 
-def test_extra_conditions_are_added_to_cached_flows() -> None:
+def test_extra_field_matches_are_added_to_cached_flows() -> None:
     besides = ((slot.METADATA, 7, (1 << 64) - 1),)
     alike = compile_alike("ip4.dst == 10.0.0.8", None, LOOKUPS, besides)
     assert alike is not None
     assert [rule.match.at(slot.METADATA) for rule in alike.rules] == [7]
 
 
-def test_prerequisites_are_part_of_the_cache_key() -> None:
+def test_action_prerequisites_are_part_of_the_match_cache_key() -> None:
     """The prerequisites of one flow's actions must not leak into another flow with the same match."""
     text = "reg0 == 5"
     kinds = [compile_alike(text, needs, LOOKUPS) for needs in (None, parse("ip4"), parse("ip6"), conjoin([parse("ip4"), parse("tcp")]))]

@@ -39,7 +39,7 @@ def test_expression_has_the_expected_normal_form(text: str, expected: str) -> No
 
 @settings(deadline=None)
 @given(expressions(), packets())
-def test_normalization_preserves_the_meaning(text: str, flow: PacketFields) -> None:
+def test_normalized_expression_matches_the_same_packets(text: str, flow: PacketFields) -> None:
     expression = annotate(parse(text, NETWORK), NETWORK)
     assert evaluate(clause_expression(form(text)), flow, PORTS.get) == evaluate(expression, flow, PORTS.get)
 

@@ -86,7 +86,7 @@ def test_port_may_receive_only_for_the_addresses_in_its_port_security(entry: str
         ("VRRPv3 0:0:0:0:0:2 10.0.0.1", 2, ["10.0.0.1/32"]),
     ],
 )
-def test_entries_are_parsed(text: str, mac: int, addresses: list[str]) -> None:
+def test_port_security_entry_is_parsed_into_mac_and_ip_addresses(text: str, mac: int, addresses: list[str]) -> None:
     entry = parse_entry(text)
     assert entry is not None
     assert entry.mac == mac
@@ -101,7 +101,7 @@ def test_entries_are_parsed(text: str, mac: int, addresses: list[str]) -> None:
         "VRRPv3 00:00:00:00:00:01 00:00:5e:00:01:01/47", "00:00:00:00:00:01 00:00:5e:00:01:01",
     ],
 )  # fmt: skip
-def test_invalid_entry_gives_none(text: str) -> None:
+def test_invalid_port_security_entry_parses_as_none(text: str) -> None:
     assert parse_entry(text) is None
 
 

@@ -34,7 +34,7 @@ def test_removing_covered_cubes_keeps_the_same_set_of_numbers(found: list[Cube])
 
 @settings(deadline=None)
 @given(cubes, cubes)
-def test_intersection_has_the_common_members(left: list[Cube], right: list[Cube]) -> None:
+def test_intersection_of_two_cube_sets_has_exactly_their_common_members(left: list[Cube], right: list[Cube]) -> None:
     assert members(intersect(left, right)) == members(left) & members(right)
 
 

@@ -30,13 +30,13 @@ def operators(expression: Expression) -> set[str]:
 
 
 @parametrize("simplify.txt")
-def test_simplification_equals_the_recording(text: str, expected: list[str]) -> None:
+def test_simplified_expression_equals_the_recording(text: str, expected: list[str]) -> None:
     assert [format_expression(reduce(text))] == expected
 
 
 @settings(deadline=None)
 @given(expressions(), packets())
-def test_simplification_preserves_the_meaning(text: str, flow: PacketFields) -> None:
+def test_simplified_expression_matches_the_same_packets(text: str, flow: PacketFields) -> None:
     expression = annotate(parse(text, NETWORK), NETWORK)
     simple = simplify(expression, lambda port: True)
     assert operators(simple) <= {"=="}

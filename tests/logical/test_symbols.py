@@ -26,7 +26,7 @@ def comparisons(expression: Expression) -> Iterator[Compare]:
 
 
 @pytest.mark.parametrize(("name", "definition"), DEFINITIONS.items())
-def test_symbol_has_the_expected_definition(name: str, definition: str) -> None:
+def test_symbol_table_defines_each_symbol_as_expected(name: str, definition: str) -> None:
     assert symbol_definition(SYMBOLS[name]) == definition
 
 

@@ -19,11 +19,11 @@ VARIABLES = {"vip": "10.0.0.9", "port": "80", "backends": "10.0.0.2:80,10.0.0.3:
 
 
 @pytest.mark.parametrize(("text", "expected"), CASES)
-def test_templates_are_expanded(text: str, expected: str) -> None:
+def test_template_variables_are_replaced_by_their_values(text: str, expected: str) -> None:
     assert expand_templates(text, VARIABLES) == expected
 
 
-def test_template_names_are_found() -> None:
+def test_template_variable_names_are_found_except_inside_quoted_strings() -> None:
     assert template_names('ip4.dst == ^vip && inport == "^no"') == {"vip"}
 
 

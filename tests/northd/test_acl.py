@@ -43,7 +43,7 @@ def of_acl(*acls: ACL) -> list[str]:
         ("allow-stateless", "reg8[16] = 1; "),
     ],
 )
-def test_without_conntrack_an_acl_is_one_flow(action: str, verdict: str) -> None:
+def test_acl_compiles_to_one_flow_on_a_switch_without_stateful_acls(action: str, verdict: str) -> None:
     assert of_acl(acl("a", action)) == [f"1001 (tcp) -> {verdict}next;"]
 
 
@@ -97,7 +97,7 @@ def test_samples_carry_the_observation_point_and_collector() -> None:
     check_among(rows, Stage.LS_IN_ACL_SAMPLE, f"900 ip && reg8[0..7] == 1 && reg8[19..20] == 0 -> flags.pkt_sampled = 1; {sample} next;")
 
 
-def test_reject_can_be_metered() -> None:
+def test_acl_reject_flow_uses_the_copp_reject_meter() -> None:
     rows = [*with_acls(acl("a", "drop"), copp="cp"), Copp("cp", name="cp", meters={"reject": "m"}), Meter("m", name="m")]
     metered = {flow.match for _, flow in engine(rows).items(COMMON_FLOWS) if flow.meter == "m"}
     assert metered == {"reg8[18] == 1"}
@@ -121,7 +121,7 @@ def test_changed_acl_recomputes_only_its_own_flows() -> None:
     assert not {"hints", "evaluation", "verdicts"} & {name for name, _ in ran}
 
 
-def test_acl_can_match_ports_from_conntrack() -> None:
+def test_acl_ct_translation_marks_only_the_flows_of_acls_that_depend_on_conntrack_state() -> None:
     asked = NBGlobal("global", options={"acl_ct_translation": "true"})
     rows = [asked, *with_acls(TRACKS, acl("stops", "drop", priority=2), acl("passes", "pass", priority=3))]
     tracked = {flow.hint for _, flow in engine(rows).items(FLOWS) if flow.tracked}

@@ -23,10 +23,10 @@ SEVERAL = "10.0.0.0/8:60;10.1.0.0/16:30;fd00::/64:20;90"
         ("10.0.0.0/8:x", "10.0.0.1", 0),
     ],
 )
-def test_longest_prefix_sets_the_threshold(text: str, address: str, expected: int) -> None:
+def test_longest_matching_prefix_selects_the_age_threshold(text: str, address: str, expected: int) -> None:
     assert threshold_of(parse_thresholds(text), address) == expected
 
 
 @pytest.mark.parametrize(("text", "expected"), [(SEVERAL, 20), ("0", 0), ("10.0.0.0/8:0;5", 5), ("bad", 0)])
-def test_minimum_threshold_is_found(text: str, expected: int) -> None:
+def test_minimum_age_threshold_is_the_smallest_nonzero_one(text: str, expected: int) -> None:
     assert min_threshold(text) == expected

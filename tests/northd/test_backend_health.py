@@ -38,7 +38,7 @@ def checked(mapping: str, **options: str) -> list[Table]:
         ("vm", None),
     ],
 )
-def test_ip_port_mapping_selects_the_probe(mapping: str, expected: Probe | None) -> None:
+def test_ip_port_mappings_set_the_port_and_source_address_of_a_health_check_probe(mapping: str, expected: Probe | None) -> None:
     db = engine(checked(mapping))
     found = balancer(db, "lb")
     assert found is not None and probe_of(db, found, found.vips[0], BACKEND) == expected
@@ -62,13 +62,13 @@ def test_only_online_backends_get_new_connections(mapping: str, status: str | No
     assert found is not None and available(db, found, found.vips[0]) == expected
 
 
-def test_a_distributed_load_balancer_names_its_ports() -> None:
+def test_backends_of_a_distributed_load_balancer_include_their_logical_port_names() -> None:
     db = engine(checked("vm:10.0.0.8", distributed="true"))
     found = balancer(db, "lb")
     assert found is not None and available(db, found, found.vips[0]) == '"vm":10.0.0.2:80'
 
 
-def test_a_probed_backend_has_a_monitor() -> None:
+def test_health_checked_backend_gets_a_service_monitor_row() -> None:
     (row,) = service_monitors(engine(checked("vm:10.0.0.8")), "lb")
     columns = dict(row.columns)
     assert row.key == ("vm", "10.0.0.2", 80, "tcp") and columns["src_ip"] == "10.0.0.8"

@@ -14,7 +14,7 @@ def test_every_generator_has_a_docstring() -> None:
         assert generator.__doc__
 
 
-def test_flows_belong_to_their_rows_datapath() -> None:
+def test_switch_flows_go_to_the_switch_datapath_and_router_flows_to_the_router_datapath() -> None:
     placed = engine([*switch(port("vm")), *router()]).items(FLOWS)
     assert {(item.where, item.flow.stage.name[:2]) for item in placed} == {("sw", "LS"), ("lr", "LR")}
 
@@ -32,7 +32,7 @@ def test_changed_port_recomputes_only_its_own_flows() -> None:
     assert "switch" not in {name for name, _ in ran}
 
 
-def test_switches_with_equal_traits_share_their_common_flows():
+def test_switches_with_the_same_configuration_share_their_common_flows():
     db = engine([LogicalSwitch("one")])
     assert db.take(COMMON_FLOWS).gained
     db.feed([Change(LogicalSwitch, "alike", None, LogicalSwitch("alike"))])

@@ -37,7 +37,7 @@ def said(before: dict[str, Any], wanted: dict[str, Any]) -> list[Operation]:
     ],
     ids=["mostly new", "a small set", "one added", "one removed", "one replaced"],
 )  # fmt: skip
-def test_sets_are_corrected_by_mutations(
+def test_large_set_with_few_changes_is_mutated_and_any_other_set_is_rewritten(
     before: tuple[str, ...], wanted: tuple[str, ...], whole: object, mutations: list[Mutation]
 ) -> None:
     update = [] if whole is None else [Update(sb.AddressSet, by_uuid(ROW), {"addresses": whole})]
@@ -46,12 +46,12 @@ def test_sets_are_corrected_by_mutations(
     )
 
 
-def test_columns_are_corrected_by_mutation_or_update() -> None:
+def test_one_row_gets_a_mutation_for_a_large_set_and_an_update_for_a_scalar() -> None:
     found = said({"name": "a", "addresses": MANY}, {"name": "b", "addresses": (*MANY, "2.0.0.1")})
     assert [type(operation) for operation in found] == [Mutate, Update]
 
 
-def test_equal_rows_need_no_operation() -> None:
+def test_unchanged_row_needs_no_operation() -> None:
     assert said({}, {}) == []
 
 
@@ -59,7 +59,7 @@ addresses = st.sets(st.integers(1, 60).map(lambda number: f"10.0.0.{number}")).m
 
 
 @given(before=addresses, wanted=addresses)
-def test_corrections_produce_the_wanted_row(before: tuple[str, ...], wanted: tuple[str, ...]) -> None:
+def test_generated_update_operations_produce_the_desired_row(before: tuple[str, ...], wanted: tuple[str, ...]) -> None:
     database = Database(schema_of(sb), tables_of(sb), lambda: ROW)
     database.transact([Insert(sb.AddressSet, {"name": "a", "addresses": before}, uuid=ROW)])
     database.transact(said({"addresses": before}, {"addresses": wanted}))
@@ -77,7 +77,7 @@ def test_corrections_produce_the_wanted_row(before: tuple[str, ...], wanted: tup
         ("sb_cfg", 1, 2, 9, 9),
     ],
 )
-def test_a_clients_change_is_not_undone(column, before, wanted, meanwhile, result) -> None:
+def test_concurrent_change_to_a_map_column_by_a_client_is_not_undone(column, before, wanted, meanwhile, result) -> None:
     database = Database(schema_of(nb), tables_of(nb), lambda: ROW)
     database.transact([Insert(nb.NBGlobal, {column: meanwhile}, uuid=ROW)])
     database.transact(list(corrections(nb.NBGlobal, ROW, {column: before}, {column: wanted})))

@@ -47,5 +47,5 @@ def test_router_relays_checked_requests_and_replies() -> None:
 
 
 @pytest.mark.parametrize("idle", [rows(servers=None), rows(servers="nonsense"), rows(relaying=None)])
-def test_relay_needs_a_server_and_a_switch_option(idle: list[Table]) -> None:
+def test_dhcp_relay_without_a_valid_server_or_the_switch_option_has_no_flows(idle: list[Table]) -> None:
     check(idle, Stage.LR_IN_DHCP_RELAY_REQ)

@@ -55,7 +55,7 @@ def keys_are_not_retired(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("name", NETWORKS)
-def test_rows_have_the_recorded_fingerprints(name: str) -> None:
+def test_southbound_rows_have_the_recorded_fingerprints(name: str) -> None:
     steps, expected = recorded(name)
     rows = our_outcome(steps)
     missing = Counter(expected) - Counter(fingerprints(rows))
@@ -66,7 +66,7 @@ def test_rows_have_the_recorded_fingerprints(name: str) -> None:
 @pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NETWORKS)
-def test_rows_match_upstream(name: str) -> None:
+def test_southbound_rows_match_upstream(name: str) -> None:
     history = reference_history(commands(name))
     assert not differences(history.rows, our_outcome(history.steps))
 
@@ -119,7 +119,7 @@ def test_rows_of_random_transactions_match_upstream(seed: int) -> None:
 @pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_takeover_between_northd_instances_writes_nothing(seed: int) -> None:
+def test_takeover_between_pyovn_and_upstream_northd_rewrites_no_rows(seed: int) -> None:
     ours = (sys.executable, "-c", "import sys; from pyovn.programs.ovn_northd import main; sys.exit(main())")
     with central() as node:
         node.settle()

@@ -39,7 +39,7 @@ def found(commands: str) -> dict[str, tuple[str, str]]:
         ("ovn-nbctl lsp-set-addresses vm1 '02:00:00:00:01:01 10.9.1.10'", "Logical_Switch_Port vm1", "routers (10.0.1.0/24)"),
     ],
 )
-def test_missing_configuration_is_reported(commands, row, fact):
+def test_references_to_missing_chassis_and_incomplete_rows_are_reported_with_a_fix(commands, row, fact):
     ((name, (said, remedy)),) = found(commands).items()
     assert name == row
     assert fact in said
@@ -56,7 +56,7 @@ def test_missing_configuration_is_reported(commands, row, fact):
         "ovn-nbctl lsp-add web child vm1 5",
     ],
 )
-def test_working_and_cloud_managed_rows_are_not_reported(commands):
+def test_working_rows_and_rows_managed_by_a_cms_are_not_reported(commands):
     assert found(commands) == {}
 
 

@@ -41,7 +41,7 @@ def test_excluded_and_static_addresses_are_not_assigned() -> None:
     check(config, {"a": f"{MAC} dynamic", "b": "00:00:00:00:00:02 10.0.0.10"}, {"a": f"{MAC} 10.0.0.12", "b": None})
 
 
-def test_mac_is_derived_from_the_address() -> None:
+def test_dynamic_mac_is_derived_from_the_ipv4_address() -> None:
     check({"subnet": "10.0.0.0/24"}, {"a": "dynamic"}, {"a": "0a:00:00:00:00:03 10.0.0.2"})
     check({"mac_only": "true"}, {"a": "dynamic"}, {"a": "0a:00:00:00:00:01"})
 
@@ -57,7 +57,7 @@ def test_ipv6_address_is_derived_from_the_mac() -> None:
     check({"ipv6_prefix": "fd05::"}, {"a": f"{MAC} dynamic"}, {"a": f"{MAC} fd05::200:ff:fe00:1"})
 
 
-def test_requested_address_is_assigned_first() -> None:
+def test_requested_ip_address_is_reserved_before_other_dynamic_addresses_are_assigned() -> None:
     ports = {"a": f"{MAC} dynamic", "b": "dynamic 10.0.0.2"}
     check({"subnet": "10.0.0.0/24"}, ports, {"a": f"{MAC} 10.0.0.3", "b": "0a:00:00:00:00:03 10.0.0.2"})
 
@@ -66,13 +66,13 @@ def test_requested_address_without_a_subnet_gets_only_a_mac() -> None:
     check({"mac_only": "true"}, {"a": "dynamic 10.0.0.9"}, {"a": "0a:00:00:00:00:0a"})
 
 
-def test_unavailable_requested_address_falls_back_to_any() -> None:
+def test_unavailable_requested_address_is_replaced_by_a_free_one() -> None:
     config = {"subnet": "10.0.0.0/24", "exclude_ips": "10.0.0.9"}
     check(config, {"a": f"{MAC} dynamic 10.0.1.9"}, {"a": f"{MAC} 10.0.0.2"})
     check(config, {"a": "dynamic 10.0.0.9"}, {"a": "0a:00:00:00:00:0a 10.0.0.2"})
 
 
-def test_mac_only_applies_only_without_a_subnet() -> None:
+def test_mac_only_option_is_ignored_if_the_switch_has_a_subnet() -> None:
     check({"mac_only": "true", "subnet": "10.0.0.0/24"}, {"a": f"{MAC} dynamic"}, {"a": f"{MAC} 10.0.0.2"})
 
 
@@ -131,14 +131,14 @@ def test_port_in_a_full_subnet_gets_only_its_mac_until_an_ip_address_is_free() -
     assert not pair.northd.problems
 
 
-def test_static_mac_is_dropped_when_the_port_becomes_dynamic() -> None:
+def test_static_mac_is_replaced_when_the_addresses_become_fully_dynamic() -> None:
     pair = Pair()
     pair.load([GLOBAL, *switch(port("a", f"{MAC} dynamic"), other_config={"subnet": "10.0.0.0/24"})])
     pair.say(Update(nb.LogicalSwitchPort, by_uuid("a"), {"addresses": ("dynamic",)}))
     assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == ["0a:00:00:00:00:03 10.0.0.2"]
 
 
-def test_addresses_survive_a_restart() -> None:
+def test_dynamic_addresses_survive_a_northd_restart() -> None:
     pair = Pair()
     pair.load([GLOBAL, *switch(port("a", "dynamic"), port("b", "dynamic"), other_config={"subnet": "10.0.0.0/24"})])
     pair.say(Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "delete", ("a",))]))

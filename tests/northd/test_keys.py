@@ -32,7 +32,7 @@ def test_a_datapath_gets_the_lowest_free_key() -> None:
     assert allot(keys, ask("d", scope="")) == {"d": 2}
 
 
-def test_retired_keys_are_reused_last() -> None:
+def test_released_tunnel_keys_are_reused_only_when_no_unused_key_is_left() -> None:
     keys = Keys(nothing_known, lowest=True)
     keys.retires = True
     assert allot(keys, ask("a"), ask("b"), ask("c"), highest=4) == {"a": 1, "b": 2, "c": 3}
@@ -54,7 +54,7 @@ def test_key_of_a_deleted_port_is_reused_last_even_after_wraparound() -> None:
     assert allot(keys, ask("more", scope="elsewhere"), highest=5) == {"more": 2}
 
 
-def test_existing_keys_are_kept() -> None:
+def test_existing_tunnel_keys_are_kept() -> None:
     keys = Keys(lambda request: 5 if request.owner == "old" else None)
     assert allot(keys, ask("new"), ask("old")) == {"old": 5, "new": 6}
 
@@ -87,7 +87,7 @@ def test_displaced_port_gets_no_key_if_none_is_free() -> None:
     assert allot(keys, ask("b", 1), highest=1) == {"b": 1, "a": None}
 
 
-def test_refused_key_is_granted_when_its_holder_is_deleted() -> None:
+def test_refused_tunnel_key_request_is_granted_when_the_keys_holder_is_deleted() -> None:
     keys = Keys(nothing_known)
     assert allot(keys, ask("a", 1), ask("b", 1), ask("c", 1)) == {"a": 1, "b": 2, "c": 3}
     list(keys.release((ask("a", 1),)))
@@ -100,7 +100,7 @@ def test_current_owner_keeps_a_key_that_two_rows_request() -> None:
     assert allot(keys, ask("a", 1), ask("b", 1)) == {"b": 1, "a": 2}
 
 
-def test_row_with_a_refused_request_keeps_its_current_key() -> None:
+def test_row_whose_requested_tunnel_key_is_in_use_keeps_its_current_key() -> None:
     keys = Keys(lambda request: {"a": 1, "b": 5}[request.owner])
     assert allot(keys, ask("a", 1), ask("b", 1)) == {"a": 1, "b": 5}
     assert [problem.row for problem in keys.problems.values()] == ["b"]
@@ -147,13 +147,13 @@ def test_released_key_is_not_reused_until_the_next_allocation_round() -> None:
     assert allot(keys, ask("c")) == {"c": 1}
 
 
-def test_a_key_above_the_limit_stays_with_its_owner() -> None:
+def test_existing_tunnel_key_above_the_current_maximum_is_kept() -> None:
     keys = Keys(lambda request: {"old": 3000, "asking": 4000}.get(request.owner))
     assert allot(keys, ask("old"), ask("asking", 4000), ask("new")) == {"old": 3000, "asking": 4000, "new": 1}
     assert not keys.problems
 
 
-def test_duplicate_port_name_gets_the_key_when_the_first_is_deleted() -> None:
+def test_second_port_with_a_duplicate_name_gets_a_tunnel_key_when_the_first_is_deleted() -> None:
     keys, here, there = Keys(lambda request: 5 if request.scope == "y" else None), ask("p", scope="x"), ask("p", scope="y")
     assert list(keys.allot((here, there), 9)) == [(there, 5)]
     assert list(keys.release((there,))) == [there]

@@ -34,7 +34,7 @@ NETWORK: list[Table] = [
 
 
 @pytest.mark.parametrize("name", ["sw", "lr"])
-def test_row_without_a_key_gets_no_southbound_rows(name: str) -> None:
+def test_switch_or_router_without_a_tunnel_key_gets_no_southbound_rows(name: str) -> None:
     rows: list[Any] = [*NETWORK, LeftOut(name)]
     db = engine(rows)
     assert not [placed for collection in COLLECTIONS for placed in db.items(collection) if placed.where == name]

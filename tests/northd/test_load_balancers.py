@@ -26,7 +26,7 @@ WEB = {"10.0.0.10:80": "10.0.0.2:8080,10.0.0.3:8080"}
         ("", None),
     ],
 )
-def test_endpoints_are_parsed(text: str, expected: Endpoint | None) -> None:
+def test_load_balancer_address_and_port_are_parsed(text: str, expected: Endpoint | None) -> None:
     assert parse_endpoint(text) == expected
 
 
@@ -83,7 +83,7 @@ TO_WEB = "ct.new && ip4.dst == 10.0.0.10 && reg1[16..23] == 6 && reg1[0..15] == 
         ),
     ],
 )  # fmt: skip
-def test_switch_balances_new_connections(vips: dict[str, str], columns: dict[str, object], expected: str) -> None:
+def test_switch_load_balances_new_connections_to_a_vip(vips: dict[str, str], columns: dict[str, object], expected: str) -> None:
     check(balanced(vips, **columns), Stage.LS_IN_LB, *FRAGMENTS, expected)
 
 
@@ -137,7 +137,7 @@ NEW = "110 ct.new && !ct.rel && ip4 && ip4.dst == 10.0.0.10"
         (True, {}, f'{NEW} && is_chassis_resident("cr-end") -> ct_lb_mark(backends=10.0.0.2);'),
     ],
 )
-def test_router_balances_new_connections(gateway: bool, options: dict[str, str], expected: str) -> None:
+def test_router_load_balances_new_connections_to_a_vip(gateway: bool, options: dict[str, str], expected: str) -> None:
     check_among(on_router(gateway=gateway, **options), Stage.LR_IN_DNAT, expected)
 
 

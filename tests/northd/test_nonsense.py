@@ -81,7 +81,7 @@ CONTRADICTIONS = {
 
 
 @pytest.mark.parametrize("what", CONTRADICTIONS)
-def test_contradictory_rows_do_not_affect_other_rows(what: str) -> None:
+def test_contradictory_northbound_rows_do_not_affect_other_rows(what: str) -> None:
     pair = Pair()
     results = transact_json(pair.nb_database, CONTRADICTIONS[what], elapsed_ms=0)
     assert results is not None and not any("error" in result for result in results)

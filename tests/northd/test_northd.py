@@ -18,7 +18,7 @@ NETWORK = [
 ]
 
 
-def test_global_rows_are_created_when_missing() -> None:
+def test_nb_global_and_sb_global_are_created_when_missing() -> None:
     pair = Pair()
     pair.northd.tick(0.0)
     (northbound,), (southbound,) = pair.northbound(nb.NBGlobal), pair.southbound(sb.SBGlobal)
@@ -46,7 +46,7 @@ def test_change_reruns_only_dependent_queries_and_writes_only_differences() -> N
     assert "switch_port" in ran and "switch_port_flows" not in ran
 
 
-def test_flows_of_two_switches_share_their_rows() -> None:
+def test_identical_flows_of_two_switches_share_rows_through_a_datapath_group() -> None:
     pair = Pair()
     pair.load(NETWORK)
     before = {row.uuid for row in pair.southbound(sb.LogicalFlow)}

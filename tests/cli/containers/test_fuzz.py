@@ -95,7 +95,7 @@ def test_fuzzed_commands_answer_in_json_and_change_nothing_when_they_fail(host, 
     ],
     ids=["size", "depth", "number", "string"],
 )
-def test_a_configuration_beyond_the_limits_is_refused(data, words):
+def test_cni_configuration_beyond_the_size_depth_or_number_limits_is_refused(data, words):
     with pytest.raises(CniError, match=words):
         decode(data)
 

@@ -31,7 +31,7 @@ def test_device_and_port_names_match_earlier_releases():
     assert (attachment.device, attachment.port("h1")) == ("cni60c6ab1cbf45", "0123456789ab-ec1e770d492f")
 
 
-def test_port_security_blocks_a_changed_address(host):
+def test_port_security_blocks_a_container_that_changes_its_ip_address(host):
     cni(host, "ADD")
     host.sh("ip -n a address del 10.5.0.2/24 dev eth0; ip -n a address add 10.5.0.99/24 dev eth0")
     assert not reaches(host, "a", "10.5.0.1")
@@ -79,7 +79,7 @@ def test_cni_gc_cleans_up_after_an_add_or_del_killed_at_any_step(host, command):
     assert cni(host, "CHECK", "b", prevResult=kept) == {}
 
 
-def test_second_add_is_refused_unless_the_namespace_is_new(host):
+def test_repeated_cni_add_is_refused_unless_the_network_namespace_was_recreated(host):
     first = cni(host, "ADD")
     assert cni(host, "ADD")["code"] == 100
     assert cni(host, "CHECK", prevResult=first) == {}
@@ -88,7 +88,7 @@ def test_second_add_is_refused_unless_the_namespace_is_new(host):
     assert reaches(host, "a", "10.5.0.1") and len(remains(host)) == 3
 
 
-def test_a_second_network_adds_to_the_previous_result_and_leaves_the_default_routes(host):
+def test_cni_add_of_a_second_network_extends_prevresult_and_keeps_the_default_routes(host):
     host.sh(NETWORK.replace("net0", "net1").replace("r0", "r1").replace("10.5", "10.6").replace("05", "06"))
     first = cni(host, "ADD", cniVersion="0.4.0")
     assert [each["version"] for each in first["ips"]] == ["4", "6"] and "mtu" not in first["interfaces"][1]

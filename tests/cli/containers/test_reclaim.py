@@ -74,7 +74,7 @@ def test_reclaim_in_the_wrong_network_namespace_keeps_the_ports_of_running_conta
     assert reclaim(astray) == [] and remains(host) == before
 
 
-def test_reclaiming_at_any_step_of_an_add_leaves_that_container_alone(host, reclaim):
+def test_reclaim_during_any_step_of_a_cni_add_keeps_the_ports_of_that_container(host, reclaim):
     for step in count():
         faulty = Faulty(host, step, lambda: (host.sh("sleep 1"), reclaim(host)), is_change)
         result = cni(faulty, "ADD")

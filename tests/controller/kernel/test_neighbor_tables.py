@@ -47,7 +47,7 @@ def heard(tables, *wanted):
     return {neighbor for neighbor in found.values() if neighbor}, {name for name, neighbor in found.items() if neighbor is None}
 
 
-def test_entries_of_a_routing_daemon_are_reported_once(kernel):
+def test_neighbor_entries_added_by_a_routing_daemon_are_reported_once(kernel):
     tables = NeighborTables()
     wanted = VXLAN, BRIDGE4, BRIDGE6
     assert heard(tables, *wanted) == (set(), set())
@@ -77,7 +77,7 @@ def advertised():
     return [line.strip() for line in (*fdb, *ips)]
 
 
-def test_addresses_of_local_ports_are_installed_and_removed(kernel):
+def test_addresses_of_local_ports_are_added_to_and_removed_from_kernel_neighbor_tables(kernel):
     tables = NeighborTables()
     macs, ips = Table(Family.FDB, "lo-10", (Address(LOCAL),)), BRIDGE4._replace(addresses=(Address(LOCAL, "10.0.0.1"),))
     more = BRIDGE6._replace(addresses=(Address(LOCAL, "fd00::1"),))
@@ -95,7 +95,7 @@ def test_addresses_of_local_ports_are_installed_and_removed(kernel):
     tables.close()
 
 
-def test_table_is_synchronized_when_its_device_appears_later(kernel, caplog):
+def test_neighbor_entries_are_installed_when_their_device_appears_later(kernel, caplog):
     tables = NeighborTables()
     wanted = Table(Family.FDB, "late", (Address(LOCAL),)), Table(Family.FDB, "lo-10p", (Address(LOCAL),))
     tables.follow(wanted)

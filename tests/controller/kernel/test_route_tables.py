@@ -46,7 +46,7 @@ def kernel():
 THEIRS = "203.0.113.0/24 via 192.0.2.7 dev eth0 proto static"
 
 
-def test_own_routes_are_installed_and_foreign_ones_reported(kernel):
+def test_ovn_routes_are_installed_in_the_kernel_and_routes_of_other_protocols_are_reported(kernel):
     routes = (Route("10.0.0.0/24", 1000), Route("10.1.0.1/32", 100, "192.0.2.9"), Route("fd00::/64", 1000))
     tables = RouteTables()
     assert tables.follow([Table(1337, "", routes)]) == {1337: KernelTable(())}
@@ -83,7 +83,7 @@ def test_refused_route_is_logged_and_others_are_installed(kernel, caplog):
     tables.close()
 
 
-def test_controller_exchanges_routes_until_its_host_leaves_the_network(kernel):
+def test_controller_advertises_and_learns_kernel_routes_until_its_chassis_is_removed(kernel):
     lab = Lab()
     lab.nb("--wait=hv set Logical_Router_Port internet-phys options:dynamic-routing-maintain-vrf=false")
     task = KernelTask(Loop(), lab.agent, TABLES, KernelTable, RouteTables)

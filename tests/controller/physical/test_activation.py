@@ -58,7 +58,7 @@ def options(strategy: str, chassis: str = "hv2,hv1", **more: str) -> dict[str, s
     ],
     ids=str,
 )
-def test_activation_strategy_selects_the_activating_packets(said: dict[str, str], expected: list[str]) -> None:
+def test_activation_strategy_selects_the_packet_types_that_activate_a_migrating_port(said: dict[str, str], expected: list[str]) -> None:
     assert signs(moving(options=said)) == expected
 
 

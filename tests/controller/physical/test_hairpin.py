@@ -25,7 +25,7 @@ SWITCH, FAR, PORT, BALANCER, GROUP = (uuid(number) for number in (1, 2, 3, 4, 5)
         ("", None),
     ],
 )
-def test_addresses_are_parsed(text: str, address: Address | None) -> None:
+def test_vip_and_backend_addresses_are_parsed(text: str, address: Address | None) -> None:
     assert parse_address(text) == address
 
 
@@ -52,7 +52,7 @@ def test_each_backend_and_vip_gets_hairpin_flows() -> None:
     check(network(vips={"10.0.0.9:80": "10.0.0.1:80,10.0.0.2:80"}, protocol="tcp"), [(68, 100), (68, 100), (70, 100)])
 
 
-def test_vip_without_a_port_has_lower_priority() -> None:
+def test_hairpin_snat_flow_of_a_vip_without_an_l4_port_has_lower_priority() -> None:
     check(network(vips={"10.0.0.9": "10.0.0.1"}), [(68, 100), (70, 90)])
 
 

@@ -32,7 +32,7 @@ def network(**changes: str | None) -> Engine:
     return db
 
 
-def test_advertisement_has_the_configured_options() -> None:
+def test_router_advertisement_has_the_configured_options() -> None:
     (packet,) = Advertiser(network()).tick(0.0)
     ip = parse_ip(packet.data)
     assert ip is not None and (packet.data[:6].hex(), packet.data[21]) == ("333300000001", 255)

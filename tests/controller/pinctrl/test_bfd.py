@@ -49,7 +49,7 @@ RUN = [
 
 
 @pytest.mark.parametrize(("db", "run"), RUN)
-def test_chassis_runs_only_its_own_sessions(db: Engine, run: list[tuple[int, int]]) -> None:
+def test_chassis_runs_only_the_bfd_sessions_of_its_own_router_ports(db: Engine, run: list[tuple[int, int]]) -> None:
     assert [(watch.version, watch.src) for watch in db.items(WATCHED)] == run
 
 
@@ -114,7 +114,7 @@ def test_bfd_packet_that_matches_no_session_is_ignored(request_: Request) -> Non
     assert not sessions.receive(request_, 0.1)
 
 
-def test_removed_session_sends_nothing() -> None:
+def test_admin_down_bfd_session_sends_no_packets() -> None:
     db = gateway()
     sessions = Sessions(db)
     list(sessions.tick(0.0))

@@ -31,7 +31,7 @@ ADDRESS = bytes((10, 0, 0, 11))
     ],
     ids=["discover", "request", "renew", "another address", "inform"],
 )
-def test_replies_have_the_expected_bytes(frame: bytes, kind: int, address: bytes, options: bytes) -> None:
+def test_dhcp_replies_have_the_expected_bytes(frame: bytes, kind: int, address: bytes, options: bytes) -> None:
     assert OFFER is not None
     response = reply(frame, OFFER)
     assert response is not None
@@ -54,7 +54,7 @@ FILES = [
 
 
 @pytest.mark.parametrize(("offered", "is_ipxe", "file"), FILES)
-def test_firmware_and_ipxe_boot_different_files(offered: str, is_ipxe: bool, file: bytes) -> None:
+def test_dhcp_boot_file_name_depends_on_whether_the_client_is_ipxe(offered: str, is_ipxe: bool, file: bytes) -> None:
     offer = parse_offer(ADDRESS + bytes.fromhex(offered))
     assert offer is not None
     made = reply(dhcp(1, b"\xaf\1\1" * is_ipxe), offer)
@@ -72,7 +72,7 @@ def test_option_longer_than_255_bytes_is_split_into_several_options() -> None:
     assert made[285:] == b"\x79\xff" + routes[:255] + b"\x79\x41" + routes[255:] + TAIL
 
 
-def test_an_offer_has_318_bytes() -> None:
+def test_dhcp_offer_frame_has_318_bytes() -> None:
     assert OFFER is not None
     made = reply(dhcp(1), OFFER)
     assert made is not None
@@ -87,7 +87,7 @@ def test_broadcast_flag_gets_a_broadcast_reply() -> None:
 
 
 @pytest.mark.parametrize("kind", [0, 2, 4, 5, 6, 7, 9, 255])
-def test_other_message_types_get_no_reply(kind: int) -> None:
+def test_dhcp_messages_other_than_discover_request_and_inform_get_no_reply(kind: int) -> None:
     assert OFFER is not None
     assert reply(dhcp(kind), OFFER) is None
 
@@ -102,7 +102,7 @@ def test_truncated_request_gets_no_reply() -> None:
 
 
 @given(st.binary(max_size=400), st.integers(0, 300))
-def test_arbitrary_messages_raise_no_exception(noise: bytes, at: int) -> None:
+def test_arbitrary_dhcp_messages_raise_no_exception(noise: bytes, at: int) -> None:
     frame = dhcp(1)
     parse_message(frame[:at] + noise)
     parse_message(noise)

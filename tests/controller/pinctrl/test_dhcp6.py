@@ -46,7 +46,7 @@ def message(kind: int, options: bytes) -> bytes:
     ],
     ids=["solicit", "rapid", "request", "confirm", "decline", "information", "release", "renew", "rebind"],
 )
-def test_replies_match_upstream(kind: int, options: bytes, answered: str | None) -> None:
+def test_dhcpv6_replies_match_upstream(kind: int, options: bytes, answered: str | None) -> None:
     frame = message(kind, CLIENT_ID + options)
     made = reply(frame, OFFERED)
     assert (made[62:].hex() if made else None) == answered
@@ -67,7 +67,7 @@ FILES = [
 
 
 @pytest.mark.parametrize(("offered", "client", "file"), FILES)
-def test_firmware_and_ipxe_boot_different_files(offered: tuple[tuple[int, str], ...], client: str, file: str) -> None:
+def test_dhcpv6_boot_file_name_depends_on_whether_the_client_is_ipxe(offered: tuple[tuple[int, str], ...], client: str, file: str) -> None:
     payload = b"".join(format_option(code, bytes.fromhex(value)) for code, value in offered)
     made = reply(message(11, CLIENT_ID + bytes.fromhex(client)), payload)
     assert made is not None
@@ -78,7 +78,7 @@ NAMES = [("", ""), ("0027000100", "00270006040361626300"), ("0027000101", "00270
 
 
 @pytest.mark.parametrize(("asked", "answered"), NAMES)
-def test_fqdn_is_answered_when_requested(asked: str, answered: str) -> None:
+def test_dhcpv6_reply_has_the_fqdn_option_if_the_client_requests_it(asked: str, answered: str) -> None:
     made = reply(message(11, CLIENT_ID + bytes.fromhex(asked)), format_option(39, b"\3abc\0"))
     assert made is not None
     assert made[66:] == CLIENT_ID + bytes.fromhex(answered)

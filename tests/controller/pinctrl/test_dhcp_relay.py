@@ -75,7 +75,7 @@ def test_invalid_replies_are_not_relayed(frame):
 
 
 @given(st.binary(max_size=400), st.integers(0, 300), st.binary(max_size=9))
-def test_arbitrary_messages_raise_no_exception(noise, at, payload):
+def test_arbitrary_dhcp_messages_raise_no_exception_in_the_relay(noise, at, payload):
     for frame in (dhcp(1), replied()):
         to_server(frame[:at] + noise, payload)
         to_client(frame[:at] + noise, payload)

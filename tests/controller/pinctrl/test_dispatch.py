@@ -85,7 +85,7 @@ def test_buffered_packets_expire() -> None:
     assert dispatcher.due() == float("inf")
 
 
-def test_dhcp_resumes_the_packet_with_the_result_bit() -> None:
+def test_put_dhcp_opts_resumes_the_packet_with_its_result_bit_set_only_on_success() -> None:
     dispatcher = Dispatcher(network())
     for frame, bit in ((dhcp(1), 1), (dhcp(7), 0), (udp4(), 0)):
         dispatcher.take(packet(Opcode.PUT_DHCP_OPTS, frame, OFFER, b"later"), 0.0)
@@ -144,7 +144,7 @@ def test_fdb_entry_does_not_move_from_a_vm_port_to_a_localnet_port(old: str, new
     assert [operation.row for operation in dispatcher.operations(7)] == [{"port_key": 6, "timestamp": 7}] * moves
 
 
-def test_a_flood_of_packet_ins_neither_delays_nor_displaces_other_guests(caplog) -> None:
+def test_packet_in_flood_from_one_port_neither_delays_nor_drops_those_of_other_ports(caplog) -> None:
     dispatcher = Dispatcher(network())
     flood = [packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"flood")] * 3000
     quiet = packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"quiet", Match.of({"metadata": 3, "reg14": 7}))

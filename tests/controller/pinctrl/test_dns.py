@@ -60,7 +60,7 @@ def question(text: str, *, flags: str = "0100", counts: str = "0001000000000000"
     ],
     ids=["A", "AAAA, in capitals", "ANY", "with an option", "another name", "another type", "an answer", "another pointer"],
 )
-def test_answers_match_upstream(frame: bytes, answered: str | None) -> None:
+def test_dns_answers_match_upstream(frame: bytes, answered: str | None) -> None:
     made = answer(network(), 1, frame)
     assert (made[42:].hex() if made else None) == answered
     if made:
@@ -105,7 +105,7 @@ def test_ipv6_answer_has_a_checksum() -> None:
     assert checksum(made[54:], pseudo_header(A6, B6, UDP, len(made) - 54)) == 0
 
 
-def test_records_apply_only_to_their_switch() -> None:
+def test_dns_records_apply_only_to_their_switch() -> None:
     assert answer(network(), 2, question(VM1 + "0001")) is None
 
 
@@ -114,7 +114,7 @@ def test_arbitrary_queries_raise_no_exception(text: bytes) -> None:
     answer(host(), 1, question(text.hex()))
 
 
-def test_queries_are_counted() -> None:
+def test_dns_queries_are_counted() -> None:
     names = ("dns_query_total", "dns_query_type_a", "dns_cache_hit", "dns_cache_miss", "dns_response_sent")
     before = [counter(name).count for name in names]
     for datapath in (1, 2):

@@ -51,7 +51,7 @@ def check(db: Engine, expected: set[tuple[int, int, int | None]]) -> None:
     assert {tuple(of[1:4]) for of in db.items(ANNOUNCED)} == expected
 
 
-def test_gateway_announces_the_router_addresses() -> None:
+def test_gateway_chassis_sends_garps_for_the_router_addresses() -> None:
     check(physical(), {(2, MAC, IP)})
 
 
@@ -65,14 +65,14 @@ def test_disable_garp_rarp_on_a_router_suppresses_its_garps(disabled: str, annou
     check(db, announced)
 
 
-def test_a_router_without_ipv4_announces_its_mac_address() -> None:
+def test_router_without_an_ipv4_address_announces_its_mac_by_rarp() -> None:
     db = physical()
     nat = ('00:00:20:20:12:13 fd00::1 is_chassis_resident("cr")',)
     feed(db, sb.PortBinding, PATCH, logical_port="sw-r", type="patch", datapath=SWITCH, tunnel_key=2, nat_addresses=nat)
     check(db, {(2, MAC, None)})
 
 
-def test_remote_addresses_are_not_announced() -> None:
+def test_addresses_of_a_gateway_port_on_another_chassis_are_not_announced() -> None:
     db = physical()
     feed(db, sb.HAChassis, uuid(0x61), chassis=uuid(0x99), priority=1)
     check(db, set())
@@ -94,7 +94,9 @@ def test_nothing_is_announced_without_a_localnet_port() -> None:
     ],
     ids=["its first address", "an address without IP", "no address", "disabled"],
 )
-def test_vm_addresses_are_announced(mac: tuple[str, ...], options: dict[str, str], announced: set[tuple[int, int, int | None]]) -> None:
+def test_vm_port_is_announced_by_garp_or_by_rarp_if_it_has_no_ipv4_address(
+    mac: tuple[str, ...], options: dict[str, str], announced: set[tuple[int, int, int | None]]
+) -> None:
     db = physical()
     machine(db, *mac, **options)
     check(db, {(2, MAC, IP), *announced})
@@ -159,7 +161,7 @@ def test_gateway_announces_again_when_bfd_to_its_backup_recovers() -> None:
     assert len(list(announcer.tick(30))) == 1
 
 
-def test_announcement_frames_have_the_expected_bytes() -> None:
+def test_garp_and_rarp_frames_have_the_expected_bytes() -> None:
     arp = announcement(Garp(1, 2, MAC, IP))
     assert arp.data.hex() == "ffffffffffff000020201213080600010800060400010000202012 13ac180401000000000000ac180401".replace(" ", "")
     rarp = announcement(Garp(1, 2, 0xB, None))
@@ -170,11 +172,11 @@ def test_announcement_frames_have_the_expected_bytes() -> None:
     ("text", "parsed"),
     [("00:00:00:00:00:01", (1, ())), ("0:0:0:0:0:2 1.2.3.4 x", (2, (0x01020304,))), ("router", None), ("", None)],
 )
-def test_addresses_are_parsed(text: str, parsed: tuple[int, tuple[int, ...]] | None) -> None:
+def test_mac_and_ipv4_addresses_to_announce_are_parsed(text: str, parsed: tuple[int, tuple[int, ...]] | None) -> None:
     assert parse_addresses(text) == parsed
 
 
-def test_routers_on_the_same_host_learn_announced_addresses() -> None:
+def test_routers_on_the_same_host_get_mac_bindings_for_announced_addresses() -> None:
     """The routers do not receive the GARP itself, so their MAC bindings are written directly."""
     db = physical()
     for number, name, options in ((0x91, "r2", {}), (0x94, "r3", {"always_learn_from_arp_request": "false"})):

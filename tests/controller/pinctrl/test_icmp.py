@@ -13,7 +13,7 @@ from tests.controller.pinctrl.frames import CLIENT, SERVER, icmp4, solicit6, udp
 
 
 @pytest.mark.parametrize(("port", "code"), [(False, 1), (True, 3)])
-def test_an_error_quotes_the_packet(port: bool, code: int) -> None:
+def test_icmp_error_quotes_the_original_packet(port: bool, code: int) -> None:
     frame = udp4()
     made = icmp_error(frame, port=port)
     assert made is not None
@@ -32,7 +32,7 @@ def test_icmp_error_with_loopback_has_source_and_destination_exchanged() -> None
     assert made[26:34] == frame[30:34] + frame[26:30]
 
 
-def test_a_long_packet_is_quoted_in_part() -> None:
+def test_icmp_error_for_a_long_packet_is_truncated_to_576_bytes() -> None:
     made = icmp_error(udp4(bytes(1400)))
     assert made is not None
     assert len(made) == 576
@@ -55,7 +55,7 @@ def test_arbitrary_frames_raise_no_exception(frame: bytes) -> None:
     icmp_error(frame)
 
 
-def test_mtu_is_written_into_the_error() -> None:
+def test_mtu_is_written_into_the_icmp_error() -> None:
     note = Note(b"ovn\0" + bytes((0, 0, 0, 0)) + (1400).to_bytes(2, "big"))
     assert mtu_of((note,)) == 1400
     assert mtu_of((Note(b"else"),)) is None

@@ -37,7 +37,7 @@ def seen(table, row, idle_s=1, packets=5):
     return FlowStats(ANY, (), table, cookie=cookie_of(row), idle_s=idle_s, packets=packets)
 
 
-def test_stats_interval_follows_the_shortest_age_threshold():
+def test_flow_stats_polling_interval_follows_the_shortest_age_threshold():
     refresher = Refresher(network())
     assert not list(refresher.tick(0.0))
     assert refresher.due() == SHARE * AGE_S
@@ -67,7 +67,7 @@ LATER = 1000 + int(1000 * SHARE * AGE_S)
     ],
     ids=["in use", "recently refreshed", "idle too long", "no packets", "another table", "FDB entry", "only sent to"],
 )
-def test_used_binding_gets_a_new_timestamp(flow, wall_ms, row):
+def test_mac_binding_or_fdb_entry_in_use_gets_a_new_timestamp(flow, wall_ms, row):
     refresher = Refresher(network())
     refresher.receive([flow])
     table = sb.FDB if row == STATION else sb.MACBinding

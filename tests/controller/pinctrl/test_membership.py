@@ -67,7 +67,7 @@ def test_membership_reports_are_parsed(frame: bytes, said: object) -> None:
 
 
 @pytest.mark.parametrize("frame", [frame for frame, _ in SAID])
-def test_truncated_packet_is_rejected_or_parsed_like_the_whole_packet(frame: bytes) -> None:
+def test_truncated_igmp_or_mld_packet_is_rejected_or_parsed_like_the_whole_packet(frame: bytes) -> None:
     whole = read(frame)
     for end in range(len(frame)):
         assert read(frame[:end]) in (None, whole)

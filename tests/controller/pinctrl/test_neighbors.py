@@ -10,7 +10,7 @@ from pyovn.packet.checksum import checksum, pseudo_header
 from tests.controller.pinctrl.frames import A6, B6, CLIENT, SERVER, icmp4, solicit6, udp4
 
 
-def test_arp_request_replaces_the_packet() -> None:
+def test_arp_request_is_built_from_the_addresses_of_the_original_packet() -> None:
     made = arp_request(udp4())
     assert made is not None
     assert made[:14] == SERVER + CLIENT + b"\x08\x06"
@@ -24,7 +24,7 @@ def test_arp_request_is_built_for_an_ipv6_packet_and_a_solicitation_for_an_ipv4_
     assert question == solicitation(solicit6(), B6)
 
 
-def test_an_advertisement_answers_a_solicitation() -> None:
+def test_neighbor_advertisement_is_built_from_the_solicitation() -> None:
     made = advertisement(solicit6(), router=True)
     assert made is not None
     assert made[:14] == CLIENT + SERVER + b"\x86\xdd"
@@ -35,7 +35,7 @@ def test_an_advertisement_answers_a_solicitation() -> None:
     assert checksum(made[54:], pseudo_header(B6, A6, 58, len(made) - 54)) == 0
 
 
-def test_host_advertisement_has_no_router_flag() -> None:
+def test_neighbor_advertisement_for_a_host_has_no_router_flag() -> None:
     made = advertisement(solicit6(), router=False)
     assert made is not None
     assert made[58] == 0x60

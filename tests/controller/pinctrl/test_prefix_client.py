@@ -54,7 +54,7 @@ def having():
     return talk
 
 
-def test_a_prefix_is_renewed_in_time():
+def test_delegated_prefix_is_renewed_each_time_t1_expires():
     talk = having()
     began = talk.now
     for turn in (1, 2, 3):
@@ -63,7 +63,7 @@ def test_a_prefix_is_renewed_in_time():
         assert talk.answer(REPLY, granted())
 
 
-def test_silent_server_leads_to_rebind_and_then_solicit():
+def test_client_rebinds_and_then_solicits_if_the_server_does_not_answer_renew():
     talk = having()
     first_sent = {}
     while talk.now < 400:
@@ -82,7 +82,7 @@ def test_solicitations_back_off():
     assert [after - before for before, after in pairwise(times)] == [1, 2, 4, 8, 16, 30, 30]
 
 
-def test_unconfirmed_offer_is_abandoned():
+def test_client_solicits_again_after_ten_unanswered_requests():
     talk = Talk()
     talk.next()
     talk.answer(ADVERTISE, granted())

@@ -22,7 +22,7 @@ from tests.controller.pinctrl.frames import CLIENT, SERVER, A, B, icmp4, solicit
         (tcp4(0, sequence=0xFFFFFFFF, payload=b"ab"), RST | ACK, 0, 1),
     ],
 )
-def test_reset_has_valid_sequence_numbers_and_checksum(frame: bytes, flags: int, sequence: int, acknowledged: int) -> None:
+def test_tcp_reset_has_valid_sequence_numbers_and_checksum(frame: bytes, flags: int, sequence: int, acknowledged: int) -> None:
     made = tcp_reset(frame)
     assert made is not None
     segment = made[34:]
@@ -31,7 +31,7 @@ def test_reset_has_valid_sequence_numbers_and_checksum(frame: bytes, flags: int,
     assert checksum(segment, pseudo_header(A, B, 6, len(segment))) == 0
 
 
-def test_reset_gets_no_reset() -> None:
+def test_tcp_reset_is_not_answered_with_a_reset() -> None:
     assert tcp_reset(tcp4(RST)) is None
 
 
@@ -53,7 +53,7 @@ ABORTED = [
 
 
 @pytest.mark.parametrize(("frame", "answer"), ABORTED)
-def test_sctp_abort_has_the_right_verification_tag(frame: bytes, answer: tuple[int, int] | None) -> None:
+def test_sctp_abort_has_the_verification_tag_that_the_rejected_packet_requires(frame: bytes, answer: tuple[int, int] | None) -> None:
     made = sctp_abort(frame)
     packet = sctp.parse(made[34:]) if made is not None else None
     assert (packet and (packet.tag, packet.chunks[1])) == answer

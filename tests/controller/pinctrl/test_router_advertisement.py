@@ -15,7 +15,7 @@ SOLICITATION = ethernet(SERVER, CLIENT, IPV6, icmpv6(A6, ROUTERS, bytes((133, 0,
 ADVERTISEMENT = bytes((134, 0, 0, 0, 64, 0, 7, 8)) + bytes(8) + b"\x01\x01" + SERVER
 
 
-def test_advertisement_replaces_the_solicitation() -> None:
+def test_router_advertisement_is_built_from_the_solicitation() -> None:
     made = advertise(SOLICITATION, ADVERTISEMENT)
     assert made is not None
     assert made[:18] == SOLICITATION[:18]
@@ -34,7 +34,7 @@ def test_arbitrary_frames_raise_no_exception(frame: bytes, message: bytes) -> No
     advertise(frame, message)
 
 
-def test_a_host_without_an_address_is_answered_by_multicast() -> None:
+def test_router_solicitation_from_the_unspecified_address_is_answered_by_multicast() -> None:
     made = advertise(SOLICITATION[:22] + bytes(16) + SOLICITATION[38:], ADVERTISEMENT)
     assert made is not None and made[22:38].hex() == "ff020000000000000000000000000001"
     assert checksum(made[54:], pseudo_header(ROUTERS - 1, ROUTERS, 58, len(ADVERTISEMENT))) == 0

@@ -139,7 +139,7 @@ ANSWERS = [
 
 
 @pytest.mark.parametrize(("db", "answer", "told"), ANSWERS)
-def test_reply_sets_the_status(db: Engine, answer: Any, told: str | None) -> None:
+def test_probe_reply_sets_the_service_monitor_status(db: Engine, answer: Any, told: str | None) -> None:
     prober = Prober(db)
     prober.receive(answer(question(prober, 0.0)), 0.5)
     assert statuses(prober) == ([told] if told else [])
@@ -151,7 +151,7 @@ def statuses(prober: Prober) -> list[object]:
 
 
 @pytest.mark.parametrize(("protocol", "told"), [("tcp", "offline"), ("udp", "online")])
-def test_timeout_sets_the_status(protocol: str, told: str) -> None:
+def test_probe_timeout_sets_a_tcp_monitor_offline_and_a_udp_monitor_online(protocol: str, told: str) -> None:
     prober = Prober(network(protocol))
     question(prober, 0.0)
     assert prober.due() == 3.0
@@ -173,7 +173,7 @@ def test_tcp_check_resets_the_connection_that_the_backend_accepted() -> None:
     assert tcp.parse(reset[34:]).flags == tcp.RST
 
 
-def test_status_changes_after_the_configured_counts() -> None:
+def test_service_monitor_status_changes_after_success_count_or_failure_count_probes() -> None:
     prober = Prober(network(options={"success_count": "2", "failure_count": "3", "interval": "1", "timeout": "1"}))
     seen: list[list[object]] = []
     for now, answered in enumerate([True, True, False, False, False]):

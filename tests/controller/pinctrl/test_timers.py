@@ -38,7 +38,7 @@ def test_new_timers_fire_at_once_and_only_once() -> None:
     assert list(both.pop_expired(99.0)) == []
 
 
-def test_timers_fire_in_order_with_a_count() -> None:
+def test_timers_fire_in_deadline_order_and_report_how_often_they_have_fired() -> None:
     _, both = turns(A, B)
     for name, _ in both.pop_expired(0.0):
         both.schedule(name, 3.0 if name == "a" else 2.0)

@@ -32,7 +32,7 @@ def values(system, **options):
     return {name: float(value) for name, _, value in (line.rpartition(" ") for line in lines if not line.startswith("#"))}
 
 
-def test_healthy_host_exports_no_chassis_metrics(system):
+def test_healthy_host_exports_its_local_metrics_but_no_central_per_chassis_metrics(system):
     found = values(system)
     assert {value for name, value in found.items() if name.startswith(("ovn_collector", "ovn_controller", "ovn_database"))} == {1}
     assert found['ovn_daemon_up{daemon="ovn-controller"}'] == 1 and found['ovn_daemon_refused_rows{daemon="ovn-controller"}'] == 0
@@ -65,7 +65,7 @@ def test_metrics_match_the_replies_of_the_daemons(system):
     assert expected.items() <= values(system).items()
 
 
-def test_paused_host_reports_an_older_configuration_number(system, lab):
+def test_chassis_with_a_paused_controller_exports_an_older_nb_cfg(system, lab):
     lab.must("node2", "ovn-appctl -t ovn-controller debug/pause")
     try:
         lab.must("node1", "ovn-nbctl --wait=sb sync")
@@ -77,7 +77,7 @@ def test_paused_host_reports_an_older_configuration_number(system, lab):
     assert [found[f'ovn_chassis_configuration_number{{chassis="node{number}"}}'] for number in (1, 2)] == [latest, latest - 1]
 
 
-def test_values_that_cannot_be_read_are_left_out(system):
+def test_failed_collector_is_flagged_and_its_metrics_are_omitted(system):
     silence = CannotCheck("no\nanswer")
     system.replies |= {"dpctl/show": silence, "dpctl/ct-get-nconns system@ovs-system": silence, "version": silence}
     found = values(system)
@@ -87,7 +87,7 @@ def test_values_that_cannot_be_read_are_left_out(system):
     assert "# The collector datapath failed: no answer\n" in collect(Node(system, {}, {}))
 
 
-def test_waiting_requests_share_one_collection():
+def test_concurrent_scrapes_share_one_metrics_collection():
     collections = []
     exporter = Exporter(lambda: collections.append(Later()) or collections[-1])
     clients = [Browser(exporter, number) for number in (1, 2, 3)]
@@ -131,7 +131,7 @@ def test_port_in_the_listen_address_gets_an_error_that_suggests_the_port_option(
         (CannotCheck('"chassis-status" is not a valid command'), None),
     ],
 )
-def test_a_connected_controller_reports_whether_its_host_is_usable(system, reply, value):
+def test_controller_ready_metric_follows_the_chassis_status_reply(system, reply, value):
     system.replies["chassis-status"] = reply
     metrics = values(system)
     assert metrics.get("ovn_controller_ready") == value

@@ -109,7 +109,7 @@ def test_only_a_rising_count_of_lost_packets_is_a_fault(system, later, status):
     assert run(system)[0] == status
 
 
-def test_names_are_quoted_in_the_fix(system, lab):
+def test_names_are_shell_quoted_in_the_suggested_fix(system, lab):
     lab.must("node2", """ovs-vsctl add-port br-int 'x;y' -- set interface 'x;y' type=internal external_ids:iface-id=nothing""")
     try:
         assert "fix:      ovs-vsctl set Interface 'x;y' external_ids:iface-id=PORT" in run(system)[1]
@@ -157,7 +157,7 @@ FAULTS = {
 
 
 @pytest.mark.parametrize("name", FAULTS)
-def test_one_fault_is_reported_and_its_fix_works(system, lab, name):
+def test_doctor_reports_exactly_the_injected_fault_and_its_suggested_fix_works(system, lab, name):
     cause, problem, fix = FAULTS[name]
     lab.must("node2", cause)
     lab.wait(1)
@@ -174,7 +174,7 @@ def test_fix_is_restart_for_a_hung_northd_and_start_for_a_dead_one(system):
         assert local_northd(Node(system, {}, {})).fix == fix
 
 
-def test_doctor_waits_only_once_for_several_daemons_that_are_behind():
+def test_doctor_waits_only_once_when_several_daemons_lag_behind_nb_cfg():
     lab, waits = in_lab(), []
     system = LabSystem(lab)
     system.sleep, system.now = waits.append, lambda: NEW_YEAR + sum(waits)
@@ -185,19 +185,19 @@ def test_doctor_waits_only_once_for_several_daemons_that_are_behind():
     assert sum(waits) == SETTLING_S
 
 
-def test_second_machine_with_a_chassis_name_is_reported(system):
+def test_second_host_with_the_same_chassis_name_is_reported(system):
     system.replies["chassis-status"] = "failed: not registered: another machine uses the chassis name node2\n"
     status, text = run(system)
     assert status == 1 and "another machine uses the chassis name node2" in text
 
 
-def test_upstream_controller_needs_no_chassis_status(system):
+def test_doctor_passes_if_ovn_controller_lacks_the_chassis_status_command(system):
     system.replies["chassis-status"] = CannotCheck('"chassis-status" is not a valid command')
     assert run(system)[0] == 0
 
 
 @pytest.mark.parametrize("daemon", ["ovn-controller", "ovn-northd"])
-def test_refused_rows_are_reported(system, daemon):
+def test_doctor_reports_rows_that_a_database_refused_from_a_daemon(system, daemon):
     ask = system.ask
     own = {
         (daemon, "debug/left-out"): "Interface a: constraint violation\nPort a: constraint violation\n",
@@ -209,7 +209,7 @@ def test_refused_rows_are_reported(system, daemon):
     assert status == 1 and f"a database refuses 2 rows of {daemon}" in text and "Interface a: constraint violation" in text, text
 
 
-def test_host_that_kept_its_number_from_before_a_restore_is_reported():
+def test_host_that_kept_its_nb_cfg_from_before_a_restore_is_reported_as_lagging():
     lab = in_lab()
     lab.must("node1", "ovn-nbctl set NB_Global . nb_cfg=1450 && ovn-nbctl --wait=hv sync && ovn-appctl -t ovn-controller debug/pause")
     lab.must("node1", "ovn-nbctl set NB_Global . nb_cfg=12")

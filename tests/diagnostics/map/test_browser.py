@@ -76,7 +76,7 @@ def test_large_network_can_be_navigated_group_by_group(page):
         page.open("about:blank")
 
 
-def test_user_can_pick_two_vms_in_the_browser(served, page):
+def test_clicking_two_vms_in_the_map_shows_the_path_between_them(served, page):
     network, loop, address = served
     page.open(address)
     page.wait("document.querySelector('#status')?.className === 'live'")

@@ -58,7 +58,7 @@ def site(network):
     return Site(view, ask, lambda: metrics({"OVN_Northbound": network.nb, "OVN_Southbound": network.sb}, view.seen()), ["ovn.example.org"])
 
 
-def test_page_and_its_files_are_served(site):
+def test_map_page_and_its_static_files_are_served(site):
     browser = Browser(site)
     status, page = browser.get("/")
     assert status == 200
@@ -68,7 +68,7 @@ def test_page_and_its_files_are_served(site):
     assert browser.get("/other")[0] == 404
 
 
-def test_state_is_updated_when_the_databases_change(site, network):
+def test_state_endpoint_reflects_database_changes(site, network):
     browser = Browser(site)
     state = json.loads(browser.get("/state")[1])
     assert {port["title"]: port["state"] for port in state["ports"]} == {"vm1": "up", "vm2": "down", "vm3": "disabled"}
@@ -81,7 +81,7 @@ def test_state_is_updated_when_the_databases_change(site, network):
     assert problem["text"].startswith("Logical_Switch web: other_config:mcast_snop has no effect")
 
 
-def test_why_request_returns_an_answer_or_asks_for_both_endpoints(site, network):
+def test_why_endpoint_returns_a_verdict_or_asks_for_a_source_and_a_destination(site, network):
     found = json.loads(Browser(site).get("/why?from=vm1&to=vm2&traffic=icmp")[1])
     assert not found["reached"]
     assert "vm2" in found["sentence"]
@@ -107,7 +107,7 @@ def test_why_request_returns_an_answer_or_asks_for_both_endpoints(site, network)
         ({"Origin": "null"}, 403),
     ],
 )
-def test_foreign_hosts_and_origins_get_no_data(site, fields, status):
+def test_request_with_a_foreign_host_or_origin_header_gets_no_data(site, fields, status):
     for path in ("/", "/state", "/metrics", "/why?from=vm1&to=vm2", "/none", "/events"):
         found, body = Browser(site).get(path, **fields)
         assert found == (404 if status == 200 and path == "/none" else status)
@@ -126,7 +126,7 @@ def test_foreign_hosts_and_origins_get_no_data(site, fields, status):
         ("\0" * 50 + "\r\n\r\n", b"400"),
     ],
 )
-def test_bad_requests_end_the_connection(site, text, status):
+def test_bad_http_request_gets_an_error_status_and_closes_the_connection(site, text, status):
     response, end = Browser(site).send(text)
     assert response.split()[1] == status
     assert isinstance(end, Close)
@@ -164,7 +164,7 @@ def test_fragmented_and_pipelined_requests_are_answered(site):
     assert [data.split()[1] for data in answers] == [b"200", b"200"]
 
 
-def test_event_streams_get_changes_and_idle_connections_are_closed(site, network):
+def test_event_stream_reports_database_changes_and_idle_connections_are_closed(site, network):
     watcher, silent = Browser(site), Browser(site, 2)
     (head,) = watcher.send("GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
     assert b"text/event-stream" in head

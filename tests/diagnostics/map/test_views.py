@@ -55,7 +55,7 @@ def test_a_namespace_shows_only_its_pods(cluster):
 
 
 @pytest.mark.parametrize("query", [{"by": "router", "group": "cluster"}, {"box": "r"}, {"by": "namespace", "group": "all"}])
-def test_a_group_that_is_too_large_lists_its_boxes_with_problems_first(cluster, query):
+def test_oversized_group_is_shown_as_a_list_of_its_switches_with_the_faulty_ones_first(cluster, query):
     tiles = content(cluster, query)["tiles"]
     assert (len(tiles), tiles[0]["title"]) == (NODES, "node9")
     assert drawn(content(cluster, tiles[0]["view"])) == ["cluster", "node9"]
@@ -67,7 +67,7 @@ def test_path_view_shows_endpoints_and_matching_acl_when_switch_lists_are_trunca
     assert {"pod-3-7", "pod-5-11", "49 ACLs"} < set(drawn(view, "name")) and "tcp.dst == 33" in drawn(view, "detail")
 
 
-def test_a_search_result_leads_to_a_view_that_lists_it(cluster):
+def test_search_result_links_to_a_view_that_contains_the_matching_port(cluster):
     found = Index(cluster).search("POD 10.0.42.19")
     assert (found["count"], found["places"], "namespace all" in found["owners"]) == (1, ["s42"], True)
     assert "pod-42-19" in drawn(content(cluster, found["results"][0]["view"]), "name")
@@ -76,7 +76,7 @@ def test_a_search_result_leads_to_a_view_that_lists_it(cluster):
 
 
 @pytest.mark.parametrize("query", [{"by": "router", "group": "gone"}, {"by": "", "box": "gone"}, {"by": "nonsense", "group": "gone"}])
-def test_a_link_to_something_deleted_shows_an_overview(cluster, query):
+def test_link_to_a_deleted_object_shows_an_overview_with_a_notice(cluster, query):
     view = content(cluster, query)
     assert view["notice"] == "gone is not in the network." and view["tiles"]
 
@@ -93,7 +93,7 @@ def test_routers_with_the_same_name_are_different_groups():
     assert sorted(map(drawn, groups)) == [["physnet", "public", "r1", "db", "web"], ["r1"]]
 
 
-def test_a_question_about_a_switch_asks_for_one_of_its_vms():
+def test_why_query_with_a_switch_as_endpoint_asks_for_one_of_its_vms():
     network = Databases(ROUTED)
     with pytest.raises(Unclear, match="web is a switch; name one of its VMs"):
         answer(fetch_in(network.nb, tables_of(nb)), fetch_in(network.sb, tables_of(sb)), "web", "vm3", "icmp")

@@ -8,7 +8,7 @@ from pyovn.cli.client import CommandError
 from pyovn.programs.subcommands import observe
 
 
-def test_hung_controller_delays_only_one_poll(monkeypatch):
+def test_hung_ovn_controller_delays_only_one_poll_of_pyovn_observe(monkeypatch):
     client = Mock()
     client.answer.side_effect = client.call.side_effect = TimeoutError("timed out")
     monkeypatch.setattr(observe, "socket_of", Mock())

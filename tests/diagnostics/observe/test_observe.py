@@ -109,7 +109,7 @@ def test_oversized_packet_is_reported_with_the_mtu(net):
     assert line.startswith("vm1 → db1  icmp  dropped  longer than the MTU of 1000, reported by ")
 
 
-def test_drop_by_a_full_zone_is_reported(net):
+def test_drop_caused_by_a_conntrack_zone_limit_is_reported(net):
     net.must("node1", "ovn-nbctl acl-add db to-lport 1 ip allow-related -- set logical_switch_port db1 options:ct-zone-limit=1")
     lines = seen(net, lambda: [send(net, f"udp.dst == {port}")() for port in (7, 8)], "vm1 db1 udp")
     assert lines[0] == "vm1 → db1  udp/7  new  out by db1"
@@ -142,7 +142,7 @@ def test_json_output_identifies_the_acl_that_dropped_the_packet(net):
     assert "tcp.dst == 5432" in net.nbctl("get", "acl", json.loads(line)["cause"]["row"], "match")
 
 
-def test_filters_select_events(net):
+def test_endpoint_and_traffic_filters_select_the_reported_events(net):
     net.must("node1", f"ovn-nbctl {DROP_5432}")
     wanted = ("web db", "10.0.1.0/24 any tcp/5000-6000", "--to db1 tcp", "tcp/5432", "any,-vm2", "switch:web")
     others = ("vm2", "any,-web", "--to stranger", "--new", "all except tcp", "internet", "fd00::/8")
@@ -158,7 +158,7 @@ def test_invalid_command_line_starts_no_observer(net, words, problem):
     assert not net.nodes["node1"].switch.ofproto.observers.by_name
 
 
-def test_suppressed_events_are_counted_and_hide_no_other_port(net):
+def test_rate_limited_events_are_counted_and_do_not_hide_the_events_of_other_ports(net):
     net.must("node1", f"ovn-nbctl {DROP_5432}")
 
     def flood():
@@ -171,7 +171,7 @@ def test_suppressed_events_are_counted_and_hide_no_other_port(net):
     assert (counts["vm1"] <= 3 * PORT_RATE, counts["db1"]) == (True, 1)
 
 
-def test_samples_are_removed_when_the_observer_ends(net):
+def test_sampling_actions_are_removed_from_megaflows_when_pyovn_observe_ends(net):
     def samples():
         assert net.vms["vm1"].request(net.vms["db1"], 80)
         return net.must("node1", "ovs-dpctl dump-flows").count("observe(")
@@ -195,13 +195,13 @@ def test_output_falls_back_to_addresses_and_cookies_without_ovn_controller(net):
     )
 
 
-def test_any_as_receiver_keeps_the_filter_on_traffic(net):
+def test_traffic_filter_still_applies_when_the_receiver_is_any(net):
     net.must("node1", "ovn-nbctl acl-add db to-lport 1000 tcp drop")
     assert seen(net, send(net, "tcp.dst == 81"), "--dropped vm1 any tcp/22") == []
     assert len(seen(net, send(net, "tcp.dst == 22"), "--dropped vm1 any tcp/22")) == 1
 
 
-def test_names_of_the_cloud_system_are_shown_and_accepted(net):
+def test_neutron_port_names_are_shown_in_events_and_accepted_in_filters(net):
     net.must("node1", f"""ovn-nbctl {DROP_5432} -- set Logical_Switch_Port vm1 'external_ids:"neutron:port_name"=web1'""")
     (line,) = seen(net, send(net, "tcp.dst == 5432"), "--dropped web1")
     assert line.startswith("web1 → db1  tcp/5432")
@@ -225,7 +225,7 @@ def test_a_neutron_network_is_accepted_by_both_of_its_names(net):
     assert [len(seen(net, send(net, "tcp.dst == 5432"), f"--dropped {name}")) for name in ("front", "web")] == [1, 1]
 
 
-def test_an_unbound_port_is_named_as_in_the_cloud_system(net):
+def test_unbound_port_is_shown_by_its_neutron_name(net):
     port = "lsp-add db 7f3a -- lsp-set-addresses 7f3a '02:00:00:00:09:09 10.0.2.9'"
     net.must("node1", f"""ovn-nbctl {port} -- set Logical_Switch_Port 7f3a 'external_ids:"neutron:port_name"=db2'""")
     assert seen(net, send(net, "udp.dst == 9", "10.0.2.9")) == ["vm1 → db2  udp/9  dropped  port db2 is not bound to a host"]

@@ -28,7 +28,7 @@ ADDRESSES = ", ".join(f"10.0.0.{number}" for number in range(10))
         },
     ],
 )
-def test_shared_terms_are_left_out(rows):
+def test_terms_common_to_several_acl_matches_are_omitted(rows):
     assert shortened(list(rows)) == list(rows.values())
 
 
@@ -36,5 +36,5 @@ TERMS = [f"outport == @{WEB}", f"outport == @{DB}", f"outport == @{WEB[:20]}0{WE
 
 
 @given(st.lists(st.sets(st.sampled_from(TERMS), min_size=1).map(lambda terms: " && ".join(sorted(terms))), unique=True, max_size=6))
-def test_different_matches_stay_different(matches):
+def test_distinct_acl_matches_stay_distinct_when_shortened(matches):
     assert len(set(shortened(matches))) == len(matches)

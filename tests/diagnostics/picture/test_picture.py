@@ -85,7 +85,7 @@ KINDS = st.sampled_from(("physical network", "switch", "router", "host"))
 @given(st.lists(KINDS, max_size=30).flatmap(lambda kinds: st.tuples(
     st.just(kinds), st.lists(st.tuples(*[st.integers(0, max(len(kinds) - 1, 0))] * 2), max_size=60 if kinds else 0),
 )))  # fmt: skip
-def test_boxes_never_overlap(given_network):
+def test_boxes_in_the_network_picture_never_overlap(given_network):
     kinds, pairs = given_network
     places = tuple(Element(str(number), kind, "n" * (number * 7 % 50), ("note",) * (number % 3)) for number, kind in enumerate(kinds))
     links = tuple(Link((str(one), str(other))) for one, other in pairs if "host" not in (kinds[one], kinds[other]))

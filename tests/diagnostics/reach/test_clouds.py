@@ -7,7 +7,7 @@ from tests.histories.seeds import seeds
 
 
 @pytest.mark.parametrize("seed", seeds(5))
-def test_answers_agree_with_packets_in_random_networks(seed):
+def test_reachability_verdicts_agree_with_real_packets_in_random_networks(seed):
     results, wrong, _ = ask(seed, 60)
     assert not wrong
     assert results["yes"] and results["no"]
@@ -27,7 +27,7 @@ def test_answers_agree_with_packets_in_random_networks(seed):
         pytest.param(268, "m2-10", "203.0.113.102", "tcp", id="no external machine replaces a lost ARP reply of a router"),
     ],
 )
-def test_answer_agrees_with_packets_in_a_known_hard_case(seed, source, target, kind):
+def test_reachability_verdict_agrees_with_real_packets_in_a_known_hard_case(seed, source, target, kind):
     wanted = (source, target, KINDS[kind == "tcp"])
     results, wrong, _ = ask(seed, 1, lambda *question: question == wanted)
     assert not wrong
@@ -44,12 +44,12 @@ def test_answer_agrees_with_packets_in_a_known_hard_case(seed, source, target, k
         pytest.param(188, "m2-42", "203.0.113.105", id="bridged redirection to a distributed floating IP of the same router"),
     ],
 )
-def test_blocked_traffic_does_not_get_a_yes(seed, source, target):
+def test_blocked_traffic_is_never_reported_as_reachable(seed, source, target):
     results, _, _ = ask(seed, 1, lambda *question: question == (source, target, KINDS[1]))
     assert results["no"] + results["unknown"] == 1
 
 
 @pytest.mark.long
-def test_acls_of_a_router_port_track_connections_on_each_host():
+def test_verdict_accounts_for_per_host_conntrack_in_acls_of_a_router_port():
     results, _, _ = ask(198, 1, lambda *question: question == ("m9-21", "m1-12", KINDS[4]))
     assert results == {"no": 1}

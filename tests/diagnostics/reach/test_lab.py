@@ -104,12 +104,12 @@ def compare(plan: Plan, addresses: list[str], families: tuple[str, ...]) -> None
 
 
 @pytest.mark.parametrize("seed", range(NETWORKS))
-def test_predicted_traffic_passes_in_the_lab(seed: int) -> None:
+def test_lab_forwards_exactly_the_traffic_that_the_analysis_predicts(seed: int) -> None:
     compare(plan_routed(Random(seed)), [], ("v4", "v6"))
 
 
 @pytest.mark.parametrize("seed", sorted({*range(NETWORKS), *HARD_SEEDS}))
-def test_predicted_nat_traffic_passes_in_the_lab(seed: int) -> None:
+def test_lab_forwards_exactly_the_nat_traffic_that_the_analysis_predicts(seed: int) -> None:
     plan, targets = plan_gateways(Random(seed))
     compare(plan, [str(ip_address(each)) for each in targets], ("v4",))
 

@@ -39,7 +39,7 @@ def random_match(random: Random, depth: int = 2) -> str:
     return random.choice((joined, f"({joined})", f"({joined})", f"!({joined})"))
 
 
-def test_splitting_a_set_agrees_with_matching_each_packet() -> None:
+def test_splitting_a_packet_set_by_a_match_agrees_with_evaluating_each_packet() -> None:
     random, network = Random(1), ReadNetwork(None, None)
     ports = dict(enumerate(map(network.port_number, ("a", "b && ip4.dst == 10.0.0.9 && c"))))
     packets = entering(None, bits_of(Tabulated(SENDER, 32, ports)), 0, [(0b11, 0b111, 1 << 6 | 1 << 17, 1, -2)])
@@ -65,11 +65,11 @@ def test_splitting_a_set_agrees_with_matching_each_packet() -> None:
 @pytest.mark.parametrize(
     "text", ["all", "icmp", "tcp", "tcp/22,80-90 udp/53", "udp/1024-65535", "sctp/65535", "ip/47,50", "other", "all except icmp tcp/22"]
 )
-def test_traffic_descriptions_round_trip(text: str) -> None:
+def test_protocol_and_port_specifications_round_trip(text: str) -> None:
     assert describe(parse_traffic(text.split())) == text
 
 
 @pytest.mark.parametrize("text", ["tcp/", "tcp/65536", "tcp/9-1", "tcp/²", "ip/6", "ip/300", "icmp/8", "80", "except all", "all except"])
-def test_invalid_traffic_is_refused(text: str) -> None:
+def test_invalid_protocol_and_port_specification_is_refused(text: str) -> None:
     with pytest.raises(BadTraffic):
         parse_traffic(text.split())

@@ -12,13 +12,13 @@ from pyovn.ovsdb.data.plain import plain
 from tests.diagnostics.trace.recorded import Recorded
 
 
-def test_json_values_are_converted() -> None:
+def test_ovsdb_json_sets_and_maps_are_converted_to_lists_and_dicts() -> None:
     assert plain(["set", [["uuid", "u"], 1]]) == ["u", 1]
     assert plain(["map", [["k", "v"]]]) == {"k": "v"}
     assert plain(["set", []]) == []
 
 
-def test_a_datapath_is_found_by_any_of_its_names() -> None:
+def test_datapath_is_found_by_name_southbound_uuid_or_northbound_uuid() -> None:
     network = Network(select_through(Recorded()))
     found = network.find_datapath("ls1")
     assert network.find_datapath(found.uuid) is found
@@ -27,7 +27,7 @@ def test_a_datapath_is_found_by_any_of_its_names() -> None:
         network.find_datapath("nosuch")
 
 
-def test_rows_are_fetched_only_once() -> None:
+def test_trace_fetches_each_southbound_table_only_once() -> None:
     database = Recorded()
     network = Network(select_through(database))
     datapath = network.find_datapath("ls1")
@@ -47,7 +47,7 @@ def test_flows_are_sorted_by_descending_priority() -> None:
     assert priorities == sorted(priorities, reverse=True) and len(priorities) > 5
 
 
-def test_friendly_names_replace_long_names() -> None:
+def test_friendly_names_replace_uuids_and_long_port_names_in_the_trace() -> None:
     network = Network(select_through(Recorded()))
     assert Names(network).friendly('outport = "longname";') == 'outport = "shorty";'
     assert Names(network).friendly('outport = "6f7b1f7a-1111-4222-8333-94445555aaaa";') == 'outport = "6f7b1f";'

@@ -11,7 +11,7 @@ from tests.diagnostics.trace.recorded import Case, Recorded, cases
 
 
 @pytest.mark.parametrize("case", cases(), ids=lambda case: case.name)
-def test_traces_equal_the_recording(case: Case) -> None:
+def test_ovn_trace_output_equals_the_recording(case: Case) -> None:
     out, err = io.StringIO(), io.StringIO()
     assert run(case.argv, {}, out=out, err=err, connect=Recorded().connect) == 0
     assert out.getvalue() == case.output
@@ -30,7 +30,7 @@ def test_trace_accepts_dhcp_options_defined_in_the_southbound_database(table: st
     assert ('example = "abc"' in out.getvalue(), err.getvalue()) == (True, "")
 
 
-def test_only_tables_on_the_path_are_read() -> None:
+def test_trace_fetches_only_the_southbound_tables_that_it_needs() -> None:
     database = Recorded()
     argv = ["net0", 'inport=="port1" && eth.src==c0:ff:ee:00:00:11 && eth.dst==c0:ff:ee:00:00:12']
     run(argv, {}, out=io.StringIO(), err=io.StringIO(), connect=database.connect)

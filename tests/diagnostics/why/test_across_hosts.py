@@ -56,13 +56,13 @@ def test_acl_behind_a_floating_ip_on_another_host_is_applied(lab):
     assert "ACL to-lport 1000 of switch blue" in lab.sh("node1", "pyovn why a 172.16.0.22 tcp/80").out
 
 
-def test_forwarded_port_of_another_tenant_is_reached(lab):
+def test_why_and_real_packets_agree_that_a_port_forward_of_another_tenant_is_reachable(lab):
     change(lab, "lb-add forward 172.16.0.23:8080 10.0.2.2:80 -- lr-lb-add r2 forward")
     assert verdicts(lab, "a", "172.16.0.23", 8080) == (True, True, True)
 
 
 @pytest.mark.parametrize(("way", "passes"), [("geneve", False), ("vxlan", True), ("vlan", True), ("unmapped vlan", False)])
-def test_acl_on_the_input_port_applies_on_another_host_only_over_geneve(lab, way, passes):
+def test_to_lport_acl_that_matches_inport_applies_on_another_host_only_over_geneve(lab, way, passes):
     for host in ("node1", "node2") if way == "vxlan" else ():
         lab.must(host, "ovs-vsctl set open . external_ids:ovn-encap-type=vxlan")
     if "vlan" in way:
@@ -78,7 +78,7 @@ def test_acl_on_the_input_port_applies_on_another_host_only_over_geneve(lab, way
 
 @pytest.mark.parametrize("senders", ["inport == @tenants", "(inport == @tenants || udp)"])
 @pytest.mark.parametrize(("source", "passes"), [("a", True), ("d", False)])
-def test_port_group_of_senders_has_only_the_ports_of_the_receiving_host(senders, source, passes):
+def test_inport_match_on_a_port_group_covers_only_the_senders_on_the_receiving_host(senders, source, passes):
     lab = load(TENANTS.replace("router:", "  d: {switch: red, host: node2, address: 10.0.1.4}\nrouter:"))
     lab.vms["c"].serve(80)
     change(
@@ -97,13 +97,13 @@ def test_port_group_of_senders_has_only_the_ports_of_the_receiving_host(senders,
          "10.0.5.9", "a distributed load balancer"),
     ],
 )  # fmt: skip
-def test_path_through_an_unverified_feature_is_unknown(lab, commands, target, feature):
+def test_verdict_is_unknown_for_a_path_through_a_feature_that_the_analysis_does_not_verify(lab, commands, target, feature):
     change(lab, commands)
     done = lab.sh("node1", f"pyovn why a {target} tcp/80")
     assert done.status == 2 and feature in done.out
 
 
-def test_vlan_does_not_replace_a_disabled_router(lab):
+def test_disabled_router_is_reported_even_if_the_switch_has_a_vlan_localnet_port(lab):
     change(lab, "lsp-add-localnet-port red wire outside -- set logical_switch_port wire tag_request=7")
     change(lab, "set Logical_Router r1 enabled=false")
     assert lab.sh("node1", "echo must a internet | pyovn check -").status == 1
@@ -126,7 +126,7 @@ def test_backend_that_calls_its_own_vip_sees_the_hairpin_address(lab):
     assert verdicts(lab, "a", "10.96.0.1")[:2] == (True, True)
 
 
-def test_name_of_both_a_vm_and_a_network_is_unclear(lab):
+def test_name_shared_by_a_vm_and_a_network_is_reported_as_ambiguous(lab):
     change(lab, """set Logical_Switch_Port b 'external_ids:"neutron:port_name"=db'""")
     change(lab, """set Logical_Switch red 'external_ids:"neutron:network_name"=db'""")
     done = lab.sh("node1", "echo never internet db | pyovn check -")
@@ -134,7 +134,7 @@ def test_name_of_both_a_vm_and_a_network_is_unclear(lab):
 
 
 @pytest.mark.parametrize("ids", ["iface-id=c-typo", "iface-id-ver=2"])
-def test_requested_chassis_is_not_blamed_for_a_wrong_interface(lab, ids):
+def test_why_blames_a_wrong_iface_id_and_not_the_requested_chassis(lab, ids):
     lab.must("node2", "ovs-vsctl set Interface c external_ids:iface-id-ver=1")
     change(lab, "lsp-set-options c requested-chassis=node2 iface-id-ver=1")
     lab.must("node2", f"ovs-vsctl set Interface c external_ids:{ids}")
@@ -154,27 +154,27 @@ def test_path_through_an_evpn_switch_is_unknown(lab):
     assert done.status == 2 and "uses EVPN" in done.out
 
 
-def test_positive_answer_names_the_learned_mac_address_that_it_depends_on(lab):
+def test_yes_verdict_names_the_mac_binding_that_it_depends_on(lab):
     assert lab.sh("a", "ping -c 2 172.16.0.1").status == 0
     mac = lab.must("node1", "ovn-sbctl --bare --columns=mac find MAC_Binding ip=172.16.0.1 logical_port=r1-outside").strip()
     assert f"the MAC binding of r1-outside: 172.16.0.1 has {mac}" in lab.must("node1", "pyovn why a 172.16.0.1")
 
 
-def test_missing_uplink_makes_only_paths_to_the_outside_unknown(lab):
+def test_missing_uplink_makes_the_verdict_unknown_only_for_external_paths(lab):
     lab.must("node1", "ovs-vsctl del-port br-ex eth1")
     done = lab.sh("node1", "pyovn why a internet")
     assert done.status == 2 and "on node1, the bridge br-ex has no uplink" in done.out
     assert "pyovn doctor" in lab.must("node1", "pyovn why a c")
 
 
-def test_negative_answer_reports_that_northd_is_not_running(lab):
+def test_no_verdict_reports_that_northd_is_not_running(lab):
     change(lab, "acl-add red to-lport 1000 tcp drop")
     lab.stop("node1", "ovn-northd")
     done = lab.sh("node1", "pyovn why a c tcp/80")
     assert done.status == 1 and "ovn-northd does not answer" in done.out
 
 
-def test_uncompiled_rule_is_not_suggested_again(lab):
+def test_why_does_not_suggest_an_acl_that_exists_but_is_not_yet_compiled(lab):
     change(lab, "acl-add red to-lport 1000 tcp drop")
     lab.stop("node1", "ovn-northd")
     lab.must("node1", "ovn-nbctl acl-add red to-lport 1001 tcp allow-related")
@@ -187,7 +187,7 @@ def provider_switch(lab):
 
 
 @pytest.mark.parametrize("is_learned", [False, True])
-def test_vm_without_port_security_is_not_taken_for_the_physical_network(lab, is_learned):
+def test_vm_with_address_unknown_is_not_mistaken_for_the_physical_network(lab, is_learned):
     change(lab, f"lsp-add {provider_switch(lab)} open -- lsp-set-addresses open '02:00:00:00:09:09 172.16.0.99' unknown")
     lab.guest("node1", "open", "02:00:00:00:09:09", "172.16.0.99/24", port="open")
     assert not is_learned or lab.sh("a", "ping -c 3 172.16.0.1").status == 0
@@ -199,7 +199,7 @@ def test_vm_without_port_security_is_not_taken_for_the_physical_network(lab, is_
     assert all(lab.sh("node1", f"pyovn why a {target}").status for target in ("172.16.0.1", "internet"))
 
 
-def test_forwarded_port_is_named_instead_of_a_missing_nat_rule(lab):
+def test_why_points_to_an_existing_port_forward_instead_of_suggesting_a_new_one(lab):
     change(lab, "lb-add forward 172.16.0.23:8080 10.0.2.2:80 -- lr-lb-add r2 forward")
     output = lab.sh("node1", "pyovn why internet b tcp/80").out
     assert "172.16.0.23:8080" in output.splitlines()[0] and "lb-add" not in output
@@ -211,7 +211,7 @@ def test_fix_that_publishes_a_port_also_adds_the_needed_acl(lab):
     assert (output.count(" lb-add "), output.count(" acl-add ")) == (1, 1) and "the traffic passes in a test copy" in output
 
 
-def test_gateway_router_behind_a_chassis_mac_is_unknown(lab):
+def test_verdict_is_unknown_for_a_gateway_router_behind_a_chassis_mac(lab):
     change(lab, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1")
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
     assert lab.sh("node1", "pyovn why a 172.16.0.22 tcp/80").status == 0
@@ -221,7 +221,7 @@ def test_gateway_router_behind_a_chassis_mac_is_unknown(lab):
     assert lab.sh("node1", "pyovn why a internet").status == 0
 
 
-def test_negative_answer_names_a_stale_mac_binding_of_this_host(lab):
+def test_no_verdict_names_a_stale_mac_binding_of_this_host(lab):
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- set Logical_Switch_Port outside-r2 options:nat-addresses=router")
     assert lab.sh("a", "ping -c 3 172.16.0.22").status == 0
     row = "$(ovn-sbctl --bare --columns=_uuid find MAC_Binding ip=172.16.0.22 logical_port=r1-outside)"
@@ -230,20 +230,20 @@ def test_negative_answer_names_a_stale_mac_binding_of_this_host(lab):
     assert done.status == 1 and "ovn-sbctl destroy MAC_Binding" in done.out
 
 
-def test_answer_on_a_host_with_another_identity_is_unknown(lab):
+def test_verdict_is_unknown_on_a_host_whose_system_id_has_changed(lab):
     lab.stop("node1", "ovn-controller")
     lab.must("node1", "ovs-vsctl set open . external_ids:system-id=renamed")
     done = lab.sh("node1", "pyovn why a c")
     assert done.status == 2 and "system-id changed" in done.out
 
 
-def test_path_through_a_bridge_without_flows_is_unknown(lab):
+def test_verdict_is_unknown_for_a_path_through_a_bridge_without_flows(lab):
     lab.must("node1", "ovs-ofctl del-flows br-ex")
     done = lab.sh("node1", "pyovn why a internet")
     assert done.status == 2 and "br-ex has no flows" in done.out
 
 
-def test_northd_is_not_expected_if_the_database_socket_is_in_another_directory(lab):
+def test_missing_northd_is_not_a_fault_if_the_northbound_socket_is_outside_the_run_directory(lab):
     lab.stop("node1", "ovn-northd")
     system = NodeSystem(lab.nodes["node1"])
     for remote, count in (("unix:/var/run/ovn/ovnnb_db.sock", 1), ("unix:/container/ovnnb_db.sock", 0)):
@@ -285,7 +285,7 @@ def test_gateway_on_a_vlan_drops_a_connection_whose_replies_bypass_it(backend, a
 
 
 @pytest.mark.parametrize("in_group", [False, True])
-def test_check_option_allows_removing_the_standby_gateway_but_not_the_active_one(lab, in_group):
+def test_nbctl_check_allows_removing_the_standby_gateway_but_not_the_active_one(lab, in_group):
     if in_group:
         change(lab, "ha-chassis-group-add edge -- lrp-del-gateway-chassis r1-outside node1")
         change(lab, "--id=@group get HA_Chassis_Group edge -- set Logical_Router_Port r1-outside ha_chassis_group=@group")
@@ -298,7 +298,7 @@ def test_check_option_allows_removing_the_standby_gateway_but_not_the_active_one
     assert [lab.sh("node1", f"ovn-nbctl --check=expected {remove} {host}").status for host in ("node1", "node2")] == [1, 0]
 
 
-def test_answer_says_that_an_external_sender_uses_the_floating_ip(lab):
+def test_why_reports_that_an_external_sender_reaches_the_vm_at_its_floating_ip(lab):
     change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3")
     assert lab.must("node1", "pyovn why 172.16.0.1 10.0.1.3 tcp/80").startswith("yes: 172.16.0.1 reaches 10.0.1.3 at 172.16.0.22\n")
 
@@ -317,7 +317,7 @@ def gate(lab, line, commands):
     return lab.sh("node1", f"echo {line} | ovn-nbctl --check=- {commands}")
 
 
-def test_check_option_refuses_an_address_that_another_machine_or_router_has(lab):
+def test_nbctl_check_refuses_a_nat_address_or_vip_that_another_machine_or_router_has(lab):
     for is_learned in (False, True):
         assert not is_learned or lab.sh("a", "ping -c 2 172.16.0.1").status == 0
         assert bool(lab.must("node1", "ovn-sbctl find MAC_Binding ip=172.16.0.1 logical_port=r1-outside")) == is_learned
@@ -327,7 +327,7 @@ def test_check_option_refuses_an_address_that_another_machine_or_router_has(lab)
     assert gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.77 10.0.2.77").status == 0
 
 
-def test_check_option_does_not_rely_on_flows_that_upstream_would_not_make(lab, ordinary_only):
+def test_nbctl_check_does_not_rely_on_logical_flows_that_upstream_northd_lacks(lab, ordinary_only):
     change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3 c 02:00:00:00:09:02 -- lb-add forward 172.16.0.23:80 10.0.1.3:80")
     line, backend = "must internet 172.16.0.22 tcp/80", "lr-lb-add r1 forward"
     assert gate(lab, "must internet 172.16.0.22 tcp/81", f"--dry-run {backend}").status == 0
@@ -345,6 +345,6 @@ def test_check_option_does_not_rely_on_flows_that_upstream_would_not_make(lab, o
     assert "FAILED" in gate(lab, "never a c tcp/80", f"--well-behaved {redirect}").err
 
 
-def test_all_flows_that_upstream_lacks_are_known():
+def test_analysis_lists_every_logical_flow_that_upstream_northd_lacks():
     # The flows that solicit IPv6 next hops do not affect the analysis.
     assert OUR_FLOWS.keys() - {("lr_in_arp_request", 200)} == OWN_FLOWS

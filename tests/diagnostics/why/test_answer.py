@@ -31,19 +31,19 @@ def net():
     return made
 
 
-def test_yes_answer_names_the_path(net):
+def test_why_prints_the_path_of_traffic_that_passes(net):
     outcome = net.sh("node1", "pyovn why vm1 vm2 tcp/443")
     assert (outcome.status, outcome.err) == (0, "")
     assert outcome.out.startswith("yes: vm1 reaches vm2\n")
     assert "vm1 on node1 → switch web → router r1 → switch db → vm2 on node2" in outcome.out
 
 
-def test_answer_is_available_as_json(net):
+def test_why_prints_its_verdict_as_json(net):
     result = json.loads(net.must("node1", "pyovn why --json vm1 10.0.2.2"))
     assert result["reached"] and [hop["name"] for hop in result["way"]] == ["vm1", "web", "r1", "db", "vm2"]
 
 
-def test_databases_in_this_process_are_read_without_a_server(net):
+def test_why_reads_in_process_databases_without_a_server(net):
     databases = net.nodes["node1"].central
     fetches = [fetch_in(store, tables_of(module)) for store, module in ((Local(databases.nb), nb), (Local(databases.sb), sb))]
     found = answer(*fetches, "vm1", "vm2")

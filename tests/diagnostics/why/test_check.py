@@ -34,7 +34,7 @@ def test_met_expectations_exit_with_0(net):
     ]
 
 
-def test_failed_expectation_lists_the_endpoint_pairs_and_the_deciding_row(net):
+def test_failed_expectation_lists_the_endpoint_pairs_and_the_row_that_causes_the_failure(net):
     type_in(net, "acl-add db to-lport 5 'ip4.src == 10.0.1.3' drop -- lr-nat-add r1 dnat_and_snat 172.16.0.5 10.0.2.2")
     outcome = run(net, EXPECTED, "--json")
     missing, exposed, fine = json.loads(outcome.out)["results"]
@@ -43,7 +43,7 @@ def test_failed_expectation_lists_the_endpoint_pairs_and_the_deciding_row(net):
     assert [line["targets"] for line in exposed["against"]] == [["vm2@172.16.0.5"]] and exposed["example"]["reached"]
 
 
-def test_never_line_fails_or_is_unclear_if_it_holds_only_by_accident(net):
+def test_never_expectation_fails_or_is_unclear_if_it_holds_only_by_accident(net):
     type_in(net, "lr-nat-del r1 -- lsp-add db vm4 -- lsp-set-addresses vm4 '02:00:00:00:02:04 10.0.2.4' -- pg-add nobody")
     outcome = run(net, "never vm1 internet\nnever vm1 vm4\nnever vm1 vm5\nnever vm1 nobody\nnever r1-db vm1", "--json")
     assert outcome.status == 2 and [each["result"] for each in json.loads(outcome.out)["results"]] == ["failed"] * 2 + ["unclear"] * 3
@@ -92,14 +92,14 @@ SHUT = """acl-add db to-lport 1 'outport == "vm2" && ip' drop -- acl-add db to-l
         ("", "any,-web,-db db", "icmp from 172.16.0.254", "ok"), ("", "vm2 64.0.0.0/2", "icmp to 64.0.0.0", "failed"),
     ],
 )  # fmt: skip
-def test_never_line_fails_for_spoofed_or_unusual_packets(net, change, line, shown, if_behaved):
+def test_never_expectation_fails_for_spoofed_or_unusual_packets(net, change, line, shown, if_behaved):
     type_in(net, change)
     (found,), (trusting,) = (json.loads(run(net, f"never {line}", f"--json {option}").out)["results"] for option in ("", "--well-behaved"))
     assert (found["result"], found["example"]["traffic"], trusting["result"]) == ("failed", shown, if_behaved)
     assert found["example"]["packet"] and (TRUSTED in trusting["not_examined"]) == (if_behaved == "ok")
 
 
-def test_lagging_host_makes_its_lines_unclear(net):
+def test_expectations_that_involve_a_lagging_host_are_unclear(net):
     type_in(net, "acl-add db to-lport 1 udp drop")
     network = read(net)
     for row in network.southbound.where("Chassis_Private", columns="name nb_cfg"):
@@ -108,7 +108,7 @@ def test_lagging_host_makes_its_lines_unclear(net):
     assert [each.result for each in found] == ["unclear", "unclear", "ok"] and found[0].error.startswith("node2 has not applied")
 
 
-def test_unknown_path_is_shown_in_text_tables_and_the_lab(net):
+def test_unknown_verdict_is_shown_by_check_by_the_why_table_and_by_the_lab_ping(net):
     type_in(net, f"{BY_VM3.format('ip')} -- {DROP}")
     assert run(net, "never vm1 vm2").out.splitlines()[1:3] == ["   1  UNCLEAR  never vm1 vm2", "        unknown  vm1  → vm2  all"]
     table = net.sh("node1", "pyovn why web db")
@@ -141,7 +141,7 @@ def test_file_encodings_and_line_endings_are_recognized(tmp_path, encoding, end)
     assert [(each.line, each.source, each.destination) for each in found] == [(1, "vm#1", "büro"), (3, "a #b", "c#2")]
 
 
-def test_only_affected_lines_are_checked_again(net):
+def test_only_expectations_affected_by_a_change_are_checked_again(net):
     type_in(net, "acl-add db to-lport 1 'tcp.dst == 1' drop")
     network, expectations = WatchedNetwork(*servers(net)), parse_expectations("", "must web db tcp/5432\nmust vm1 vm3")
 
@@ -158,7 +158,7 @@ def test_only_affected_lines_are_checked_again(net):
     assert last[0].result == "failed" and last[1] is first[1]
 
 
-def test_node_port_on_the_snat_address_does_not_fail_a_must_line(net):
+def test_node_port_on_the_snat_address_does_not_fail_a_must_expectation(net):
     type_in(net, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1")
     line, node_port = "must vm1 internet tcp/80", "lb-add {0} 172.16.0.1:{1} 10.0.2.2:80 tcp -- lr-lb-add r1 {0}".format
     assert run(net, line).status == 0

@@ -46,7 +46,7 @@ def is_foreseen(arrival, packet) -> bool:
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_never_line_agrees_with_forged_frames_and_its_counterexamples_arrive(seed, record_property):
+def test_never_expectation_agrees_with_spoofed_frames_and_its_counterexamples_are_delivered(seed, record_property):
     site, counts = Site(seed), dict.fromkeys(("frames", "arrivals", "ok", "failed", "unclear", "shown"), 0)
     context = f"seed {seed}: {site.commands}"
     pairs = site.random.sample(list(permutations(sorted(site.guests), 2)), PAIRS)
@@ -90,7 +90,7 @@ def is_shown(site, sender, target, result, context) -> bool:
     return True
 
 
-def test_link_local_address_is_reachable_through_a_router():
+def test_never_expectation_fails_if_a_link_local_address_is_reachable_through_a_router():
     lab = load(NETWORK)
     lab.nbctl("lsp-set-port-security", "b2", "02:00:0a:00:02:03")
     lab.nbctl("acl-add", "b", "to-lport", "1", 'outport == "b1" && ip', "drop")
@@ -123,13 +123,13 @@ def tenants():
     return lab
 
 
-def test_chains_of_routers_on_a_provider_network_take_few_steps(tenants):
+def test_analysis_of_many_routers_on_one_provider_network_takes_a_bounded_number_of_steps(tenants):
     network = read(tenants)
     assert check(network, parse_expectations("", "never internet v1 tcp/80")[0], False).result == "ok"
     assert network.steps < 50_000
 
 
-def test_path_through_an_external_router_with_a_translated_source_is_unclear(tenants):
+def test_never_expectation_is_unclear_for_a_snat_path_through_an_external_router(tenants):
     result = check(read(tenants), parse_expectations("", "never v3 v1 tcp/22")[0], False)
     assert (result.result, result.error) == ("unclear", OUTSIDE_ROUTER)
     assert "ip4.src == 10.0.3.2 && ip4.dst == 8.8.8.8" in result.example.packet and "r3" in str(result.example.way)

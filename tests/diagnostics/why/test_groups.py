@@ -47,17 +47,17 @@ def test_ovn_trace_accepts_the_example_packet(net):
         ("10.0.1.2,vm3", "vm1 vm3"),
     ],
 )  # fmt: skip
-def test_group_names_select_endpoints(net, words, senders):
+def test_switch_port_group_and_subnet_names_select_groups_of_endpoints(net, words, senders):
     type_in(net, "pg-add front vm3")
     assert table(net, f"{words} db") == [(senders, "vm2", "all")]
 
 
-def test_nat_addresses_and_vips_lead_to_their_vms(net):
+def test_nat_addresses_and_vips_are_resolved_to_their_vms(net):
     type_in(net, "lr-nat-add r1 dnat_and_snat 172.16.0.5 10.0.1.2 -- lb-add pool 172.16.0.6:443 10.0.2.2:80 -- lr-lb-add r1 pool")
     assert table(net, "internet any") == [("internet", "vm1@172.16.0.5", "all"), ("internet", "vm2@172.16.0.6", "tcp/443")]
 
 
-def test_missing_backend_makes_the_answer_sometimes(net):
+def test_vip_with_a_missing_backend_is_reported_as_only_sometimes_reachable(net):
     type_in(net, "lb-add pool 10.0.9.9:80 10.0.2.2:80,10.0.2.99:80 -- ls-lb-add web pool")
     assert table(net, "web 10.0.9.9", "sometimes") == [("vm1 vm3", "10.0.9.9", "tcp/80")] and not table(net, "web 10.0.9.9")
     assert "not always: no port has the address 10.0.2.99" in net.must("node1", "pyovn why vm1 10.0.9.9 tcp/80")
@@ -69,7 +69,7 @@ def test_template_load_balancer_is_expanded_for_each_chassis(net):
     assert table(net, "web 10.0.2.9") == [("vm1", "10.0.2.9", "tcp/80")]
 
 
-def test_one_way_traffic_is_listed_separately(net):
+def test_traffic_without_a_return_path_is_listed_as_one_way(net):
     type_in(net, "lr-nat-del r1")
     assert table(net, "db internet", "one_way") == [("vm2", "internet", "all")]
 
@@ -101,13 +101,13 @@ def test_unbound_port_is_unreachable_unless_hosts_are_ignored(net):
         ),
     ],
 )
-def test_unclear_names_get_an_error(net, commands, words, message):
+def test_ambiguous_or_unknown_endpoint_name_gets_an_error(net, commands, words, message):
     type_in(net, commands)
     outcome = net.sh("node1", f"pyovn why {words}")
     assert (outcome.status, outcome.out, outcome.err) == (2, "", f"pyovn why: {message}\n")
 
 
-def test_names_are_quoted_in_the_fix(net):
+def test_names_are_shell_quoted_in_the_suggested_fix(net):
     name = "x\x1b[2J; $(y) \u202e"
     net.nbctl("lsp-add", "db", name, "--", "lsp-set-addresses", name, "02:00:00:00:02:04 10.0.2.4")
     net.nbctl("lsp-set-enabled", name, "disabled")

@@ -33,7 +33,7 @@ def holds(net: Network, mistake: Mistake) -> bool:
 
 
 @pytest.mark.parametrize("mistake", ALL_MISTAKES, ids=lambda mistake: mistake.name)
-def test_mistake_is_named_and_its_fix_works(net, mistake):
+def test_why_identifies_each_misconfiguration_and_its_suggested_fix_restores_traffic(net, mistake):
     type_in(net, mistake.commands)
     try:
         found = diagnose(net, mistake)
@@ -48,7 +48,7 @@ def test_mistake_is_named_and_its_fix_works(net, mistake):
 
 @pytest.mark.integration
 @pytest.mark.slow
-def test_real_daemons_give_the_same_answers():
+def test_why_identifies_the_same_misconfigurations_with_real_daemons():
     needs.need("unshare", "nsenter")
     names = [each.name for each in ALL_MISTAKES if each.name in SAMPLE or os.environ.get("PYOVN_MISTAKES") == "all"]
     namespaces = "unshare", "--mount", "--net", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc"

@@ -28,7 +28,7 @@ def test_bfd_state_is_read_from_the_local_tunnel_interface(net):
     assert with_tunnel(net, bfd_status={"state": "down"}).sentence.startswith("BFD is down on the tunnel between node1")
 
 
-def test_missing_bridge_is_detected_from_the_local_interfaces(net):
+def test_why_reports_a_missing_provider_bridge_on_the_local_host(net):
     network, interfaces = read(net), [{"name": "vm1", "external_ids": {"iface-id": "vm1"}}]
     found = explain(Question(network, find_end(network, "vm1"), INTERNET, PacketKind(), interfaces=interfaces))
     assert found.sentence == "node1 has no bridge br-ex for the physical network physnet1"

@@ -46,13 +46,13 @@ def previewed(net, commands):
         ("set Logical_Switch db external_ids:owner=me", ["no change found"]),
     ],
 )  # fmt: skip
-def test_preview_shows_changes_and_commits_nothing(net, ordinary_only, commands, expected):
+def test_preview_shows_reachability_changes_and_commits_nothing(net, ordinary_only, commands, expected):
     before = rows_of(net)
     assert reachability(net.must("node1", f"ovn-nbctl --wait=hv --preview {commands}")) == expected
     assert rows_of(net) == before
 
 
-def test_moved_vm_keeps_its_ordinary_traffic(net, ordinary_only):
+def test_preview_of_a_moved_vm_reports_no_reachability_change_but_its_new_address(net, ordinary_only):
     found = previewed(net, "lsp-del vm3 -- lsp-add db vm3 -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.2.3'")
     assert (found["reachability"], found["verdict"]) == ([], "unknown")
     assert [each["sentence"] for each in found["dependencies"]] == [
@@ -60,7 +60,7 @@ def test_moved_vm_keeps_its_ordinary_traffic(net, ordinary_only):
     ]
 
 
-def test_backend_changes_are_reported(net, ordinary_only):
+def test_preview_reports_changed_load_balancer_backends(net, ordinary_only):
     type_in(net, PUBLIC)
     found = previewed(net, "--may-exist lb-add l 172.16.0.30:80 10.0.2.2:5432")
     outside = [(each["change"], each["receiver"]) for each in found["behind"] if "internet" in each["line"]["senders"]]
@@ -79,7 +79,7 @@ def test_backend_changes_are_reported(net, ordinary_only):
         ),
     ],
 )  # fmt: skip
-def test_changes_for_spoofed_packets_are_reported(net, *, before, commands, change, sender, target, how):
+def test_preview_reports_reachability_changes_for_spoofed_packets(net, *, before, commands, change, sender, target, how):
     type_in(net, before)
     lines = [each["line"] for each in previewed(net, commands)["reachability"] if each["change"] == f"{change} unusual"]
     assert any(sender in line["senders"] and target in line["targets"] and how in line["how"] for line in lines), lines
@@ -139,7 +139,7 @@ def test_frames_change_only_where_the_preview_predicts(seed, record_property):
     assert any(after)
 
 
-def test_changed_rows_and_flows_are_listed(net, ordinary_only):
+def test_preview_lists_changed_rows_and_logical_flows(net, ordinary_only):
     assert net.must("node1", "ovn-nbctl --preview lsp-set-enabled vm2 disabled").splitlines()[:2] == [
         "Rows: 1",
         "  ~ Logical_Switch_Port vm2  enabled=false (was [])",
@@ -154,14 +154,14 @@ def test_address_set_change_alters_reachability_but_no_logical_flow(net, ordinar
     assert "0 gained, 0 lost" in output and reachability(output)[1:] == ["lost vm3 → vm2 udp/53"]
 
 
-def test_preview_shows_errors(net, ordinary_only):
+def test_preview_reports_new_problems_no_op_commands_and_constraint_violations(net, ordinary_only):
     assert "New problems: 1\n" in net.must("node1", "ovn-nbctl --preview acl-add db to-lport 3 'tcp.dts == 22' drop")
     assert net.must("node1", "ovn-nbctl --preview --may-exist ls-add db") == "Nothing would change.\n"
     refused = net.sh("node1", "ovn-nbctl --preview set Logical_Switch_Port vm1 name=vm2")
     assert (refused.status, refused.out) == (1, "") and "constraint violation" in refused.err
 
 
-def test_incomplete_analysis_is_reported(net, ordinary_only, monkeypatch):
+def test_preview_reports_when_its_analysis_reaches_the_step_limit(net, ordinary_only, monkeypatch):
     monkeypatch.setattr(preview, "MAX_STEPS", 1)
     assert "nearest to the change were checked" in net.must("node1", "ovn-nbctl --preview lr-route-del r1")
     assert previewed(net, "acl-add db to-lport 9 udp allow")["verdict"] == "unknown"
@@ -185,7 +185,7 @@ EXPECTED = "must web db tcp/5432\\nmust vm1 internet\\nnever internet any\\nneve
         ("lsp-add web vm4 -- lsp-set-addresses vm4 '02:00:00:00:01:04 10.0.1.4'", "4  FAILED"),
     ],
 )
-def test_check_option_commits_only_changes_that_break_no_expectation(net, commands, said):
+def test_nbctl_check_commits_only_changes_that_break_no_expectation(net, commands, said):
     before, outcome = rows_of(net), net.sh("node1", f"printf '{EXPECTED}' > expected; ovn-nbctl --check=expected {commands}")
     assert (outcome.status, outcome.out, rows_of(net) == before) == (bool(said), "", bool(said)), outcome.err
     assert said in outcome.err and outcome.err.endswith("1 line of expected would newly fail; nothing was committed\n") == bool(said)
@@ -223,7 +223,7 @@ GROUP = (
         (GROUP, "vm1 internet", "ha-chassis-group-add-chassis g node2 4", ""),
     ],
 )
-def test_check_option_refuses_only_new_requirements_on_the_path_of_a_must_line(net, setup, line, commands, said):
+def test_nbctl_check_refuses_a_new_external_dependency_only_on_the_path_of_a_must_expectation(net, setup, line, commands, said):
     type_in(net, setup)
     net.must("node1", f"echo must {line} > expected; pyovn check --no-hosts expected")
     outcome = net.sh("node1", f"ovn-nbctl --check=expected {commands}")
@@ -231,7 +231,7 @@ def test_check_option_refuses_only_new_requirements_on_the_path_of_a_must_line(n
 
 
 @pytest.mark.parametrize(("meanwhile", "status"), [("acl-add db to-lport 1 tcp drop", 1), ("ls-add other", 0)])
-def test_check_option_checks_again_after_a_concurrent_commit(net, monkeypatch, meanwhile, status):
+def test_nbctl_check_runs_again_after_a_concurrent_commit(net, monkeypatch, meanwhile, status):
     type_in(net, "pg-add g vm2 -- acl-add g to-lport 2 tcp allow")
     others, guards = [meanwhile], foresight._unchanged
     monkeypatch.setattr(
@@ -241,7 +241,7 @@ def test_check_option_checks_again_after_a_concurrent_commit(net, monkeypatch, m
     assert bool(net.must("node1", "ovn-nbctl list Port_Group")) == bool(status) and not others
 
 
-def test_invalid_check_option_commits_nothing(net):
+def test_invalid_nbctl_check_option_commits_nothing(net):
     for words, said in (
         ("--check=none", "none: open"),
         ("--check=-", "contains no expectations"),

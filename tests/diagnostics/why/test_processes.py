@@ -60,7 +60,7 @@ def central(tmp_path_factory):
     made.stop()
 
 
-def test_northd_servers_and_files_give_the_same_answer(central):
+def test_why_prints_the_same_via_northd_via_the_database_servers_and_from_files(central):
     remotes = [f"unix:{central.folder}/ovn{name}_db.sock" for name in ("nb", "sb")]
     status, text = json.loads(central.ask(json.dumps([remotes, ["vm1", "internet"], ["no-hosts"], []])))
     assert status == 0 and "passes:  all\n" in text
@@ -111,7 +111,7 @@ def test_map_marks_the_path_on_the_right_one_of_two_switches_with_the_same_name(
             central.sh(f"ovn-nbctl --wait=sb ls-del {twin}")
 
 
-def test_missing_table_reads_as_empty(central):
+def test_table_or_column_missing_from_the_servers_schema_reads_as_empty(central):
     client = blocking.connect(f"unix:{central.folder}/ovnnb_db.sock")
     server = ServedDatabase(client, "OVN_Northbound")
     assert server.fetch("Logical_Router", [[]], ("name", "later")) == [[{"name": "r1", "later": []}]]
@@ -140,7 +140,7 @@ def previewed(central, words, by_northd):
         ("--preview set Logical_Switch_Port vm1 name=vm2", 1, "constraint violation"),
     ],
 )
-def test_northd_and_the_command_give_the_same_preview(central, words, status, said):
+def test_preview_computed_by_northd_equals_the_one_computed_by_nbctl(central, words, status, said):
     (central.folder / "gate").write_text("must web db tcp/5432\n")
     before = central.sh("ovn-nbctl --wait=sb sync && ovn-sbctl lflow-list").stdout
     (forked, compiled), (own, compiled_own) = previewed(central, words, True), previewed(central, words, False)
@@ -149,7 +149,7 @@ def test_northd_and_the_command_give_the_same_preview(central, words, status, sa
     assert central.sh("ovn-nbctl --wait=sb sync && ovn-sbctl lflow-list").stdout == before
 
 
-def test_northd_previews_against_the_rows_that_the_command_has_read(central):
+def test_preview_by_northd_uses_the_rows_that_nbctl_read_and_not_its_own_replica(central):
     # This server's rows differ from ovn-northd's, as they do when ovn-northd lags behind.
     central.sh("ovn-nbctl --wait=sb acl-add db to-lport 9 udp drop && cp ovnnb_db.db earlier.db")
     central.sh("ovn-nbctl --wait=sb acl-del db -- acl-add db to-lport 9 tcp drop")
@@ -176,7 +176,7 @@ def test_northd_declines_previews_for_other_releases_and_databases(central):
     assert done.returncode == 1 and done.stderr.startswith("ovn-nbctl: wrong:1: ") and done.stderr.count("\n") == 1
 
 
-def test_other_commands_do_not_import_northd(central):
+def test_nbctl_without_preview_imports_neither_northd_nor_the_reachability_analysis(central):
     loaded = central.sh(f"{sys.executable} -X importtime -m pyovn.programs.ovn_nbctl lr-route-list r1")
     assert "0.0.0.0/0" in loaded.stdout and not any(word in loaded.stderr for word in (".why", ".reach", ".northd"))
 
@@ -192,7 +192,7 @@ def test_hung_open_vswitch_database_does_not_block_the_answer(central):
     assert done.returncode == 1 and "switch does not answer" in done.stderr
 
 
-def test_the_doctor_reads_from_the_member_of_a_cluster_that_answers(central):
+def test_doctor_reads_from_the_cluster_member_that_responds(central):
     with socket.socket(socket.AF_UNIX) as hung:
         hung.bind(str(central.folder / "hung.sock"))
         hung.listen()

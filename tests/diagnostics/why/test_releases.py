@@ -50,7 +50,7 @@ def oldest(tmp_path_factory):
         ("web3 db2 tcp/5432", "ACL to-lport 1001 of port group sg drops it"), ("web2@10.0.1.9 web3", "port_security of web2"),
     ],
 )  # fmt: skip
-def test_flows_of_the_oldest_release_are_understood(oldest, question, said):
+def test_why_analyzes_the_logical_flows_of_the_oldest_supported_ovn_release(oldest, question, said):
     assert answer(*oldest, *question.split()).sentence.startswith(said)
 
 
@@ -73,7 +73,7 @@ def torn(data):
     [(gzip.compress, ""), (torn, "was cut short"), (lambda data: gzip.compress(data)[:-4], "compressed data is cut short")],
     ids=["gzipped", "torn", "gzipped and cut"],
 )
-def test_every_command_reads_database_files(tmp_path, capsys, damage, warning):
+def test_every_diagnostic_command_reads_database_files(tmp_path, capsys, damage, warning):
     northbound, southbound = unpacked(DATA / "22.03.tar.xz", tmp_path)
     for path in (northbound, southbound):
         path.write_bytes(damage(path.read_bytes()))

@@ -30,7 +30,7 @@ def connects(net, vm, address):
     ],
     ids=["default_acl_drop", "policy", "highest priority", "stateless switch"],
 )
-def test_fix_opens_only_one_port_for_one_pair(net, mistake):
+def test_suggested_fix_allows_only_the_requested_l4_port_between_the_two_vms(net, mistake):
     type_in(net, mistake)
     found = asked(net, "vm1 vm2 tcp/80")
     assert found["effect"].startswith("the traffic passes in a test copy of the network") and not connects(net, "vm1", "10.0.2.2")
@@ -39,7 +39,7 @@ def test_fix_opens_only_one_port_for_one_pair(net, mistake):
     assert found["opens"] == found["closes"] == []
 
 
-def test_preview_shows_the_gain_for_spoofing_senders(net):
+def test_preview_of_a_fix_lists_the_traffic_that_it_opens_to_spoofing_senders(net):
     type_in(net, "acl-add db to-lport 5 ip drop")
     assert any("vm3" in line and "from 10.0.1.2" in line for line in asked(net, "--preview vm1 vm2 tcp/80")["opens"])
 
@@ -56,14 +56,14 @@ def test_broad_fix_lists_all_traffic_that_it_allows(net):
     assert "dnat_and_snat" in output and "→ 172.16.0.2  all" in output.partition("  opens:")[2]
 
 
-def test_fix_is_verified_only_on_request_in_a_large_network(net, ordinary_only, monkeypatch):
+def test_in_a_large_network_the_suggested_fix_is_verified_only_with_the_preview_option(net, ordinary_only, monkeypatch):
     monkeypatch.setitem(replies.SMALL, "Port_Binding", 3)
     type_in(net, "lsp-set-enabled vm2 disabled")
     assert "effect:  not tested" in net.sh("node1", "pyovn why vm1 vm2").out
     assert "effect:  the traffic passes in a test copy" in net.sh("node1", "pyovn why --preview vm1 vm2").out
 
 
-def test_neutron_security_groups_are_named(net):
+def test_why_names_the_neutron_security_groups_and_port_responsible_for_a_drop(net):
     type_in(net, "pg-add neutron_pg_drop vm2 -- acl-add neutron_pg_drop to-lport 1001 'outport == @neutron_pg_drop && ip' drop")
     type_in(net, """set Logical_Switch_Port vm2 'external_ids:"neutron:security_group_ids"="sg1 sg2"'""")
     fact, command = asked(net, "--no-preview vm1 vm2 tcp/22")["owner"]
@@ -77,7 +77,7 @@ def test_neutron_security_groups_are_named(net):
     ("kind", "name", "said"),
     [("NetpolNamespace", "shop", "NetworkPolicies of the namespace shop"), ("AdminNetworkPolicy", "closed", "AdminNetworkPolicy closed;")],
 )
-def test_kubernetes_objects_are_named(net, kind, name, said):
+def test_why_names_the_kubernetes_policy_responsible_for_a_drop(net, kind, name, said):
     ids = f"external_ids:k8s.ovn.org/owner-type={kind} external_ids:k8s.ovn.org/name={name}"
     type_in(net, f"--id=@a create ACL direction=to-lport match=ip action=drop {ids} -- add Logical_Switch db acls @a")
     type_in(net, "set Logical_Switch_Port vm2 external_ids:namespace=shop external_ids:pod=true")

@@ -44,7 +44,7 @@ WORKING = {
 
 
 @pytest.mark.parametrize(("commands", "question", "proof"), WORKING.values(), ids=WORKING)
-def test_working_traffic_gets_a_yes(net, commands, question, proof):
+def test_working_traffic_in_an_unusual_configuration_is_reported_as_passing(net, commands, question, proof):
     type_in(net, commands)
     assert net.must("node1", f"pyovn why {question} && echo must {question} | pyovn check -").startswith("yes: ")
     assert works(net, proof)
@@ -62,7 +62,7 @@ def test_working_traffic_gets_a_yes(net, commands, question, proof):
         (f"{PROVIDERS} -- set Logical_Switch_Port db-physical tag_request=6 -- lsp-del web-r1", "vm1 vm2", 2, "unknown: it leaves by"),
     ],
 )
-def test_verdict_states_its_assumptions(net, commands, question, status, said):
+def test_why_states_the_assumptions_of_its_verdict(net, commands, question, status, said):
     type_in(net, commands)
     outcome = net.sh("node1", f"pyovn why {question}")
     assert outcome.status == status and said in outcome.out, outcome
@@ -75,7 +75,7 @@ def test_verdict_states_its_assumptions(net, commands, question, status, said):
         "lr-nat-add r1 snat 172.17.0.1 10.0.1.0/24",
     ],
 )  # fmt: skip
-def test_row_is_found_despite_a_stale_stage_hint(net, commands):
+def test_responsible_northbound_row_is_found_despite_a_stale_stage_hint(net, commands):
     type_in(net, commands)
     northbound, southbound = (server.fetch for server in servers(net))
 
@@ -107,12 +107,12 @@ OTHER_TENANT = "ls-add blue -- lsp-add blue twin -- lsp-set-addresses twin '02:0
         ("lsp-set-port-security vm2 '02:00:00:00:02:02 10.0.2.2'", "vm1 vm2@10.0.2.50", "no: port_security of vm2"),
     ],
 )  # fmt: skip
-def test_answer_names_the_relevant_rows(net, commands, question, said):
+def test_why_output_names_the_rows_that_determine_the_path(net, commands, question, said):
     type_in(net, commands)
     assert said in net.sh("node1", f"pyovn why {question}").out
 
 
-def test_drop_after_an_untracked_reply_is_unknown_on_the_userspace_datapath(net):
+def test_verdict_for_an_untracked_reply_is_unknown_on_the_userspace_datapath(net):
     """Linux finds a client's ACK invalid if it has not seen the SYN-ACK, but the conntrack of upstream's userspace datapath accepts it."""
     type_in(net, "acl-add db to-lport 1 tcp allow-related -- acl-add db from-lport 1 tcp allow-stateless")
     outcome = net.sh("node1", "pyovn why vm1 vm2 tcp/80")

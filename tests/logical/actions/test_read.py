@@ -51,6 +51,6 @@ def test_recirculating_actions_are_refused_in_the_last_table(keyword: str) -> No
 
 
 @pytest.mark.parametrize(("text", "pipeline_end"), [("next(34);", 34), ("next(pipeline=egress, table=16);", 16)])
-def test_next_cannot_pass_the_last_table(text: str, pipeline_end: int) -> None:
+def test_next_action_cannot_advance_beyond_the_last_table(text: str, pipeline_end: int) -> None:
     with pytest.raises(LogicalError, match=f'"next" action cannot advance beyond table {pipeline_end}.'):
         parse_actions(text)

@@ -25,7 +25,7 @@ def encoded(text: str) -> Actions:
 
 
 @pytest.mark.parametrize("text", TEXTS, ids=[text[:60] for text in TEXTS])
-def test_statements_encode_like_the_whole_action_list(text: str) -> None:
+def test_encoding_statement_by_statement_equals_encoding_the_whole_action_list(text: str) -> None:
     try:
         whole = parse_actions(text, ActionContext(Pipeline.INGRESS, TABLE))
     except LogicalError as error:
@@ -41,7 +41,7 @@ def test_statements_encode_like_the_whole_action_list(text: str) -> None:
         assert encoded(text) == tuple(encode_all(whole.actions, environment(Numbers())))
 
 
-def test_port_names_are_resolved_for_each_use() -> None:
+def test_cached_statements_resolve_port_names_again_on_each_encoding() -> None:
     statements = read_statements('outport = "lsp1"; output;', Pipeline.INGRESS, TABLE)
     loads = [encode_statements(statements, Pipeline.INGRESS, TABLE, {"lsp1": key}.get, lambda: environment(Numbers()))[0] for key in (5, 6)]
     assert loads[0] != loads[1]
