@@ -117,7 +117,7 @@ SAMPLED = (
     "tests/lab/test_stateful_acls.py::test_connection_ends_when_an_acl",
     "tests/northd/test_shadowed.py::test_shadowed_drop_is_reported",
     "tests/openflow/test_faults.py::test_undefined_enum_values_raise",
-    "tests/vswitch/test_faults.py::test_megaflow_of_one_packet",
+    "tests/vswitch/test_faults.py::test_cached_megaflows_give_the",
 )
 """The prefixes of test functions with several slow cases. `make test` runs one case in `SAMPLE_STEP`, and `make test-long` the others."""
 SAMPLE_STEP = 4

@@ -35,7 +35,7 @@ def test_ctl_command_line_is_parsed_into_commands_options_and_arguments(
     assert parsed(line) == calls
 
 
-def test_global_options_are_parsed() -> None:
+def test_global_ctl_options_are_parsed() -> None:
     line = "--db=unix:x -t5 --wait=sb --no-leader-only --form=csv -d bare --oneline -p key sync"
     options, _ = parse(nbctl.PROGRAM, line.split())
     assert (options.database, options.timeout_s, options.wait, options.leader_only) == ("unix:x", 5, "sb", False)

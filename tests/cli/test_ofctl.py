@@ -191,7 +191,7 @@ def test_groups_and_meters_are_added_and_deleted() -> None:
     assert "meter=" not in ofctl("dump-meters", "br0")
 
 
-def test_ports_are_shown_and_changed() -> None:
+def test_mod_port_changes_the_port_config_that_dump_ports_desc_shows() -> None:
     ofctl = OfctlRunner()
     ofctl("mod-port", "br0", "p1", "no-flood")
     shown = ofctl("dump-ports-desc", "br0", "p1").splitlines()

@@ -167,7 +167,7 @@ def test_restore_accepts_the_database_file_of_a_running_server(place):
     assert (shown(place, "restore", text=file), shown(place, "dump")) == ("", before)
 
 
-def test_invalid_backup_changes_nothing(place):
+def test_restore_of_an_invalid_backup_leaves_the_database_unchanged(place):
     backup, before = place.run("ovsdb-client", "backup").stdout, place.run("ovsdb-client", "dump").stdout
     schema = backup[: backup.rindex("OVSDB JSON")]
     other = place.run("ovsdb-client", "backup", "_Server").stdout
@@ -196,7 +196,7 @@ def test_wait_command_retries_until_the_server_listens(place):
         waiting.kill()
 
 
-def test_replay_reproduces_a_client_run(place: Place, tmp_path: Path) -> None:
+def test_replay_option_reproduces_the_output_of_a_recorded_ovsdb_client_run(place: Place, tmp_path: Path) -> None:
     words = ["monitor", f"unix:{place.folder}/db.sock", NB, "Logical_Switch", "name"]
     with running(place, f"--record={tmp_path}", *words) as output:
         recorded = "".join(output.readline() for _ in range(3))

@@ -41,7 +41,7 @@ def test_standalone_bridge_is_made_secure_and_gets_all_flows_again(mode):
     assert len(host.switch.heard) > message_count + len(host.switch.rules)
 
 
-def test_existing_bridge_is_made_secure():
+def test_existing_integration_bridge_gets_fail_mode_secure():
     host = Host()
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     columns = {"name": "br-int", "datapath_type": "netdev", "ports": (Named("p"),)}

@@ -139,6 +139,6 @@ def test_exit_removes_the_chassis_unless_restart_is_given() -> None:
     assert host.agent.left
 
 
-def test_too_many_arguments_are_refused() -> None:
+def test_management_command_with_too_many_arguments_is_refused() -> None:
     with pytest.raises(CommandError):
         asked(running(), []).call("connection-status", ["now"])

@@ -41,7 +41,7 @@ def test_chassis_name_on_the_command_line_takes_precedence() -> None:
     assert chassis_name(host({})) is None
 
 
-def test_per_chassis_setting_takes_precedence() -> None:
+def test_setting_with_a_chassis_name_suffix_overrides_the_plain_setting() -> None:
     db = host({"system-id": "a", "ovn-bridge": "br0", "ovn-bridge-a": "br1"})
     assert setting(db, "ovn-bridge") == "br1"
     assert bridge_name(host({"system-id": "b", "ovn-bridge-a": "br1"})) == "br-int"

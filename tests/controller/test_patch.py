@@ -48,7 +48,7 @@ def test_unused_or_unmapped_network_gets_no_patch_ports() -> None:
 
 
 @pytest.mark.parametrize("mark", ["ovn-localnet-port", "ovn-logical-patch-port"])
-def test_unwanted_patch_port_is_deleted(mark: str) -> None:
+def test_patch_port_without_a_matching_localnet_port_is_deleted(mark: str) -> None:
     db = network()
     feed(db, vswitch.Port, uuid(0x70), name="patch-ln-to-br-int", external_ids={mark: "ln"})
     feed(db, vswitch.Bridge, OUTER, name="br-ex", ports=(uuid(0x70),))

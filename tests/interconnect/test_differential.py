@@ -18,6 +18,6 @@ LINES = 12
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1000, 1000 + SEEDS))
 @pytest.mark.reference
-def test_random_commands_agree_with_upstream(seed: int) -> None:
+def test_databases_match_those_of_upstream_ovn_ic_after_random_commands(seed: int) -> None:
     random = Random(seed)
     assert list(differences([*START, *(random_line(random) for _ in range(LINES))])) == []

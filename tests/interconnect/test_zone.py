@@ -60,7 +60,7 @@ def test_probe_interval_is_read_from_the_ic_probe_interval_option() -> None:
     assert probe_interval(zones.zones["az1"].ic.db, nb.NBGlobal) == ""
 
 
-def test_restarted_daemon_writes_nothing() -> None:
+def test_restarted_ovn_ic_writes_nothing() -> None:
     zones = Zones("az1", "az2")
     zones.run(*chassis("gw1", "az1", "192.0.2.1"), "az1: ovn-ic-nbctl ts-add ts1 -- tr-add tr1")
     another = zones.zones["az1"].another(zones)

@@ -137,7 +137,7 @@ On node2:
         ("a (b) [c]", "a (b) [c]\n", True),
     ],
 )
-def test_output_comparison_for_lab_pages_tolerates_only_reordering_and_wildcards(expected: str, printed: str, same: bool) -> None:
+def test_output_comparison_for_lab_pages_ignores_only_line_order_uuids_and_wildcards(expected: str, printed: str, same: bool) -> None:
     assert matches(tuple(expected.splitlines()), printed) is same
 
 

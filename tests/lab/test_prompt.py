@@ -60,7 +60,7 @@ def test_prompt_commands_stop_hosts_and_inject_packet_loss_on_cables(prompt):
     assert prompt.run("links db2 loss=200%").err.startswith("loss=200%: not a valid cable setting; use loss=5%")
 
 
-def test_tab_completes_commands(prompt):
+def test_tab_completes_vm_names_commands_and_arguments(prompt):
     assert prompt.complete("vm") == ["vm1", "vm2"]
     assert prompt.complete("vm1 pi") == ["ping"]
     assert prompt.complete("vm1 ping d") == ["db1", "db2"]

@@ -25,7 +25,7 @@ def two_machines() -> Network:
     return net
 
 
-def test_acl_logs_each_packet(caplog: pytest.LogCaptureFixture) -> None:
+def test_acl_with_log_enabled_logs_each_matching_packet(caplog: pytest.LogCaptureFixture) -> None:
     net = two_machines()
     match = "'outport == \"p2\" && icmp4'"
     net.must("node1", f"ovn-nbctl --wait=hv --log --name=no-ping --severity=alert acl-add net0 to-lport 1000 {match} drop")

@@ -11,7 +11,7 @@ from tests.logical.recorded import parametrize
 
 
 @parametrize("lexer.txt")
-def test_tokens_equal_the_recording(text: str, expected: list[str]) -> None:
+def test_lexer_output_equals_the_recording(text: str, expected: list[str]) -> None:
     assert [" ".join(format_token(token) for token in tokenize(text)[:-1])] == expected
 
 

@@ -9,7 +9,7 @@ from pyovn.schemas.nb import LoadBalancer, LogicalSwitch
 from tests.northd.compiled import engine, port, router, switch
 
 
-def test_every_generator_has_a_docstring() -> None:
+def test_every_logical_flow_generator_has_a_docstring() -> None:
     for generator in (*SWITCHING, *FILTERING, *SWITCH, *SWITCH_PORT, *ROUTING, *ROUTER, *ROUTER_PORT):
         assert generator.__doc__
 

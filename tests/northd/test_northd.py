@@ -58,7 +58,7 @@ def test_identical_flows_of_two_switches_share_rows_through_a_datapath_group() -
     assert {row.logical_dp_group for row in rows} == {None, group.uuid}
 
 
-def test_deleted_rows_leave_no_southbound_rows() -> None:
+def test_deleting_switches_and_routers_removes_their_southbound_rows() -> None:
     pair = Pair()
     pair.load(NETWORK)
     pair.say(Delete(nb.LogicalSwitch, by_uuid("sw")), Delete(nb.LogicalRouter, by_uuid("lr")))
@@ -76,7 +76,7 @@ def test_mac_bindings_are_deleted_with_their_port() -> None:
     assert not pair.southbound(sb.MACBinding)
 
 
-def test_row_changed_by_another_client_is_repaired() -> None:
+def test_southbound_row_changed_by_another_client_is_repaired() -> None:
     pair = Pair()
     pair.load(NETWORK)
     before = dump_of(pair.sb_database)
@@ -155,7 +155,7 @@ def test_nothing_is_written_without_a_connection_to_the_northbound_database() ->
     assert pair.southbound(sb.MulticastGroup)
 
 
-def test_southbound_remotes_survive_an_empty_northbound_database() -> None:
+def test_southbound_connection_rows_survive_the_deletion_of_nb_global() -> None:
     pair = Pair()
     pair.load(NETWORK)
     pair.hear(Insert(sb.Connection, {"target": "ptcp:6642"}, uuid="remote"), Update(sb.SBGlobal, [], {"connections": ("remote",)}))

@@ -17,7 +17,7 @@ from pyovn.northd.port_mappings import Mapping, parse_mapping
         (":10.0.0.8", Mapping("", "10.0.0.8", "")),
     ],
 )
-def test_mappings_are_parsed(text: str, expected: Mapping) -> None:
+def test_ip_port_mappings_are_parsed(text: str, expected: Mapping) -> None:
     assert parse_mapping(text) == expected
 
 
@@ -32,12 +32,12 @@ def test_mappings_are_parsed(text: str, expected: Mapping) -> None:
         ("vm:[fd00::8", "Malformed IPv6 address"),
     ],
 )
-def test_invalid_mappings_are_refused(text: str, reason: str) -> None:
+def test_invalid_ip_port_mappings_are_refused(text: str, reason: str) -> None:
     with pytest.raises(ValueError, match=reason):
         parse_mapping(text)
 
 
-def test_mapping_without_a_health_check_needs_no_source() -> None:
+def test_ip_port_mapping_without_a_health_check_needs_no_source_address() -> None:
     assert parse_mapping("vm", needs_source=False) == Mapping("vm", "", "")
     with pytest.raises(ValueError, match="Empty port name"):
         parse_mapping("", needs_source=False)

@@ -86,19 +86,19 @@ LEASE = {"server_id": "10.0.0.1", "server_mac": "00:00:00:00:00:01", "lease_time
         ([DHCPOptions("v4", cidr="10.0.0.0/24"), *switch(port("vm", dhcpv4_options="v4"))], "10.0.0.0/24", "lacks server_id, server_mac"),
     ],
 )
-def test_problem_names_the_row_and_the_mistake(rows: Iterable[Table], row: str, fact: str) -> None:
+def test_invalid_northbound_row_is_reported_with_its_name_the_error_and_a_fix(rows: Iterable[Table], row: str, fact: str) -> None:
     (problem,) = engine(rows).items(PROBLEMS)
     assert problem.row == row and fact in problem.fact
     assert can_be_typed(problem.remedy)
 
 
-def test_policy_with_a_missing_port_is_shown_but_not_logged():
+def test_policy_that_names_a_missing_port_is_listed_as_a_problem_but_not_logged():
     db = engine([LogicalRouterPolicy("p", match='inport == "later"', action="drop")])
     assert not db.items(PROBLEMS)
     assert [problem.fact for problem in db.items(SHOWN)] == ['match "inport == "later"" names the port "later", which does not exist']
 
 
-def test_valid_rows_have_no_problems() -> None:
+def test_valid_northbound_rows_are_not_reported_as_problems() -> None:
     # A floating IP without `external_mac` is valid: the gateway chassis translates it.
     assert not engine(at_a_gateway_port(distributed(external_mac=None))).items(PROBLEMS)
     # A switch port of type `router` may exist before its router port is created.
@@ -126,7 +126,7 @@ kind = st.sampled_from(["", "router", "localnet", "external", "virtual", "localp
 @settings(max_examples=60, deadline=None)
 @example([("", {"dynamic"}, {})], {"ipv6_prefix": "fd00::/64"}, {}, "", set())
 @given(st.lists(st.tuples(kind, st.sets(junk), options), max_size=4), options, options, junk, st.sets(junk))
-def test_random_rows_raise_no_exception(
+def test_random_northbound_rows_raise_no_exception(
     ports: list[tuple[str, set[str], dict[str, str]]], config: dict[str, str], router_options: dict[str, str], mac: str, networks: set[str]
 ) -> None:
     made = [port(f"p{number}", *words, type=type_, options=given_) for number, (type_, words, given_) in enumerate(ports)]

@@ -110,7 +110,7 @@ def test_recompute_retries_refused_rows():
     assert pair.southbound(sb.DNS) and not pair.northd.left_out
 
 
-def test_refused_deletion_is_retried_when_a_reference_is_removed():
+def test_refused_deletion_is_retried_when_the_referring_row_is_removed():
     pair = Refusing(lambda change: change.table is sb.MACBinding and change.new is None)
     red, blue = sorted(pair.southbound(sb.DatapathBinding), key=lambda row: row.nb_uuid)
     pair.hear(Insert(sb.MACBinding, {"logical_port": "gone", "datapath": blue.uuid}, uuid=NEW))
@@ -162,7 +162,7 @@ def test_nothing_is_written_if_a_switch_cannot_fail_closed():
     pair.relent()
 
 
-def test_an_error_that_names_no_row_holds_back_the_whole_transaction():
+def test_database_error_that_names_no_row_blocks_the_whole_transaction():
     pair = Refusing(of(sb.DNS), "no reason")
     pair.say(*NEW_RECORD, *new_port(BLUE))
     assert pair.northd.left_out == ["southbound database: everything is left out: constraint violation: no reason"]
@@ -189,7 +189,7 @@ def test_table_with_many_refused_rows_is_left_out_entirely(monkeypatch):
     assert (len(pair.northd.left_out), pair.refusals, pair.ports()) == (50, faults.MIN_FAULTS + 1, {"vm", "new"})
 
 
-def test_refused_northbound_column_holds_back_sb_cfg_but_no_southbound_row():
+def test_refused_northbound_write_delays_sb_cfg_but_blocks_no_southbound_row():
     pair = Refusing(lambda change: getattr(change.new, "dynamic_addresses", None))
     pair.say(*new_port(RED, "dynamic"), NEXT_CFG)
     (line,) = pair.northd.left_out
@@ -200,7 +200,7 @@ def test_refused_northbound_column_holds_back_sb_cfg_but_no_southbound_row():
 
 
 @pytest.mark.parametrize(("results", "culprit"), [([Result(uuid="a")], "b"), ([Result(count=2)], "c")], ids=["a server", "this process"])
-def test_failed_operation_is_identified_by_the_number_of_results(results, culprit):
+def test_failed_operation_of_a_transaction_is_identified_from_the_number_of_results(results, culprit):
     sent = [InsertRows(sb.ACLID, [("a", (1,)), ("b", (2,))]), Delete(sb.DNS, by_uuid("c"))]
     fault = faults.blame(sent, Pending(True, results, OvsdbError("unknown table")), faults.by_subject(sent), [], Pair().sb)
     assert [subject.uuid for subject in fault.operations] == [culprit]
@@ -214,7 +214,7 @@ def test_refused_problem_report_causes_no_retry_loop():
     assert (len(pair.northd.left_out), pair.refusals, pair.northd.due()) == (2, refusals, float("inf"))
 
 
-def test_a_transaction_without_effect_is_not_repeated_at_once(monkeypatch):
+def test_accepted_transaction_that_changed_nothing_is_retried_only_after_a_delay(monkeypatch):
     pair = Refusing(lambda change: False)
     monkeypatch.setattr(pair.northd.sb, "transact", lambda operations: Pending(done=True))
     pair.say(*NEW_RECORD)

@@ -28,7 +28,7 @@ def connects(net: Network) -> bool:
 
 
 @pytest.mark.parametrize("way", ["bridged", "overlay"])
-def test_dropped_replies_are_reported_with_a_command_that_restores_them(way):
+def test_vlan_switch_that_drops_load_balancer_replies_is_reported_with_a_working_fix(way):
     net = balanced_vlan(f"lrp-set-redirect-type r1-up {way}")
     assert not connects(net)
     lines = net.must("node1", "ovn-nbctl problems").splitlines()
@@ -48,7 +48,7 @@ def test_dropped_replies_are_reported_with_a_command_that_restores_them(way):
         "set Logical_Switch net other_config:enable-stateless-acl-with-lb=true",
     ],
 )
-def test_working_switch_is_not_reported(change):
+def test_vlan_switch_that_passes_load_balancer_replies_is_not_reported(change):
     net = balanced_vlan(change)
     assert connects(net)
     assert FACT not in net.must("node1", "ovn-nbctl problems")

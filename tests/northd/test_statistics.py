@@ -58,7 +58,7 @@ def test_engine_node_counts_a_compute_only_for_changes_that_affect_it(
     assert [numbers(statistics, node) for node in idle] == [("0", "0")] * len(idle)
 
 
-def test_learned_route_counts_only_in_the_engine_nodes_for_routes_and_flows() -> None:
+def test_learned_route_increments_only_the_counters_of_the_route_and_flow_engine_nodes() -> None:
     pair, statistics = counting()
     options = {"dynamic-routing": "true", "dynamic-routing-redistribute": "connected"}
     pair.load([nb.NBGlobal("global"), *router(router_port("lrp", "00:00:00:00:00:01", "10.0.0.1/24"), options=options)])
@@ -91,7 +91,7 @@ def test_show_stats_reports_the_runs_of_a_single_query() -> None:
     assert "Node: contents.switch_port_flows\n" in statistics.show([])
 
 
-def test_statistics_are_formatted() -> None:
+def test_show_stats_prints_the_recompute_compute_and_cancel_counters_of_a_node() -> None:
     _, statistics = counting()
     shown = ["Node:", "lr_nat", "-", "recompute:", "1", "-", "compute:", "0", "-", "cancel:", "0"]
     assert statistics.show(["lr_nat"]).split() == shown

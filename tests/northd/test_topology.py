@@ -22,13 +22,13 @@ def addresses(name: str) -> list[str]:
     return [str(lives) for lives in found.addresses]
 
 
-def test_addresses_are_resolved() -> None:
+def test_static_dynamic_and_router_addresses_of_switch_ports_are_resolved() -> None:
     assert addresses("vm") == [f"{MAC} 10.0.0.2"]
     assert addresses("given") == [f"{MAC} 10.0.0.9"]
     assert addresses("sw-lr") == ["00:00:00:00:ff:01 10.0.0.1 fe80::200:ff:fe00:ff01"]
 
 
-def test_peer_ports_are_linked() -> None:
+def test_switch_port_and_router_port_are_linked_as_peers() -> None:
     db = engine(ROWS)  # type: ignore[arg-type]
     side, other = topology.switch_port(db, "sw-lr"), topology.router_port(db, "lr-sw")
     assert side is not None and other is not None

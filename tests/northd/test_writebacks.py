@@ -48,7 +48,7 @@ def test_hv_cfg_is_that_of_the_slowest_chassis() -> None:
     assert pair.northbound(nb.NBGlobal)[0].hv_cfg_timestamp == 2000
 
 
-def test_timestamps_use_the_wall_clock() -> None:
+def test_sb_cfg_timestamp_uses_the_wall_clock() -> None:
     pair = Pair()
     pair.northd.epoch_s = 1_000_000.0
     pair.load([nb.NBGlobal("global")])
@@ -56,7 +56,7 @@ def test_timestamps_use_the_wall_clock() -> None:
     assert pair.northbound(nb.NBGlobal)[0].sb_cfg_timestamp == 1_000_002_500
 
 
-def test_user_options_are_kept() -> None:
+def test_northd_keeps_user_set_keys_in_nb_global_options() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global", options={"mac_prefix": "0a:00:00", "mine": "yes"})])
     options = pair.northbound(nb.NBGlobal)[0].options
@@ -92,7 +92,7 @@ def tags(pair: Pair) -> dict[str, int | None]:
     return {row.name: row.tag for row in pair.northbound(nb.LogicalSwitchPort)}
 
 
-def test_a_requested_tag_displaces_an_assigned_one() -> None:
+def test_requested_vlan_tag_displaces_an_automatically_assigned_one() -> None:
     pair = containers(a=0, b=0, c=9)
     pair.say(Update(nb.LogicalSwitchPort, by_uuid("c"), {"tag_request": 1}))
     assert tags(pair) == {"a": 3, "b": 2, "c": 1}

@@ -26,7 +26,7 @@ def test_actions_round_trip(actions: Actions, version: int) -> None:
 
 @settings(max_examples=150)
 @given(ACTIONS, st.sampled_from(VERSIONS), st.data())
-def test_garbage_raises_only_openflow_errors(actions: Actions, version: int, data: st.DataObject) -> None:
+def test_corrupted_action_bytes_raise_only_openflow_errors(actions: Actions, version: int, data: st.DataObject) -> None:
     encoded = bytearray(encode_actions(actions, version))
     if encoded:
         encoded[data.draw(st.integers(0, len(encoded) - 1))] = data.draw(st.integers(0, 255))

@@ -120,7 +120,7 @@ def test_unknown_message_is_answered_with_an_error() -> None:
     assert decode(answer) == (OF15, 42, m.Error(1, 1, request))
 
 
-def test_errors_quote_the_request() -> None:
+def test_error_message_quotes_the_failed_request() -> None:
     switch, controller = session((OF15,), (OF15,))
     controller.channel.send(m.BarrierRequest(), 7)
     pump(switch, controller)
@@ -149,7 +149,7 @@ def test_packet_ins_use_the_requested_format() -> None:
     assert decode(data)[2] == packet
 
 
-def test_local_channel_connects_both_ends() -> None:
+def test_in_process_channel_delivers_messages_until_it_is_closed_and_can_be_rejoined() -> None:
     one, other = channel_pair()
     xid = one.send(m.BarrierRequest())
     assert other.take() == [(xid, m.BarrierRequest())]

@@ -19,6 +19,6 @@ from pyovn.openflow.text.flush_text import parse_flush
         ("ct_nw_src=10.0.0.1 ct_ipv6_src=::1", "different protocols"),
     ],
 )
-def test_wrong_arguments_are_refused(words: str, error: str) -> None:
+def test_invalid_ct_flush_arguments_are_refused(words: str, error: str) -> None:
     with pytest.raises(ValueError, match=error):
         parse_flush(words.split())

@@ -26,7 +26,7 @@ SAME = [
 
 
 @pytest.mark.parametrize(("one", "other"), SAME)
-def test_equivalent_spellings_give_equal_matches(one: str, other: str) -> None:
+def test_equivalent_match_texts_give_equal_matches(one: str, other: str) -> None:
     assert parse_match(one) == parse_match(other)
     assert hash(parse_match(one)) == hash(parse_match(other))
 
@@ -75,11 +75,11 @@ NEEDS = [
 
 
 @pytest.mark.parametrize(("text", "need", "met"), NEEDS)
-def test_prerequisites_are_checked(text: str, need: Need, met: bool) -> None:
+def test_match_is_checked_against_field_prerequisites(text: str, need: Need, met: bool) -> None:
     assert meets(parse_match(text), need) is met
 
 
-def test_later_fields_replace_earlier_ones() -> None:
+def test_with_fields_overwrites_only_the_masked_bits_of_a_field() -> None:
     assert Match.of({"reg0": 5}).with_fields({"reg0": (0, 1)}) == Match.of({"reg0": 4})
     assert Match.of({}) == ANY
     assert not ANY

@@ -74,7 +74,7 @@ FRAMES = [  # (frame, the text that `ovs-ofctl parse-packet` prints for it)
 
 
 @pytest.mark.parametrize(("frame", "text"), FRAMES)
-def test_frames_print_as_flows(frame: str, text: str) -> None:
+def test_parsed_frame_prints_in_flow_syntax(frame: str, text: str) -> None:
     assert format_flow(parse_flow(bytes.fromhex(frame), vlan_limit=2)) == text
 
 

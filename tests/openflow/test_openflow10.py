@@ -82,6 +82,6 @@ def test_flow_stats_reply_without_nicira_extensions_uses_the_fixed_match() -> No
 @pytest.mark.parametrize("fault", [
     Fault.OFPBMC_BAD_PREREQ, Fault.OFPBAC_BAD_SET_ARGUMENT, Fault.OFPGMFC_UNKNOWN_GROUP, Fault.OFPFMFC_OVERLAP,
 ])  # fmt: skip
-def test_errors_round_trip(fault: Fault) -> None:
+def test_error_codes_round_trip_in_openflow_1_0(fault: Fault) -> None:
     kind, code, experimenter = fault.value
     assert decode(encode(Error(kind, code, b"", experimenter), 1, 1))[2] == Error(kind, code, b"", experimenter)

@@ -16,12 +16,12 @@ from tests.openflow.samples import PLAIN, matches
 
 @settings(max_examples=200)
 @given(matches(), st.booleans())
-def test_fields_round_trip(match: Match, oxm: bool) -> None:
+def test_nxm_and_oxm_match_fields_round_trip(match: Match, oxm: bool) -> None:
     assert decode_fields(encode_fields(match, oxm=oxm)) == match
 
 
 @given(matches(), st.data())
-def test_garbage_raises_only_openflow_errors(match: Match, data: st.DataObject) -> None:
+def test_corrupted_oxm_bytes_raise_only_openflow_errors(match: Match, data: st.DataObject) -> None:
     encoded = bytearray(encode_match(match))
     encoded[data.draw(st.integers(0, len(encoded) - 1))] = data.draw(st.integers(0, 255))
     try:
@@ -46,7 +46,7 @@ BYTES = [
 
 
 @pytest.mark.parametrize(("text", "oxm", "data"), BYTES)
-def test_fields_have_the_expected_bytes(text: str, oxm: bool, data: str) -> None:
+def test_match_fields_encode_to_the_expected_nxm_and_oxm_bytes(text: str, oxm: bool, data: str) -> None:
     assert encode_fields(parse_match(text), oxm=oxm).hex() == data
 
 
@@ -67,7 +67,7 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("data", "fault"), REFUSED)
-def test_invalid_fields_are_refused(data: str, fault: Fault) -> None:
+def test_invalid_oxm_fields_are_refused(data: str, fault: Fault) -> None:
     with pytest.raises(OpenFlowError) as caught:
         decode_fields(bytes.fromhex(data))
     assert caught.value.fault is fault

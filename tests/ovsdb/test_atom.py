@@ -107,7 +107,7 @@ def test_atoms_round_trip_through_text(kind: str, atom: Any, text: str) -> None:
     ("kind", "text", "atom"),
     [("boolean", "yes", True), ("boolean", "0", False), ("integer", "+7", 7), ("real", ".5", 0.5), ("string", "un quoted", "un quoted")],
 )
-def test_alternative_spellings_are_parsed(kind: str, text: str, atom: Any) -> None:
+def test_alternative_text_forms_of_atoms_are_parsed(kind: str, text: str, atom: Any) -> None:
     assert parse_atom(BaseType(kind), text) == atom
 
 

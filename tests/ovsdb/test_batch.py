@@ -69,7 +69,7 @@ FLAWS = [
 
 
 @pytest.mark.parametrize("flaw", FLAWS, ids=str)
-def test_batched_transaction_equals_single_operations(flaw):
+def test_batched_inserts_give_the_same_results_and_rows_as_single_operations(flaw):
     operations = [operation_to_json(each) for each in insertions()]
     operations[50] |= flaw
     operations.append({"op": "select", "table": "Datapath_Binding", "where": [], "columns": ["tunnel_key"]})
@@ -124,7 +124,7 @@ def test_replicas_get_bulk_inserts_and_the_inserting_client_reuses_its_own_value
     assert is_shared == case.endswith("update")
 
 
-def test_own_rows_are_omitted_only_for_the_requesting_session_and_one_transaction():
+def test_update_omits_inserted_values_only_for_the_session_that_asked_and_only_once():
     served = new_server(empty_database(sb))
     sender, other = Client(served, 1), Client(served, 2)
     for client in (sender, other):

@@ -7,7 +7,7 @@ from pyovn.ovsdb.row import replace
 from tests.ovsdb.sample import Room
 
 
-def test_changed_columns_are_listed() -> None:
+def test_changed_columns_lists_the_columns_in_which_two_rows_differ() -> None:
     old = Room("u", number=1, ports=(1, 2))
     new = replace(old, ports=(1,), label="x")
     assert changed_columns(Change(Room, "u", old, new)) == ("label", "ports")

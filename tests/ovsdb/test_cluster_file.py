@@ -39,7 +39,7 @@ def first(storage: MemoryStorage, made: World, transaction: Any) -> bytes:
     return storage.read("c")
 
 
-def test_new_cluster_file_holds_the_database() -> None:
+def test_new_cluster_file_header_has_the_server_id_address_and_initial_data() -> None:
     made, storage = world()
     header = read_header(first(storage, made, switch("a")), "c")
     assert header["name"] == nb.SCHEMA and header["local_address"] == "tcp:1.2.3.4:5"

@@ -33,7 +33,7 @@ def entry(term, index, eid="e"):
         ([{**entry(1, 2), "data": [1]}], "record 1 has an invalid member 'data'"),
     ],
 )
-def test_inconsistent_log_is_refused(records, problem):
+def test_inconsistent_raft_log_is_refused(records, problem):
     with pytest.raises(OvsdbError, match=f"a.db: {problem}"):
         ClusterLog(file_of("aaaa", *records), "a.db")
 

@@ -47,7 +47,7 @@ ROOM = Room(B, number=3, label=None, ports=(1, 2))
         (ROOM, ["ports", "excludes", ["set", [3, 4]]], True),
     ],
 )
-def test_conditions_are_evaluated(row: Any, json: Any, holds: bool) -> None:
+def test_where_conditions_are_evaluated_on_rows(row: Any, json: Any, holds: bool) -> None:
     assert conditions.test_of(type(row), condition_from_json(type(row), json))(row) is holds
 
 
@@ -91,6 +91,6 @@ def test_conditions_built_in_python_are_normalized_and_evaluated(condition: Cond
     assert conditions.test_of(House, settle_condition(House, condition, None))(HOUSE) is holds
 
 
-def test_unknown_column_is_refused() -> None:
+def test_condition_on_an_unknown_column_is_refused() -> None:
     with pytest.raises(OvsdbError, match="No column nme in table House"):
         settle_condition(House, Condition("nme", "==", 1), None)

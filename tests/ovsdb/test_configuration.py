@@ -57,7 +57,7 @@ def parse(given: Any) -> tuple[Configuration | None, list[str]]:
         return None, lines
 
 
-def test_all_settings_are_parsed() -> None:
+def test_configuration_file_with_all_settings_is_parsed() -> None:
     assert parse(COMPLEX) == (READ, [])
 
 
@@ -98,7 +98,7 @@ def test_error_messages_match_upstream(given: Any, lines: list[str]) -> None:
     assert parse(given) == (None, lines)
 
 
-def test_invalid_options_are_ignored() -> None:
+def test_invalid_json_rpc_option_is_logged_and_the_valid_ones_are_kept() -> None:
     given = database(service_model="relay", source={"unix:x": {"role": "r", "max-backoff": 5}})
     found, lines = parse(given)
     assert found is not None and found.databases["db"].source_options.max_backoff_ms == 5
@@ -108,7 +108,7 @@ def test_invalid_options_are_ignored() -> None:
     ]
 
 
-def test_command_line_values_are_parsed() -> None:
+def test_relay_operand_and_excluded_tables_arguments_are_parsed() -> None:
     assert relay_operand("relay:OVN:tcp:1.2.3.4:5") == ("OVN", DatabaseConfig("relay", "tcp:1.2.3.4:5"))
     assert relay_operand("nb.db") is None and relay_operand("relay:OVN") is None
     assert excluded_tables("a:x,a:y,b:z") == {"a": frozenset({"x", "y"}), "b": frozenset({"z"})}

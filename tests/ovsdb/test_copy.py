@@ -40,7 +40,7 @@ STEPS: list[tuple[str, Any, Any]] = [
 ]
 
 
-def test_each_update_format_is_applied() -> None:
+def test_each_monitor_update_format_is_applied_to_the_replica() -> None:
     copy = a_copy()
     for form, update, row in STEPS:
         before = copy.tables[SWITCH].rows.get(U)
@@ -49,7 +49,7 @@ def test_each_update_format_is_applied() -> None:
         assert [change.old for change in changes] == ([before] if before is not None or row is not None else [])
 
 
-def test_full_snapshot_reports_only_differences() -> None:
+def test_reloading_all_rows_reports_only_the_rows_that_differ() -> None:
     copy = a_copy()
     other = U[:-1] + "b"
     rows = {uuid: {"initial": {"name": name}} for uuid, name in ((U, "a"), (other, "b"))}
@@ -108,7 +108,7 @@ INITIAL_ROWS: list[tuple[str, dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize("table, columns", INITIAL_ROWS)
-def test_fast_initial_load_equals_the_generic_one(table: str, columns: dict[str, Any]) -> None:
+def test_initial_rows_loaded_from_raw_json_equal_those_loaded_from_decoded_json(table: str, columns: dict[str, Any]) -> None:
     updates = {table: {f"0000000{number}-0000-4000-8000-000000000000": {"initial": columns} for number in range(2)}}
     found = []
     for given in (updates, msgspec.Raw(msgspec.json.encode(updates))):
@@ -126,7 +126,7 @@ def test_fast_initial_load_equals_the_generic_one(table: str, columns: dict[str,
         {"external_ids": ["map", [["a", 5]]]}, {"external_ids": ["map", [["a"]]]}, {"external_ids": ["map", [["a", "b"], ["a", "c"]]]},
     ],
 )  # fmt: skip
-def test_invalid_value_is_refused(columns: dict[str, Any]) -> None:
+def test_monitor_update_with_an_invalid_column_value_is_refused(columns: dict[str, Any]) -> None:
     copy = Copy("OVN_Southbound", tables_of(sb), dict.fromkeys(tables_of(sb), EVERYTHING))
     updates = {"Logical_Flow": {"00000000-0000-4000-8000-000000000000": {"initial": columns}}}
     with pytest.raises(OvsdbError):

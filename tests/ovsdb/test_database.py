@@ -56,7 +56,7 @@ def test_commit_is_journaled_before_listeners_run() -> None:
     assert not calls
 
 
-def test_a_journal_that_fails_undoes_the_transaction() -> None:
+def test_journal_write_failure_rolls_back_the_transaction() -> None:
     database = sample_database()
     commits: list[Committed] = []
     database.listeners.append(commits.append)
@@ -98,7 +98,7 @@ def test_commits_made_by_a_listener_are_reported_to_all_listeners_in_order() -> 
         (0, 0, False, '"where" clause test failed'),
     ],
 )
-def test_wait_times_out_with_details(timeout_ms: int | None, elapsed_ms: float, waits: bool, details: str) -> None:
+def test_wait_operation_times_out_with_error_details(timeout_ms: int | None, elapsed_ms: float, waits: bool, details: str) -> None:
     database = sample_database()
     wait = Wait(House, [], ["name"], [{"name": "a"}], "==", timeout_ms)
     outcome = database.transact([Insert(House, {"name": "b"}), wait], elapsed_ms=elapsed_ms)
@@ -184,7 +184,7 @@ def operations(draw: st.DrawFn) -> dict[str, Any]:
 
 @settings(deadline=None, max_examples=150)
 @given(st.lists(st.lists(operations(), min_size=1, max_size=4), max_size=6))
-def test_random_transactions_keep_integrity(transactions: list[list[dict[str, Any]]]) -> None:
+def test_random_transactions_keep_referential_integrity(transactions: list[list[dict[str, Any]]]) -> None:
     database = sample_database()
     database.tables["House"].find("height", 0.0)
     for transaction in transactions:

@@ -178,7 +178,7 @@ def test_compaction_keeps_the_rows() -> None:
 
 
 @pytest.mark.parametrize("failure", ["fail_append", "fail_sync", "fail_replace"])
-def test_a_compaction_that_fails_leaves_the_file_in_use(failure: str) -> None:
+def test_database_file_stays_usable_after_a_failed_compaction(failure: str) -> None:
     world, storage = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE)
@@ -242,7 +242,7 @@ def test_truncated_compacted_file_is_refused_instead_of_loaded_as_empty():
 
 
 @pytest.mark.parametrize("work", ["compact", "convert", "create"])
-def test_file_that_cannot_be_written_is_removed(work):
+def test_partly_written_file_is_removed_when_compact_convert_or_create_fails(work):
     world, storage = new_world()
     file = open_file(world, "db")
     storage.fail_append = (10, OSError(errno.ENOSPC, "No space left on device"))

@@ -79,7 +79,7 @@ def test_class_name_is_the_table_name_without_underscores() -> None:
         (Type(BaseType("string"), BaseType("integer"), 1, None), {"": 0}),
     ],
 )
-def test_default_value_of_each_kind_of_column_type(type_: Type, default: Any) -> None:
+def test_each_column_type_has_the_expected_default_value(type_: Type, default: Any) -> None:
     assert default_of(type_) == default
 
 

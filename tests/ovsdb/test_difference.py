@@ -26,7 +26,7 @@ MAP = Type(BaseType("string"), BaseType("string"), 0, None)
         (MAP, {"c": "d", "e": "f"}, {"c": "x"}, {"c": "x", "e": "f"}),
     ],
 )
-def test_known_differences_are_computed_and_applied(type_: Type, old: Any, new: Any, diff: Any) -> None:
+def test_column_value_diffs_are_computed_and_applied(type_: Type, old: Any, new: Any, diff: Any) -> None:
     assert difference(type_, old, new) == diff
     assert patched(type_, old, diff) == new
 
@@ -41,6 +41,6 @@ MAPS = st.dictionaries(st.sampled_from("abc"), st.sampled_from("xyz")).map(lambd
 
 
 @given(SETS, SETS, MAPS, MAPS)
-def test_applying_a_difference_gives_the_new_value(a: Any, b: Any, c: Any, d: Any) -> None:
+def test_applying_the_diff_of_two_sets_or_maps_to_the_old_value_gives_the_new_value(a: Any, b: Any, c: Any, d: Any) -> None:
     assert patched(SET, a, difference(SET, a, b)) == b
     assert patched(MAP, c, difference(MAP, c, d)) == d

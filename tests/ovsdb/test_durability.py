@@ -198,7 +198,7 @@ def test_commits_that_survive_a_power_cut_have_no_gaps() -> None:
             assert found == set(history.asked[: len(found)])
 
 
-def test_abandoned_compaction_leaves_the_file_in_use() -> None:
+def test_database_file_stays_usable_after_an_abandoned_compaction() -> None:
     storage, history = fresh(), History()
     file = open_file(new_world(storage), "db")
     history.build(file, durable=True)
@@ -218,7 +218,7 @@ def steps_of(act: Callable[[CrashStorage], object]) -> list[str]:
     return storage.steps
 
 
-def test_new_file_is_synced() -> None:
+def test_new_database_file_and_its_directory_are_synced() -> None:
     assert steps_of(lambda storage: create_file(new_world(storage), "new", sample_schema())) == [
         "create", "append", "sync", "close", "sync_folder",
     ]  # fmt: skip

@@ -36,7 +36,7 @@ STEPS: list[list[Operation]] = [
 ]
 
 
-def test_relay_keeps_the_transaction_ids() -> None:
+def test_relay_has_the_same_rows_and_transaction_id_as_its_source_after_each_commit() -> None:
     source, copy = empty_database(), empty_database()
     copy.transact([Insert(SWITCH, {"name": "of old"})])
     wire = wired(source, copy)

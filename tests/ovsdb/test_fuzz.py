@@ -20,5 +20,5 @@ def test_seeded_fuzz_inputs_raise_no_exception(target: str) -> None:
 
 
 @pytest.mark.parametrize(("target", "number", "what"), REGRESSIONS)
-def test_past_fuzz_failures_stay_fixed(target: str, number: int, what: str) -> None:
+def test_fuzz_inputs_that_once_failed_raise_no_exception(target: str, number: int, what: str) -> None:
     fuzz(target, number, 1)

@@ -49,7 +49,7 @@ GUEST = [insert("House", "h", name="h"), insert("Guest", "g", first="f", last="l
         ([[insert("House", "h", name="h", friends=["set", [named("h"), NOWHERE]])]], {"House": 1}),
     ],
 )
-def test_unreferenced_rows_are_collected(transactions: list[list[Any]], left: dict[str, int]) -> None:
+def test_unreferenced_rows_are_garbage_collected(transactions: list[list[Any]], left: dict[str, int]) -> None:
     database = sample_database()
     for transaction in transactions:
         assert not any("error" in result for result in run(database, *transaction))

@@ -76,7 +76,7 @@ def test_framing_time_is_linear_in_the_message_size(piece: bytes) -> None:
 
 
 @pytest.mark.parametrize("piece", [b"[" * 4096, b'{"":' * 1024, b"[1," * 1365])
-def test_deep_nesting_is_refused_early(piece):
+def test_deeply_nested_json_is_refused_before_the_message_is_complete(piece):
     with pytest.raises(ProtocolError, match="nesting depth"):
         check_linear(piece, 20)
 
@@ -91,7 +91,7 @@ ROUND_TRIPS = [
 
 
 @pytest.mark.parametrize("message", ROUND_TRIPS)
-def test_messages_round_trip(message: Request | Notify | Reply) -> None:
+def test_json_rpc_messages_round_trip(message: Request | Notify | Reply) -> None:
     assert decode(encode(message)) == message
 
 
@@ -110,7 +110,7 @@ NO_MESSAGES = [
 
 
 @pytest.mark.parametrize("frame", NO_MESSAGES, ids=lambda frame: repr(frame[:30]))
-def test_invalid_messages_are_refused(frame: bytes) -> None:
+def test_invalid_json_rpc_messages_are_refused(frame: bytes) -> None:
     with pytest.raises(ProtocolError):
         decode(frame)
 

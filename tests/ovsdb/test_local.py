@@ -9,7 +9,7 @@ from pyovn.ovsdb.store import Store
 from tests.ovsdb.sample import House, sample_database
 
 
-def test_each_store_gets_every_change_once() -> None:
+def test_each_local_store_receives_every_change_once() -> None:
     database = sample_database()
     database.transact([Insert(House, {"name": "a"})])
     one: Store = Local(database)
@@ -22,7 +22,7 @@ def test_each_store_gets_every_change_once() -> None:
     assert one.take_changes() == []
 
 
-def test_rows_can_be_listed_and_found() -> None:
+def test_local_store_lists_rows_and_finds_them_by_column_value() -> None:
     store = Local(sample_database())
     pending = store.transact([Insert(House, {"name": name, "height": 2.0}) for name in "abc"])
     assert pending.done and pending.error is None
@@ -33,13 +33,13 @@ def test_rows_can_be_listed_and_found() -> None:
     assert list(store.find(House, "height", 2.0)) == []
 
 
-def test_error_is_stored_in_the_pending_result() -> None:
+def test_transaction_error_is_returned_in_the_pending_result() -> None:
     pending = Local(sample_database()).transact([Insert(House, {"name": "a"}), Insert(House, {"nme": "b"})])
     assert pending.done and str(pending.error) == "unknown column: No column nme in table House."
     assert len(pending.results) == 1
 
 
-def test_a_wait_is_tried_again_when_something_changes() -> None:
+def test_blocked_wait_operation_is_retried_after_each_commit() -> None:
     database = sample_database()
     one, other = Local(database), Local(database)
     pending = one.transact([Wait(House, [], ["name"], [{"name": "a"}]), Update(House, [], {"height": 9.0})])

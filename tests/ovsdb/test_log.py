@@ -34,7 +34,7 @@ def test_a_torn_last_record_is_dropped_wherever_it_is_cut() -> None:
 
 
 @pytest.mark.parametrize("zeros", [1, 60, 5000])
-def test_a_tail_that_ends_in_zeros_is_dropped_wherever_they_begin(zeros):
+def test_zeros_at_the_end_of_the_file_are_dropped_wherever_they_begin(zeros):
     for cut in range(LAST, len(DATA)):
         contents = decode(DATA[:cut] + bytes(zeros), "f")
         assert (contents.records, contents.end) == (RECORDS[:-1], LAST) and contents.warning, cut
@@ -52,24 +52,24 @@ def test_zeroed_sectors_are_a_torn_tail_unless_a_complete_record_follows(start, 
 
 
 @pytest.mark.parametrize("stale", [b"x" * 300, b"a line of a log\n" * 40, Random(1).randbytes(4096)], ids=["letters", "lines", "random"])
-def test_a_tail_of_stale_blocks_is_dropped_wherever_they_begin(stale):
+def test_stale_disk_blocks_at_the_end_of_the_file_are_dropped_wherever_they_begin(stale):
     for cut in (*range(LAST, len(DATA) - 2), len(DATA)):
         contents = decode(DATA[:cut] + stale, "f")
         assert contents.records == RECORDS[: 2 + (cut == len(DATA))] and contents.warning, cut
 
 
-def test_damage_before_stale_blocks_is_refused():
+def test_corrupt_record_followed_by_stale_disk_blocks_is_refused():
     for position in range(LAST, len(DATA)):
         with pytest.raises(OvsdbError):
             decode(DATA[:position] + b"?" + DATA[position + 1 :] + b"x" * 300, "f")
 
 
-def test_damage_before_trailing_zeros_is_refused():
+def test_corrupt_record_followed_by_trailing_zeros_is_refused():
     with pytest.raises(OvsdbError, match="SHA-1"):
         decode(DATA.replace(b'"y"', b'"z"') + bytes(300), "f")
 
 
-def test_flipped_bit_anywhere_is_refused() -> None:
+def test_database_file_with_a_flipped_bit_anywhere_is_refused() -> None:
     for position in range(len(DATA)):
         for bit in range(8):
             damaged = bytearray(DATA)
@@ -107,7 +107,7 @@ def test_damaged_files_are_refused(data: bytes, complaint: str) -> None:
     assert found == expected
 
 
-def test_deep_json_is_refused() -> None:
+def test_record_with_deeply_nested_json_is_refused() -> None:
     body = b'{"a":' + b"[" * 100_000 + b"\n"
     data = b"OVSDB JSON %d %s\n" % (len(body), hashlib.sha1(body).hexdigest().encode()) + body
     with pytest.raises(OvsdbError, match="are not valid JSON"):
@@ -120,7 +120,7 @@ def opened(storage: MemoryStorage) -> Log:
     return Log(storage.open("f"), "f", len(DATA))
 
 
-def test_appended_records_are_synced() -> None:
+def test_log_is_synced_only_when_a_durable_record_is_appended() -> None:
     storage = MemoryStorage()
     log = opened(storage)
     log.append({"x": 1}, durable=False)
@@ -158,7 +158,7 @@ def test_failed_truncation_is_repeated_before_the_next_record() -> None:
     assert decode(bytes(storage.files["f"]), "f").records == [*RECORDS, {"x": 3}]
 
 
-def test_failed_sync_refuses_all_later_writes() -> None:
+def test_all_writes_are_refused_after_a_failed_fsync() -> None:
     storage = MemoryStorage()
     log = opened(storage)
     storage.fail_sync = OSError(errno.EIO, "Input/output error")
@@ -170,7 +170,7 @@ def test_failed_sync_refuses_all_later_writes() -> None:
 
 
 @given(st.lists(st.dictionaries(st.text(max_size=3), st.integers() | st.text(max_size=3) | st.none(), max_size=3), min_size=1, max_size=5))
-def test_records_round_trip(records: list[dict[str, Any]]) -> None:
+def test_database_file_records_round_trip(records: list[dict[str, Any]]) -> None:
     assert decode(b"".join(encode(record) for record in records), "f").records == records
 
 

@@ -47,13 +47,13 @@ INITIALS: list[tuple[Any, bytes]] = [
 
 
 @pytest.mark.parametrize(("request_", "row"), INITIALS)
-def test_initial_rows_are_encoded(request_: Any, row: bytes) -> None:
+def test_monitor_reply_encodes_the_requested_columns_of_the_initial_rows(request_: Any, row: bytes) -> None:
     database = empty_database()
     database.transact([Insert(nb.LogicalSwitch, {"name": "a", "external_ids": {"k": "v"}}, uuid=ROW.uuid)])
     initial = view_of(database, "update2", {"Logical_Switch": request_}, None).initial()
     assert initial == (b'{"Logical_Switch":{"%b":%b}}' % (ROW.uuid.encode(), row) if row else b"{}")
 
 
-def test_an_update_is_encoded_once() -> None:
+def test_encoded_monitor_update_is_cached() -> None:
     view = view_of(empty_database(), "update2", {"Logical_Switch": {}}, None)
     assert view.update("t", []) is view.update("t", [])

@@ -41,7 +41,7 @@ HIGHEST, LOWEST = 2**63 - 1, -(2**63)
         (MAP, {"a": "2", "b": "1"}, "delete", {"a": "2", "b": "9"}, {"b": "1"}),
     ],
 )
-def test_mutations_are_applied(type_: Type, held: Any, mutator: str, operand: Any, result: Any) -> None:
+def test_each_mutator_gives_the_expected_column_value(type_: Type, held: Any, mutator: str, operand: Any, result: Any) -> None:
     after = mutated(type_, held, Mutation("c", mutator, operand))
     assert after == result
     assert type(after) is type(result)
@@ -115,5 +115,5 @@ def test_mutations_built_in_python_are_normalized(mutation: Mutation, settled: M
     assert settle_mutation(Room, mutation, None) == settled
 
 
-def test_map_delete_accepts_pairs() -> None:
+def test_map_delete_mutation_accepts_key_value_pairs() -> None:
     assert settle_mutation(House, Mutation("options", "delete", {"b": "1"}), None).value == {"b": "1"}

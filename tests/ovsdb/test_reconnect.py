@@ -65,7 +65,7 @@ def test_idle_connection_stays_open_when_probes_are_disabled() -> None:
     assert life.due() == NEVER
 
 
-def test_rejected_server_is_skipped() -> None:
+def test_client_connects_to_the_next_remote_at_once_after_rejecting_a_server() -> None:
     life = Reconnect(["a", "b"])
     life.run(0)
     life.opened(0)
@@ -89,7 +89,7 @@ def test_option_sets_the_probe_interval(remote: str, setting: str, interval_s: f
     assert life.probe_interval_s == interval_s
 
 
-def test_stalled_process_sends_one_more_probe_before_disconnecting():
+def test_client_that_was_stalled_sends_one_more_probe_before_disconnecting():
     life = Reconnect(["tcp:a"])
     life.opened(0.0)
     assert [life.run(now) for now in (5.0, 30.0, 34.0, 60.0)] == [Action.PROBE, Action.PROBE, None, Action.DISCONNECT]

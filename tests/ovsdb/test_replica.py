@@ -48,7 +48,7 @@ def same(replica: Replica, database: Database) -> bool:
     return True
 
 
-def test_initial_rows_arrive_as_inserts() -> None:
+def test_replica_reports_its_initial_rows_as_inserts() -> None:
     database = empty_database()
     commit(database, *switch_with_port("a"))
     wire = pair(database)
@@ -59,7 +59,7 @@ def test_initial_rows_arrive_as_inserts() -> None:
     assert same(wire.replica, database)
 
 
-def test_commit_arrives_as_a_change() -> None:
+def test_replica_reports_a_commit_with_the_old_and_the_new_row() -> None:
     database = empty_database()
     wire = pair(database)
     commit(database, *switch_with_port("a"))
@@ -91,7 +91,7 @@ def test_refused_transaction_reports_its_error() -> None:
     assert pending.done and pending.error is not None and pending.error.tag == "constraint violation"
 
 
-def test_find_selects_by_value() -> None:
+def test_replica_finds_rows_by_column_value() -> None:
     database = empty_database()
     commit(database, *switch_with_port("a"), *[Insert(SWITCH, {"name": "b"})])
     wire = pair(database)
@@ -267,7 +267,7 @@ def test_client_fetches_all_rows_when_an_update_modifies_an_unknown_row() -> Non
     assert same(wire.replica, database)
 
 
-def test_columns_not_asked_for_hold_their_defaults() -> None:
+def test_unmonitored_columns_hold_their_default_values() -> None:
     database = empty_database()
     commit(database, *switch_with_port("a"))
     wire = pair(database, tables={PORT: Interest(columns=("name",))})
@@ -293,7 +293,7 @@ def test_leader_only_client_rejects_a_follower() -> None:
 @pytest.mark.parametrize(
     ("status", "stays"), [({"leader": False}, True), ({"connected": False}, False), ({"index": 8}, True), ({"index": 6}, False)]
 )
-def test_client_leaves_a_stale_or_isolated_server(status: dict[str, Any], stays: bool) -> None:
+def test_client_disconnects_from_a_cluster_member_that_is_stale_or_cut_off_from_its_cluster(status: dict[str, Any], stays: bool) -> None:
     server = new_server(empty_database())
     own = server.databases["_Server"].database
     where = [Condition("name", "==", "OVN_Northbound")]
@@ -306,7 +306,7 @@ def test_client_leaves_a_stale_or_isolated_server(status: dict[str, Any], stays:
     assert wire.replica.connected is stays
 
 
-def test_client_leaves_an_unresponsive_server() -> None:
+def test_client_disconnects_from_an_unresponsive_server() -> None:
     wire = pair(empty_database())
     wire.servers.clear()
     wire.run(seconds=9.9)

@@ -32,7 +32,7 @@ def session_of(server, actor=PAINTERS[0], *, read_only=False):
         ("monitor_cond_since", NB, 1, {}, "00000000-0000-0000-0000-000000000000"),
     ],
 )  # fmt: skip
-def test_role_sees_only_its_own_database(actor, call):
+def test_client_with_an_rbac_role_sees_only_the_database_of_that_role(actor, call):
     client = session_of(new_server(colours(**OWN), empty_database()), actor)
     assert client.call(*call)["error"] == "unknown database"
     assert client.call("list_dbs") == ["_Server", "colours"]
@@ -45,7 +45,7 @@ def test_role_from_a_configuration_file_cannot_see_a_database_without_roles():
 
 
 @pytest.mark.parametrize("method", ["lock", "steal"])
-def test_role_can_lock_only_on_a_server_with_one_database(method):
+def test_client_with_an_rbac_role_can_take_locks_only_on_a_server_with_one_database(method):
     server = new_server(colours(**OWN))
     client = session_of(server)
     client.call("set_db_change_aware", True)

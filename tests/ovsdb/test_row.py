@@ -39,12 +39,12 @@ def test_rows_compare_by_identity() -> None:
     assert not hasattr(one, "__dict__")
 
 
-def test_make_takes_values_in_the_order_of_the_class() -> None:
+def test_make_builds_a_row_from_values_in_column_order() -> None:
     room = make(Room, "u2", (7, None, (1, 2), None), "v")
     assert values_of(room) == {"number": 7, "label": None, "ports": (1, 2), "next": None}
     assert room.version == "v"
     assert repr(room) == "Room('u2', number=7, label=None, ports=(1, 2), next=None)"
 
 
-def test_a_reference_is_a_plain_string() -> None:
+def test_row_reference_is_a_plain_string() -> None:
     assert type(Ref[Room]("abc")) is str

@@ -45,7 +45,7 @@ def test_type_is_exactly_one_of_scalar_optional_set_and_map(type_: Type, shapes:
     assert found == [shapes]
 
 
-def test_canonical_form_is_stable() -> None:
+def test_schema_serializes_to_the_expected_canonical_json() -> None:
     table = TableSchema("t", {"c": Column("c", Type(BaseType("integer")))}, is_root=True)
     assert canonical(DatabaseSchema("d", "", "", {"t": table})) == '{"name":"d","tables":{"t":{"columns":{"c":{"type":"integer"}}}}}'
     strict = DatabaseSchema("d", "1.0.0", "5 6", {"t": table, "u": TableSchema("u", table.columns, max_rows=1)})

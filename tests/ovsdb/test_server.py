@@ -69,7 +69,7 @@ ANSWERS: list[tuple[str, list[Any], Any]] = [
 
 
 @pytest.mark.parametrize(("method", "params", "answer"), ANSWERS, ids=[f"{method}-{n}" for n, (method, _, _) in enumerate(ANSWERS)])
-def test_requests_get_the_expected_replies(method: str, params: list[Any], answer: Any) -> None:
+def test_json_rpc_requests_get_the_expected_replies(method: str, params: list[Any], answer: Any) -> None:
     assert client().call(method, *params) == answer
 
 
@@ -124,7 +124,7 @@ def test_update_and_update2_encode_each_kind_of_change(change: dict[str, Any], o
     assert (updates.get("old"), updates.get("new")) == (old_form, new_form)
 
 
-def test_a_row_that_enters_or_leaves_a_condition_is_inserted_or_deleted() -> None:
+def test_row_that_starts_or_stops_matching_a_monitor_condition_is_sent_as_insert_or_delete() -> None:
     session = client()
     session.call("transact", NB, INSERT)
     session.call("monitor_cond", NB, "m", {"Logical_Switch": {"columns": ["name"], "where": [["name", "==", "b"]]}})
@@ -447,7 +447,7 @@ def random_where(random):
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_each_client_has_the_rows_that_meet_its_conditions(seed):
+def test_each_client_receives_exactly_the_rows_that_match_its_monitor_conditions(seed):
     random, server = Random(seed), new_server(empty_database())
     writer, clients = Client(server, 0), [Client(server, port) for port in range(1, 7)]
     wheres, copies = {}, {each.port: set() for each in clients}

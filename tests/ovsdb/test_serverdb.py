@@ -10,7 +10,7 @@ from pyovn.schemas import nb, server
 from tests.ovsdb.wires import empty_database
 
 
-def test_database_row_is_added_once_and_removed() -> None:
+def test_server_database_table_gets_one_row_per_database_and_loses_it_on_removal() -> None:
     own = empty_database(server)
     for _ in range(2):
         record(own, nb.SCHEMA, empty_database(nb).schema)

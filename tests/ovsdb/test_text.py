@@ -39,7 +39,7 @@ NUMBERED = Type(BaseType("integer"), BaseType("string"), 0, None)
         (Type(BaseType("integer"), min=0), "[]", None),
     ],
 )
-def test_values_are_parsed(type_: Type, text: str, value: Any) -> None:
+def test_column_values_are_parsed_from_text(type_: Type, text: str, value: Any) -> None:
     assert parse_text(type_, text) == value
 
 
@@ -56,7 +56,7 @@ def test_values_are_parsed(type_: Type, text: str, value: Any) -> None:
         (Type(BaseType("integer"), BaseType("boolean")), {1: True}, "1=true"),
     ],
 )
-def test_values_are_formatted(type_: Type, value: Any, text: str) -> None:
+def test_column_values_are_formatted_as_text(type_: Type, value: Any, text: str) -> None:
     assert format_text(type_, value) == text
 
 
@@ -89,7 +89,7 @@ def test_values_are_formatted(type_: Type, value: Any, text: str) -> None:
         (Type(BaseType("string", enum=("a", "b"))), "c", "constraint violation: c is not one of the allowed values ([a, b])"),
     ],
 )
-def test_invalid_text_is_refused(type_: Type, text: str, complaint: str) -> None:
+def test_invalid_column_value_text_is_refused(type_: Type, text: str, complaint: str) -> None:
     with pytest.raises(OvsdbError) as refusal:
         parse_text(type_, text)
     assert str(refusal.value) == complaint

@@ -53,7 +53,7 @@ DUPLICATE = "This UUID would duplicate a UUID already present within the table o
            "syntax": '{"op":"update","row":{"number":1},"table":"Room","where":[]}'}]),
     ],
 )  # fmt: skip
-def test_operations_have_the_expected_results(operations: list[Any], results: list[Any]) -> None:
+def test_each_ovsdb_operation_returns_the_expected_result(operations: list[Any], results: list[Any]) -> None:
     assert run(sample_database(), *operations) == results
 
 

@@ -52,7 +52,7 @@ def test_lazy_decoding_gives_the_same_error(frame: bytes) -> None:
     assert str(refusal.value) == str(wanted.value)
 
 
-def test_lazy_parameters_act_as_a_sequence() -> None:
+def test_lazily_decoded_request_parameters_can_be_indexed_and_sliced() -> None:
     message = decode_long(FRAMES[0])
     assert isinstance(message, Request) and isinstance(message.params, Undecoded)
     operations = message.params[1:]

@@ -42,7 +42,7 @@ def test_values_round_trip_through_json(type_: Type, json: Any, value: Any) -> N
 
 
 @pytest.mark.parametrize(("type_", "json"), [(ONE, ["set", [5]]), (MAYBE, ["set", [5]]), (SET, ["set", [5]])])
-def test_set_of_one_is_written_as_its_element(type_: Type, json: Any) -> None:
+def test_single_element_set_is_encoded_as_a_bare_atom(type_: Type, json: Any) -> None:
     assert to_json(type_, from_json(type_, json)) == 5
 
 
@@ -125,7 +125,7 @@ def test_types_are_described_in_english(type_: Type, words: str) -> None:
 @pytest.mark.parametrize(
     ("type_", "value", "atoms"), [(ONE, 1, [1]), (MAYBE, None, []), (MAYBE, 2, [2]), (SET, (1, 2), [1, 2]), (MAP, {"a": 1}, ["a"])]
 )
-def test_atoms_of_a_value_are_listed(type_: Type, value: Any, atoms: list[Any]) -> None:
+def test_atoms_of_lists_the_elements_of_a_set_and_the_keys_of_a_map(type_: Type, value: Any, atoms: list[Any]) -> None:
     assert list(atoms_of(type_, value)) == atoms
 
 
@@ -155,7 +155,7 @@ def typed_values(draw: st.DrawFn) -> tuple[Type, Any]:
 
 
 @given(typed_values())
-def test_random_values_round_trip(typed: tuple[Type, Any]) -> None:
+def test_random_column_values_round_trip_through_json(typed: tuple[Type, Any]) -> None:
     type_, value = typed
     assert from_json(type_, to_json(type_, value)) == value
     assert settler(type_)(value, None) == value

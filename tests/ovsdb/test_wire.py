@@ -122,7 +122,7 @@ def test_insert_rows_has_one_result_per_row() -> None:
 
 
 @pytest.mark.parametrize(("operation", "json"), OPERATIONS)
-def test_operations_round_trip(operation: Operation, json: Any) -> None:
+def test_ovsdb_operations_round_trip_through_json(operation: Operation, json: Any) -> None:
     assert operation_to_json(operation) == json
     read = operation_from_json(sample_database().tables, json, Named, (1, 1))
     assert type(read) is type(operation)
@@ -139,7 +139,7 @@ def test_single_atoms_are_accepted_as_set_operands() -> None:
     }
 
 
-def test_results_round_trip() -> None:
+def test_transaction_results_and_errors_are_parsed_from_json() -> None:
     asked: list[Operation] = [Insert(House, {}), Select(House, [], ("name", "_uuid")), Comment("x"), Delete(House, [])]
     answer = [{"uuid": ["uuid", ID]}, {"rows": [{"name": "a", "_uuid": ["uuid", ID]}]}, {}, {"error": "aborted", "details": "why"}]
     outcome = outcome_from_json(asked, answer)

@@ -18,13 +18,13 @@ from pyovn.packet.address_list import parse_address_list
         *((f"0:0:0:0:0:1 {word}", [], (word,)) for word in ("dynamic", "10.0.0.1/33", "10.0.0.1/", "10.0.0.1/0.0.0.255", "fe80::1%eth0")),
     ],
 )
-def test_addresses_and_unparsed_rest_are_returned(text, ips, rest):
+def test_address_list_is_parsed_into_mac_ip_addresses_and_unparsed_rest(text, ips, rest):
     parsed = parse_address_list(text)
     assert (parsed.mac, [f"{ip}/{ip.length}" for ip in parsed.ips], parsed.rest) == (1, ips, rest)
 
 
 @pytest.mark.parametrize("text", ["", ",", "unknown", "10.0.0.1 0:0:0:0:0:1", "0:0:0:0:1"])
-def test_first_word_must_be_a_mac_address(text):
+def test_address_list_must_begin_with_a_mac_address(text):
     assert parse_address_list(text) is None
 
 

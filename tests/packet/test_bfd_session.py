@@ -97,7 +97,7 @@ def test_a_restarted_peer_is_noticed_at_once() -> None:
     assert wire.states == (UP, UP)
 
 
-def test_concatenated_path_down_stops_forwarding() -> None:
+def test_concatenated_path_down_diagnostic_stops_forwarding_on_the_peer() -> None:
     wire = Wire()
     wire.run(5)
     wire.ends[1].offer(Terms(diagnostic=CONCATENATED), wire.now)

@@ -37,7 +37,7 @@ def test_segments_coalesce_into_the_original_frame(is_ipv6, flags):
 
 
 @pytest.mark.parametrize("seed", range(100))
-def test_coalescing_preserves_data_and_order(seed):
+def test_resegmenting_coalesced_frames_gives_the_original_segments_in_order(seed):
     random = Random(seed)
     segments = []
     for _ in range(random.randrange(1, 4)):

@@ -31,7 +31,7 @@ CASES: list[tuple[bytes, dict[int, int]]] = [
 
 
 @pytest.mark.parametrize(("frame", "fields"), CASES)
-def test_fields_are_parsed(frame: bytes, fields: dict[int, int]) -> None:
+def test_flow_fields_are_extracted_from_frames(frame: bytes, fields: dict[int, int]) -> None:
     flow = parse_flow(frame, in_port=3)
     macs = {slot.ETH_DST: 0x505400000001, slot.ETH_SRC: 0x505400000002} if len(frame) >= 14 and frame[0] else {}
     assert {at: value for at, value in enumerate(flow) if value} == {slot.IN_PORT: 3, **macs, **fields}

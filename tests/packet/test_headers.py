@@ -51,13 +51,15 @@ CASES: list[tuple[Any, bytes, Any, Callable[[Any], bytes]]] = [
 
 
 @pytest.mark.parametrize(("module", "data", "value", "build"), CASES)
-def test_headers_round_trip(module: Any, data: bytes, value: Any, build: Callable[[Any], bytes]) -> None:
+def test_protocol_headers_round_trip(module: Any, data: bytes, value: Any, build: Callable[[Any], bytes]) -> None:
     assert module.parse(data) == value
     assert build(value) == data
 
 
 @pytest.mark.parametrize(("module", "data", "value", "build"), CASES)
-def test_truncated_message_is_malformed_or_parses_shorter(module: Any, data: bytes, value: Any, build: Callable[[Any], bytes]) -> None:
+def test_truncated_header_raises_malformed_or_parses_to_a_different_value(
+    module: Any, data: bytes, value: Any, build: Callable[[Any], bytes]
+) -> None:
     for length in range(len(data)):
         try:
             complete = module is dhcp4 and length == len(data) - 1  # Only the END option is missing.

@@ -55,7 +55,7 @@ def test_partial_checksum_is_completed(version, protocol):
 
 @pytest.mark.parametrize(("version", "protocol"), EVERY)
 @pytest.mark.parametrize("length", [1, 100, 101, 1000])
-def test_segments_are_whole_packets_in_order(version, protocol, length):
+def test_segmentation_gives_complete_packets_in_order_with_valid_checksums(version, protocol, length):
     payload = bytes(number % 251 for number in range(length))
     frame, offload = unfinished(version, protocol, payload, 100)
     segments = whole_frames(frame, offload)
@@ -96,7 +96,7 @@ CHANGES = [
 
 @settings(max_examples=300)
 @given(st.sampled_from(EVERY), st.sampled_from([0, 7, 30]), st.data())
-def test_rewriting_commutes_with_finishing_the_offloads(what, size, data):
+def test_rewriting_headers_before_or_after_segmentation_gives_the_same_frames(what, size, data):
     """Changing addresses, ports, tags and labels before segmentation gives the same frames as changing them afterwards."""
     frame, offload = unfinished(*what, b"a payload of some length", size)
     early, late = [Packet(each) for each in whole_frames(frame, offload)], Packet(frame, offload=offload)

@@ -91,7 +91,7 @@ def test_setting_a_register_does_not_rewrite_the_frame() -> None:
     assert packet.flow[slot.REG0] == 5
 
 
-def test_tags_are_pushed_set_and_popped() -> None:
+def test_vlan_tags_are_pushed_set_and_popped() -> None:
     packet = Packet(RIGHT["udp"])
     packet.push_vlan()
     packet.flow[slot.VLAN_TCI] = slot.VLAN_PRESENT | 5
@@ -115,7 +115,7 @@ def test_arp_request_can_be_rewritten_into_a_reply() -> None:
     assert packet.frame[20:].hex() == "0002aabbccddeeff0a0000025054000000010a000001"
 
 
-def test_copy_is_independent() -> None:
+def test_changing_a_packet_copy_leaves_the_original_unchanged() -> None:
     packet = Packet(RIGHT["udp"])
     other = packet.copy()
     other.flow[slot.TP_SRC] = 1
@@ -151,7 +151,7 @@ SUMS = [
 
 
 @pytest.mark.parametrize(("data", "total", "complement"), SUMS)
-def test_checksums_have_known_values(data: bytes, total: int, complement: int) -> None:
+def test_internet_checksum_matches_known_values(data: bytes, total: int, complement: int) -> None:
     assert (ones_sum(data), checksum(data)) == (total, complement)
 
 

@@ -36,7 +36,9 @@ IDS = [f"{type(value).__name__}{number}" for number, (_, value, _) in enumerate(
 
 
 @pytest.mark.parametrize(("parse", "value", "build"), CASES, ids=IDS)
-def test_protocols_round_trip(parse: Callable[[bytes], Any], value: Any, build: Callable[[Any], bytes]) -> None:
+def test_protocol_messages_round_trip_and_truncated_ones_raise_only_malformed(
+    parse: Callable[[bytes], Any], value: Any, build: Callable[[Any], bytes]
+) -> None:
     data = build(value)
     assert parse(data) == value
     for end in range(len(data)):
@@ -48,7 +50,9 @@ def test_protocols_round_trip(parse: Callable[[bytes], Any], value: Any, build: 
 
 @settings(max_examples=300)
 @given(st.sampled_from(CASES), st.data())
-def test_flipped_bytes_raise_only_malformed(case: tuple[Callable[[bytes], Any], Any, Callable[[Any], bytes]], data: st.DataObject) -> None:
+def test_corrupted_protocol_messages_raise_only_malformed(
+    case: tuple[Callable[[bytes], Any], Any, Callable[[Any], bytes]], data: st.DataObject
+) -> None:
     parse, value, build = case
     encoded = bytearray(build(value))
     for _ in range(data.draw(st.integers(1, 3))):
@@ -64,7 +68,7 @@ def test_neighbor_discovery_option_of_length_zero_is_malformed() -> None:
         icmp6.parse_options(b"\1\0" + bytes(6))
 
 
-def test_checksums_are_valid() -> None:
+def test_icmpv6_igmp_and_sctp_checksums_are_computed_correctly() -> None:
     message = icmp6.build(icmp6.Icmp6(icmp6.NEIGHBOR_SOLICIT, 0, 0, bytes(16)), SRC, DST)
     assert icmp6.verify(message, SRC, DST)
     assert not icmp6.verify(message, SRC, SRC)

@@ -27,7 +27,7 @@ def written(*messages: object) -> bytes:
 
 
 @pytest.mark.parametrize("messages", [[ANSWER], [UPDATE, ANSWER], [ECHO, ANSWER], [UPDATE, ECHO, ANSWER]])
-def test_reply_is_found_among_notifications(messages: list[dict[str, object]]) -> None:
+def test_call_returns_its_reply_even_if_notifications_and_echoes_precede_it(messages: list[dict[str, object]]) -> None:
     client, peer = ends()
     peer.sendall(written(*messages))
     assert client.call("x", []) == ANSWER["result"]
@@ -60,7 +60,7 @@ def test_tls_alert_is_reported_as_the_failure_reason(sending):
         BlockingClient(Mock(**{"recv.side_effect": alert, "sendall.side_effect": sending})).call("x", [])
 
 
-def test_errors_and_disconnects_raise() -> None:
+def test_call_raises_on_an_error_reply_and_on_a_disconnect() -> None:
     client, peer = ends()
     peer.sendall(written({"id": 0, "result": None, "error": {"error": "x"}}))
     with pytest.raises(CallError) as caught:
@@ -79,7 +79,7 @@ def test_notifications_before_a_reply_are_kept() -> None:
     assert client.notifications == [("update2", ["m", {}])]
 
 
-def test_wait_times_out() -> None:
+def test_wait_for_notifications_returns_when_its_timeout_expires() -> None:
     client, _peer = ends()
     client.wait(0.001)
     assert client.notifications == []
@@ -96,7 +96,7 @@ UNREACHABLE = [
 
 
 @pytest.mark.parametrize(("remote", "reason"), UNREACHABLE)
-def test_failure_has_the_system_error_text(remote: str, reason: str) -> None:
+def test_connect_error_has_the_system_error_text(remote: str, reason: str) -> None:
     with pytest.raises(ConnectError) as caught:
         connect(remote)
     assert str(caught.value) == reason

@@ -101,7 +101,7 @@ def test_fuzzed_message_is_either_well_typed_or_refused(message):
     assert all(str(value).isascii() for found in accepted for value in found)
 
 
-def test_input_beyond_the_limits_is_refused_unparsed(monkeypatch):
+def test_oversized_token_or_message_is_refused_without_being_parsed(monkeypatch):
     token, message = format_token(TOKEN._replace(secret="s" * MAX_TOKEN)), encode(Refusal("r" * MAX_MESSAGE))
     monkeypatch.setattr(invitation.json, "loads", lambda _: pytest.fail("it was parsed"))
     with pytest.raises(ServiceError):
@@ -123,7 +123,7 @@ class Endless:
         return b"x" * min(limit, self.size)
 
 
-def test_endless_line_stops_at_the_size_or_time_limit(monkeypatch):
+def test_receiving_an_endless_line_stops_at_the_size_or_time_limit(monkeypatch):
     assert len(receive(Endless(16384))) == MAX_MESSAGE + 1
     slow = Endless(1)
     monkeypatch.setattr(invitation.time, "monotonic", lambda: slow.now)
@@ -132,7 +132,7 @@ def test_endless_line_stops_at_the_size_or_time_limit(monkeypatch):
     assert slow.now == invitation.TIMEOUT_S
 
 
-def test_a_line_ends_at_its_newline_or_with_the_connection():
+def test_received_line_ends_at_its_newline_or_when_the_connection_closes():
     for sent, line in ((b"a\nb", b"a"), (b"a", b"a"), (b"", b"")):
         near, far = socket.socketpair()
         with near, far:

@@ -64,7 +64,7 @@ def test_only_one_of_concurrent_requests_gets_the_certificate(central, tmp_path)
     assert pki.name_in(apply(other, request_for(tmp_path, "host2")).certificate) == "host2"
 
 
-def test_a_wrong_token_or_request_changes_nothing(central, tmp_path):
+def test_invalid_token_or_certificate_request_is_refused_and_leaves_the_invitation_usable(central, tmp_path):
     token = central.invite("host1")
     before = central.files()
     wrong = {
@@ -118,7 +118,7 @@ def test_inviting_a_name_in_use_needs_replace_and_revokes_the_earlier_certificat
     assert central.accepts(second) and not central.accepts(first)
 
 
-def test_a_token_for_a_hostname_certifies_that_hosts_chassis_name(central, tmp_path):
+def test_token_for_a_hostname_yields_a_certificate_for_that_hosts_chassis_name(central, tmp_path):
     central.sbctl("chassis-add", "4f1c", "geneve", "192.0.2.2", "--", "set", "Chassis", "4f1c", "hostname=host2")
     token = central.invite("host2")
     with pytest.raises(ServiceError, match="the request is not for host2 or 4f1c"):
@@ -126,7 +126,7 @@ def test_a_token_for_a_hostname_certifies_that_hosts_chassis_name(central, tmp_p
     assert pki.name_in(Path(redeem(token, tmp_path, "4f1c").tls_files[1]).read_text()) == "4f1c"
 
 
-def test_each_listener_without_tls_is_reported_with_the_way_to_close_it(central):
+def test_invite_warns_of_each_listener_without_tls_and_says_how_to_close_it(central):
     central.sbctl("--id=@c", "create", "Connection", 'target="ptcp:0:127.0.0.1"', "--", "add", "SB_Global", ".", "connections", "@c")
     central.start_server("nb", "--db-nb-create-insecure-remote=yes", "--db-nb-addr=127.0.0.1", "--db-nb-port=0")
     northbound, southbound = (line for line in central.ctl("invite", "host1", *central.options).stderr.splitlines() if "Warning" in line)
@@ -157,7 +157,7 @@ def test_replacing_the_hosts_ca_warns_that_all_hosts_need_invitations(central):
     assert "invite all hosts again" in central.ctl("invite", "host1", *central.options).stderr
 
 
-def test_an_invitation_of_an_earlier_release_is_served_whenever_the_database_starts(tmp_path):
+def test_invitation_from_an_earlier_release_can_be_redeemed_after_a_database_restart(tmp_path):
     """The sample has the files that `invite host1` of 26.3.3 wrote, with a later expiry, and its token. Its keys are only for this test."""
     sample = json.loads(EARLIER.read_text())
     with running_central(tmp_path / "central", is_started=False) as central:

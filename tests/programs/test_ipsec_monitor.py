@@ -38,7 +38,7 @@ def test_only_tunnels_with_credentials_are_encrypted():
     ("kind", "options", "selector"),
     [("geneve", {}, "udp/6081"), ("vxlan", {}, "udp/4789"), ("vxlan", {"dst_port": "8472"}, "udp/8472"), ("erspan", {}, "gre")],
 )
-def test_the_policies_cover_the_tunnels_own_port(kind, options, selector):
+def test_ipsec_traffic_selectors_match_the_protocol_and_port_of_the_tunnel(kind, options, selector):
     text = written(tunnel(kind, psk="x", **options))
     assert f"local_ts = dynamic[{selector}]" in text and f"remote_ts = dynamic[{selector}]" in text
 
@@ -63,19 +63,19 @@ def test_peer_is_authenticated_by_remote_name_with_the_ca_or_by_remote_cert():
         ({"remote_name": "host2", "other": OTHER | {"ca_cert": ""}}, "has no 'ca_cert'"),
     ],
 )
-def test_a_tunnel_with_wrong_settings_is_blocked(options, problem):
+def test_tunnel_with_invalid_ipsec_settings_gets_drop_policies(options, problem):
     found = tunnel(**options)
     assert problem in found.problem and written(found).count("mode = drop") == 2 and "transport" not in written(found)
 
 
 @pytest.mark.parametrize("key", ["name", "psk", "remote_name", "remote_cert", "local_ip", "remote_ip", "dst_port", "ipsec_esp"])
-def test_database_text_cannot_inject_configuration(key):
+def test_values_from_the_database_cannot_inject_strongswan_configuration(key):
     base = {} if key.startswith("remote_") and key != "remote_ip" else {"psk": "x"}
     text = written(tunnel(**base | {key: TEXT}), tunnel(psk="x", remote_ip=f"fe80::1%{TEXT}"), mark=TEXT)
     assert "include" not in text and '"' not in text and text.count("{") == text.count("}")
 
 
-def test_a_connection_is_renamed_exactly_when_its_settings_change():
+def test_ipsec_connection_is_renamed_exactly_when_its_ipsec_settings_change():
     def name(**options):
         return configuration([tunnel(**options)]).connections["tun"]
 

@@ -17,7 +17,7 @@ OLD, NEW = "--ovn-controller-system-id=old", "--ovn-controller-system-id=new"
         (f'OVN_CTL_OPTS="--rotate=1M \\\n {OLD} -- -vdbg"\n', ["--rotate=1M", "--", "-vdbg"]),
     ],
 )
-def test_a_renamed_host_starts_in_its_unit_with_the_new_name(tmp_path, monkeypatch, before, others):
+def test_join_with_a_new_chassis_name_updates_the_unit_options_and_starts_the_unit(tmp_path, monkeypatch, before, others):
     file, started = tmp_path / "ovn-host", []
     if before:
         file.write_text(before)

@@ -19,7 +19,7 @@ FIELDS = "ovn-logical-flows(7)"
 
 
 @pytest.mark.parametrize("name", PAGES)
-def test_every_entry_has_a_description(name):
+def test_every_man_page_entry_has_a_description(name):
     for part in PAGES[name].parts:
         if isinstance(part, Entry) and not (name == FIELDS and not part.text):
             assert part.text.endswith((".", "?")), part.name

@@ -11,7 +11,7 @@ from pyovn.runtime.pki import openssl
 pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl")
 
 
-def test_certificates_come_from_their_authority(tmp_path, monkeypatch, capsys):
+def test_certificate_verifies_only_against_the_ca_that_signed_it(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     assert run(["-d", "pki", "init"]) == 0
     assert run(["--dir=pki", "req+sign", "host1"]) == 0
@@ -49,7 +49,7 @@ def described(name):
 
 
 @pytest.mark.parametrize("name", ["compute-017.rack4.example.org", 'a long name with $HOME, # and "quotes"'])
-def test_name_is_used_verbatim(name, authorities, tmp_path, monkeypatch):
+def test_certificate_name_with_special_characters_is_used_verbatim(name, authorities, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert run(["-d", str(authorities), "req+sign", name]) == 0
     assert f"CN={name}\n" in described(name) and f"DNS:{name}\n" in described(name)

@@ -47,7 +47,7 @@ def signed_without_record(central, folder, name, kind="switch"):
     return Membership("", (f"{folder}/{name}-privkey.pem", f"{folder}/{name}-cert.pem", f"{authorities}/controllerca/cacert.pem"))
 
 
-def test_a_removed_host_is_cut_off_and_others_stay_connected(central, tmp_path):
+def test_remove_host_disconnects_that_host_and_keeps_the_others_connected(central, tmp_path):
     staying = redeem(central.invite("staying"), tmp_path / "staying")
     leaving = signed_without_record(central, tmp_path, "4f1c")
     central.sbctl("chassis-add", "4f1c", "geneve", "192.0.2.2", "--", "set", "Chassis", "4f1c", "hostname=leaving")

@@ -17,7 +17,7 @@ class Waiting:
         self.pending.append(unit)
 
 
-def test_dirty_cell_invalidates_its_indirect_readers() -> None:
+def test_invalidation_marks_direct_readers_dirty_and_indirect_readers_suspect() -> None:
     waiting = Waiting()
     row, near, far = Cell(("row",)), Cell((len,)), Cell((len,), owner=waiting)
     row.add_reader(near)
@@ -38,7 +38,7 @@ def test_suspect_cell_becomes_dirty_when_a_direct_input_changes() -> None:
     assert far.state == DIRTY
 
 
-def test_readers_are_added_and_removed() -> None:
+def test_cell_tracks_its_readers_as_they_are_added_and_removed() -> None:
     row, readers = Cell(("row",)), [Cell((len,)) for _ in range(2 * FEW)]
     for count, reader in enumerate(readers, 1):
         row.add_reader(reader)

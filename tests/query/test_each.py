@@ -72,7 +72,7 @@ B = Port("b", "B", {})
 S = Switch("s", "S", ("a",))
 
 
-def test_each_difference_is_reported_once() -> None:
+def test_collection_reports_each_gained_or_lost_item_once() -> None:
     db = Engine()
     db.feed(appeared(A, B, S))
     assert db.take(FACTS) == (("A looks at B", "S has A"), ())
@@ -85,7 +85,7 @@ def test_each_difference_is_reported_once() -> None:
     assert db.take(FACTS) == ((), ("S has A", "S has B"))
 
 
-def test_item_added_and_removed_between_takes_is_no_difference() -> None:
+def test_change_that_is_reverted_between_two_takes_is_not_reported() -> None:
     db = Engine()
     db.feed(appeared(A, B, S))
     db.take(FACTS)
@@ -106,7 +106,7 @@ def test_item_stays_while_any_row_still_yields_it() -> None:
     assert db.take(FACTS) == ((), ("S has A",))
 
 
-def test_cross_pairs_values_with_the_same_key() -> None:
+def test_cross_joins_values_that_have_the_same_key() -> None:
     db = Engine()
     db.feed(appeared(A, B))
     assert db.take(MEETINGS).gained == ("A looks at b",)
@@ -147,7 +147,9 @@ def after(held: Counter[str], gained: Iterable[str], lost: Iterable[str]) -> Cou
 @pytest.mark.parametrize("collection", [FACTS, MEETINGS, BAG])
 @settings(max_examples=150, deadline=None)
 @given(history=steps)
-def test_incremental_equals_from_scratch(collection: Each[str] | Cross[str], history: list[tuple[Any, bool, bool]]) -> None:
+def test_incremental_collection_equals_one_computed_from_scratch(
+    collection: Each[str] | Cross[str], history: list[tuple[Any, bool, bool]]
+) -> None:
     db = Engine()
     rows: dict[tuple[type[Any], str], Any] = {}
     held: Counter[str] = Counter()
@@ -195,7 +197,7 @@ def test_index_yields_an_item_for_each_key() -> None:
     assert db.take(LOOKED_AT) == ((), ("B: 2",))
 
 
-def test_bag_reports_duplicate_results() -> None:
+def test_bag_collection_keeps_duplicate_results() -> None:
     db = Engine()
     twin = Switch("t", "S", ("a",))
     db.feed(appeared(A, S, twin))

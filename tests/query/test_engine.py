@@ -62,7 +62,7 @@ def check(ask: Callable[[Engine], Any], changes: Iterable[Change], ran: list[str
     assert seen == ran, "asking again runs nothing"
 
 
-def test_nothing_runs_when_nothing_changed() -> None:
+def test_no_query_runs_again_if_no_input_changed() -> None:
     check(lambda db: title(db, "s"), [], [], "port-a+port-b")
 
 
@@ -72,7 +72,7 @@ def test_only_queries_that_read_a_changed_row_run_again() -> None:
     check(lambda db: port_name(db, "b"), renamed, [], "port-b")
 
 
-def test_unchanged_result_stops_propagation() -> None:
+def test_unchanged_query_result_does_not_rerun_its_dependents() -> None:
     check(lambda db: title(db, "s"), changed(A, replace(A, noise=1)), ["port_name"], "port-a+port-b")
 
 
@@ -89,12 +89,12 @@ def test_each_index_bucket_is_a_separate_dependency() -> None:
     check(lambda db: naming(db, "b"), changed(A, replace(A, options={})), ["naming"], ())
 
 
-def test_listing_rows_does_not_depend_on_their_contents() -> None:
+def test_query_that_lists_rows_is_not_rerun_when_their_columns_change() -> None:
     check(census, changed(A, replace(A, name="x")), [], 2)
     check(census, gone(A), ["census"], 1)
 
 
-def test_stale_dependencies_are_dropped() -> None:
+def test_dependencies_that_a_query_no_longer_reads_are_freed() -> None:
     db = Engine()
     db.feed(appeared(A, B, S))
     title(db, "s")
@@ -163,7 +163,7 @@ def with_mtu(row, mtu):
     return replace(row, options={"mtu": mtu})
 
 
-def test_exception_skips_the_row_until_it_changes(left_out):
+def test_row_whose_query_raises_is_skipped_until_it_changes(left_out):
     db = Engine()
     bad, good = with_mtu(A, "nonsense"), with_mtu(B, "9000")
     db.feed(appeared(bad, good))

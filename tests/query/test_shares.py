@@ -20,7 +20,7 @@ BY_PARITY = index((Row, lambda db, ref: [(db.get(Row, ref).number % 2, ref)]))
 SIZES = each((Row, lambda db, ref: [(ref, len(BY_PARITY(db, db.get(Row, ref).number % 2)))]))
 
 
-def test_catching_up_in_slices_leaves_no_work_for_the_next_query():
+def test_catch_up_processes_changes_in_bounded_slices_and_leaves_no_work_for_the_next_query():
     db = Engine()
     db.items(BY_PARITY)
     for step, size in ((1, 50), (2, 100)):

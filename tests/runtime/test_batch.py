@@ -15,7 +15,7 @@ def queued(receiver):
     return receiver.getsockopt(socket.SOL_SOCKET, SO_MEMINFO)
 
 
-def test_messages_arrive_unchanged():
+def test_recvmmsg_batch_returns_the_datagrams_unchanged_and_in_order():
     near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM)
     with near, far:
         batch = Batch()

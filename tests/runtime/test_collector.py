@@ -33,21 +33,21 @@ def test_garbage_cycles_are_freed_and_survivors_frozen(collector: Collector) -> 
     assert gc.get_freeze_count() >= before + len(kept)
 
 
-def test_collector_waits_for_enough_new_objects(collector: Collector) -> None:
+def test_garbage_collection_is_not_run_until_enough_objects_are_allocated(collector: Collector) -> None:
     collector.turn(0.0)
     gone = weakref.ref(Ring())
     collector.turn(0.0)
     assert gone() is not None
 
 
-def test_new_objects_are_scanned_though_as_many_old_ones_were_freed(collector: Collector) -> None:
+def test_garbage_collection_still_runs_when_frees_offset_the_allocations(collector: Collector) -> None:
     gone = weakref.ref(Ring())
     for _ in range(MAX_TURNS):
         collector.turn(0.0)
     assert gone() is None
 
 
-def test_a_full_collection_freezes_its_survivors_only_if_they_are_many() -> None:
+def test_full_garbage_collection_freezes_its_survivors_only_if_there_are_many() -> None:
     limit_collections()
     try:
         few = [Ring() for _ in range(100)]
@@ -61,7 +61,7 @@ def test_a_full_collection_freezes_its_survivors_only_if_they_are_many() -> None
         gc.callbacks.pop()
 
 
-def test_objects_that_replace_others_do_not_pile_up_unscanned():
+def test_young_gc_generations_stay_small_when_new_objects_replace_old_ones():
     pacer, objects = Pacer(), [[number] for number in range(100_000)]
     gc.collect()
     for start in range(0, len(objects), 100):

@@ -62,7 +62,7 @@ CASES = {
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_work_in_a_fork_is_isolated(case):
+def test_forked_worker_returns_its_result_or_failure_without_affecting_the_daemon(case):
     # `run` returns only when the fork has exited too, because the fork shares the output pipes.
     done = subprocess.run(
         [sys.executable, "-c", START + textwrap.dedent(CASES[case])], capture_output=True, timeout=PATIENCE_S, check=False

@@ -51,7 +51,7 @@ def test_internal_port_is_found_after_a_move_or_rename(ports):
     eventually(lambda: ports.state(NAME) is None)
 
 
-def test_invalid_names_are_refused(ports):
+def test_internal_port_name_that_exists_or_is_too_long_is_refused(ports):
     with pytest.raises(NetdevError, match="File exists"):
         ports.make("lo")
     with pytest.raises(NetdevError, match="File name too long"):

@@ -44,7 +44,7 @@ class Alarm:
         return effects
 
 
-def test_a_machine_is_ticked_when_due_and_its_effects_carried_out(loop: Loop) -> None:
+def test_loop_ticks_a_state_machine_at_its_deadlines_and_runs_its_effects(loop: Loop) -> None:
     rings: list[int] = []
     loop.add(Drive(Alarm(loop.now(), 3), rings.append))
     assert loop.run(until=lambda: len(rings) == 3, timeout_s=120)
@@ -81,13 +81,13 @@ def test_descriptor_is_polled_until_it_is_removed(loop: Loop) -> None:
     os.close(writing)
 
 
-def test_a_call_from_another_thread_is_made_by_the_loop(loop: Loop) -> None:
+def test_callback_posted_from_another_thread_runs_in_the_loop_thread(loop: Loop) -> None:
     made_by: list[int] = []
     threading.Thread(target=lambda: loop.post(lambda: made_by.append(threading.get_ident()))).start()
     assert loop.run(until=lambda: bool(made_by), timeout_s=120)
     assert made_by == [threading.get_ident()]
 
 
-def test_stop_ends_the_run(loop: Loop) -> None:
+def test_stop_makes_the_event_loop_return(loop: Loop) -> None:
     loop.post(loop.stop)
     assert loop.run(timeout_s=120)

@@ -50,7 +50,7 @@ def test_file_is_replaced_and_removed(tmp_path: Path) -> None:
     assert not os.path.exists(path)
 
 
-def test_links_are_followed(tmp_path: Path) -> None:
+def test_database_file_is_created_through_a_symlink(tmp_path: Path) -> None:
     disk = Disk()
     (tmp_path / "dir").mkdir()
     link = tmp_path / "db"

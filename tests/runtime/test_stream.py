@@ -113,7 +113,7 @@ FAILURES = [
 
 
 @pytest.mark.parametrize(("remote", "reason"), FAILURES)
-def test_failure_has_the_system_error_text(loop: Loop, remote: Remote, reason: str) -> None:
+def test_connect_or_listen_error_has_the_system_error_text(loop: Loop, remote: Remote, reason: str) -> None:
     with pytest.raises(RemoteError) as caught:
         if remote.passive:
             listen(loop, remote, lambda stream: None)
@@ -145,7 +145,7 @@ def known_by(monkeypatch, *addresses):
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: found)
 
 
-def test_a_host_is_reached_at_any_of_its_addresses(loop, monkeypatch):
+def test_connect_tries_each_address_of_a_hostname(loop, monkeypatch):
     known_by(monkeypatch, "::1", "127.0.0.9", "127.0.0.1")
     hall = Hall(loop, "ptcp:0:127.0.0.1")
     _, ear, _, _ = hall.connect(f"tcp:central.example:{hall.listener.port}")

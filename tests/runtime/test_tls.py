@@ -106,7 +106,7 @@ INCOMPLETE: list[dict[str, str]] = [
 
 
 @pytest.mark.parametrize("without", INCOMPLETE, ids=str)
-def test_invalid_key_files_give_no_context(identity: TlsSettings, without: dict[str, str]) -> None:
+def test_invalid_key_files_give_no_tls_context(identity: TlsSettings, without: dict[str, str]) -> None:
     tls = Tls(replace(identity, **without))
     assert tls.client() is None
     assert tls.server() is None
@@ -116,14 +116,14 @@ def test_server_without_a_certificate_refuses_all_clients(loop: Loop, identity: 
     assert not meets(loop, Tls(), Tls(identity))
 
 
-def test_only_pssl_speaks_tls(loop: Loop, identity: TlsSettings) -> None:
+def test_pssl_listener_uses_tls_and_ptcp_listener_does_not(loop: Loop, identity: TlsSettings) -> None:
     for remote, speaks in ((Remote("ptcp", host="127.0.0.1", port=0), False), (Remote("pssl", host="127.0.0.1", port=0), True)):
         listener = listen(loop, remote, lambda stream: None, tls=Tls(identity))
         assert (listener.tls is not None) is speaks
         listener.close()
 
 
-def test_files_that_change_are_read_again(loop: Loop, tmp_path: Path, identity: TlsSettings, stranger: TlsSettings) -> None:
+def test_changed_key_and_certificate_files_are_reloaded(loop: Loop, tmp_path: Path, identity: TlsSettings, stranger: TlsSettings) -> None:
     for name in ("private_key", "certificate", "ca_cert"):
         shutil.copy(getattr(identity, name), tmp_path / name)
     server = Tls(TlsSettings(**{name: str(tmp_path / name) for name in ("private_key", "certificate", "ca_cert")}))
@@ -162,7 +162,9 @@ def test_deleted_key_stops_being_used_unless_it_is_rewritten_soon(tmp_path: Path
     assert client.client() is not None
 
 
-def test_bootstrap_trusts_the_first_server(loop: Loop, tmp_path: Path, identity: TlsSettings, stranger: TlsSettings) -> None:
+def test_bootstrap_ca_cert_saves_and_trusts_the_ca_of_the_first_server(
+    loop: Loop, tmp_path: Path, identity: TlsSettings, stranger: TlsSettings
+) -> None:
     learned = tmp_path / "learned.pem"
     client = Tls(replace(identity, ca_cert="", bootstrap_ca_cert=str(learned)))
     assert client.bootstrapping and client.server() is None
@@ -201,7 +203,7 @@ RANGES: list[tuple[str, Any]] = [
 
 
 @pytest.mark.parametrize(("text", "versions"), RANGES)
-def test_version_ranges_are_parsed(text: str, versions: Any) -> None:
+def test_tls_version_ranges_are_parsed(text: str, versions: Any) -> None:
     if versions is None:
         with pytest.raises(ValueError, match="protocol not recognized"):
             protocol_range(text)
@@ -229,7 +231,7 @@ def test_connection_to_a_closed_port_is_refused(loop, identity, reserved_port):
     assert (ear.reason, ear.up) == ("Connection refused", False)
 
 
-def test_slow_connect_succeeds(loop, identity):
+def test_tls_handshake_succeeds_after_a_delayed_tcp_connect(loop, identity):
     """The TCP connection is not established at once, as with a remote host. A full listen queue causes the delay here."""
     server = socket.create_server(("127.0.0.1", 0), backlog=0)
     server.setblocking(False)

@@ -78,7 +78,7 @@ COMPOSED = re.compile(r"ic_route_(filter|deny)_(adv|learn)|dnat_force_snat_ip")
 """Settings whose keys are built at run time, so that their attribute names do not appear in the source."""
 
 
-def test_settings_that_no_code_reads_are_declared_without_readers():
+def test_every_setting_declared_with_readers_is_read_in_the_source():
     sources = (file for file in ROOT.rglob("*.py") if not file.name.endswith("_settings.py"))
     used = {name for file in sources for name in re.findall(r"\.(\w+)", file.read_text())}
     declared = [each for database in SETTINGS for settings in settings_for(database).values() for each in vars(settings).items()]

@@ -32,7 +32,7 @@ def test_every_table_and_column_has_a_description(name: str) -> None:
         assert all(sentence.endswith(".") and len(sentence) > 5 for sentence in column_docs(table).values()), table
 
 
-def test_matching_schema_uses_the_declared_classes() -> None:
+def test_schema_equal_to_a_built_in_one_uses_the_declared_table_classes() -> None:
     given = json.loads((CANONICAL / "nb.json").read_text())
     assert classes_for(schema_from_json(given))["Logical_Switch"] is nb.LogicalSwitch
     given["version"] = "7.19.0"

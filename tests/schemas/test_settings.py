@@ -57,7 +57,7 @@ READ = [
 
 
 @pytest.mark.parametrize(("setting", "cases"), READ, ids=[setting for setting, _ in READ])
-def test_invalid_value_counts_as_unset(setting, cases):
+def test_invalid_setting_value_is_treated_as_unset(setting, cases):
     assert {text: setting({} if text is None else {str(setting): text}) for text in cases} == cases
 
 

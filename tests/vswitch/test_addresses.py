@@ -100,7 +100,7 @@ def test_bridge_takes_the_mac_of_the_first_bond_member_or_of_the_port_mac_column
     assert host.mac() == "00:11:22:33:44:55"
 
 
-def test_bridge_does_not_take_the_address_of_a_mirror_output():
+def test_bridge_does_not_take_the_mac_of_a_mirror_output_port():
     host = Host(a=LOW, b=HIGH)
     mirror = Insert(db.Mirror, {"name": "m", "select_all": True, "output_port": host.row(db.Port, "a").uuid}, "m")
     host.transact(mirror, Update(db.Bridge, EVERY, {"mirrors": (Named("m"),)}))
@@ -121,7 +121,7 @@ def test_interface_mac_column_applies_only_to_internal_ports_other_than_the_brid
     assert (host.mac(), host.mac("a"), host.mac("in0")) == (LOW, LOW, OTHER)
 
 
-def test_address_changed_by_hand_is_restored():
+def test_externally_changed_bridge_mac_is_restored():
     host = Host(a=LOW)
     host.macs["br0"] = mac_number(OTHER)
     host.switch.receive("br0", DeviceChanged(host.macs["br0"], 1500, 7, True, True), 0.0)
@@ -138,7 +138,7 @@ def test_controllers_reconnect_for_a_new_datapath_id_or_protocol(change):
     assert host.other_effects == [Disconnect("br0", "unix:c"), Connect("br0", "unix:c", 5000)]
 
 
-def test_mtu_changed_by_hand_is_corrected():
+def test_externally_changed_mtu_is_restored():
     host = Host(a=LOW)
     host.set(db.Interface, "a", mtu_request=1500)
     for name, mtu, is_corrected in (("a", 1400, True), ("br0", 9000, True), ("in0", 1300, False)):

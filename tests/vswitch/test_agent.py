@@ -91,13 +91,13 @@ COMMANDS = [
 
 
 @pytest.mark.parametrize(("command", "left"), COMMANDS)
-def test_delete_removes_the_matching_flows(command: FlowMod, left: list[int]) -> None:
+def test_flow_mod_delete_removes_the_matching_flows(command: FlowMod, left: list[int]) -> None:
     board = make_board("p1", "p2")
     assert board.ask(*START, command) == []
     assert rules(board) == [EVERYTHING[at] for at in left]
 
 
-def test_a_modification_changes_actions_and_keeps_counters() -> None:
+def test_flow_mod_modify_changes_actions_and_keeps_counters() -> None:
     board = make_board("p1", "p2", "p3")
     board.ask(rule("ip", 10))
     assert board.send("p1", FRAME) == [("p2", FRAME)]
@@ -121,7 +121,7 @@ ERRORS = [
 
 
 @pytest.mark.parametrize(("message", "error"), ERRORS)
-def test_failed_requests_change_nothing(message: Message, error: Error) -> None:
+def test_refused_openflow_request_leaves_the_flow_tables_unchanged(message: Message, error: Error) -> None:
     board = make_board("p1", "p2")
     board.ask(*START)
     assert board.ask(message) == [error]
@@ -164,7 +164,7 @@ def test_bundle_is_rolled_back_whichever_message_fails(at: int) -> None:
 
 @settings(max_examples=60, deadline=None)
 @given(st.lists(st.sampled_from(STEPS), max_size=6), st.data())
-def test_any_bundle_that_fails_changes_nothing(steps: list[FlowMod | GroupMod], data: st.DataObject) -> None:
+def test_random_bundle_that_fails_is_rolled_back_completely(steps: list[FlowMod | GroupMod], data: st.DataObject) -> None:
     check_rollback(steps, data.draw(st.integers(0, len(steps))))
 
 
@@ -191,7 +191,7 @@ def test_expired_flows_send_flow_removed() -> None:
     assert rules(board) == []
 
 
-def test_paused_packet_resumes_where_it_stopped() -> None:
+def test_resume_continues_a_paused_packet_at_its_place_in_the_pipeline() -> None:
     board = make_board("p1", "p2")
     punt = Controller(userdata=b"\0\0\0\2", pause=True)
     board.ask(
@@ -287,7 +287,7 @@ def test_select_group_is_stable_per_connection_and_follows_weights() -> None:
 
 
 @pytest.mark.parametrize(("names", "ways"), [("tcp_src,udp_src,sctp_src", 2), ("tcp_src", 1), ("ip_dst", 1)])
-def test_a_group_hashes_the_ports_of_the_packets_own_protocol(names, ways):
+def test_select_group_hashes_only_the_l4_ports_of_the_packets_own_protocol(names, ways):
     board = make_board("p1", "p2", "p3")
     fields = tuple((FIELDS[name], FIELDS[name].full) for name in names.split(","))
     buckets = (Bucket((Output(2),), weight=1), Bucket((Output(3),), weight=1))

@@ -72,7 +72,7 @@ def test_bond_sends_and_accepts_a_broadcast_on_only_one_member(mode: str) -> Non
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_reflected_floods_are_dropped(mode: str) -> None:
+def test_flooded_frames_that_return_on_another_bond_member_are_dropped(mode: str) -> None:
     """The physical switch floods a frame back to every member except the member that sent it."""
     board = bonded(bond_mode=mode)
     for guest in range(GUEST, GUEST + 20):
@@ -84,7 +84,7 @@ def test_reflected_floods_are_dropped(mode: str) -> None:
     assert ports(board.send("p2", frame(OUTSIDE, GUEST))) == {"p1"}
 
 
-def test_slb_spreads_addresses_and_keeps_each_to_one_member() -> None:
+def test_balance_slb_spreads_source_macs_over_members_and_moves_only_those_of_a_failed_member() -> None:
     board = bonded(bond_mode="balance-slb")
     ways = {guest: ports(board.send("p1", frame(guest, OUTSIDE))) - {"p2"} for guest in range(GUEST, GUEST + 60)}
     assert all(count >= 8 for count in Counter(min(way) for way in ways.values()).values()) and len(set(map(min, ways.values()))) == 3
@@ -222,7 +222,7 @@ def test_bond_with_one_member_behaves_like_an_ordinary_port() -> None:
     assert row.bond_active_slave is None and ask(board, "bond/show") == ""
 
 
-def test_the_primary_takes_over_when_it_is_added_again() -> None:
+def test_primary_member_becomes_active_when_it_is_added_to_the_bond_again() -> None:
     ports = [BridgePort(number, name, Kind.DUMMY) for number, name in enumerate("abc", 1)]
     every, config, active = bonds.Bonds(), bonds.BondConfig("bond0", "", primary="c"), []
     for members in (ports, ports[:2], ports):

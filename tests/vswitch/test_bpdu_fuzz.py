@@ -48,7 +48,7 @@ def test_bytes_beyond_the_length_field_are_ignored(valid):
 
 
 @pytest.mark.parametrize("size", [bpdu.MAX_LENGTH + 1, 0x0800, 0xFFFF])
-def test_a_length_beyond_the_limit_is_refused(size):
+def test_bpdu_with_an_oversized_length_field_is_refused(size):
     with pytest.raises(Malformed):
         bpdu.parse((VALID[0][:ADDRESSES] + size.to_bytes(2) + VALID[0][HEADER:]).ljust(HEADER + size, b"\0"))
 

@@ -37,7 +37,7 @@ def named(name: str) -> list[Condition]:
     return [Condition("name", "==", name)]
 
 
-def test_capabilities_are_written_to_the_database() -> None:
+def test_interface_state_and_supported_types_are_written_to_the_database() -> None:
     board = make_board("p1", "p2", ("br0", "internal", {}))
     row = interface(board, "p1")
     assert (row.ofport, row.error, row.admin_state, row.link_state, row.mtu, row.ifindex) == (1, None, "up", "up", 1500, 7)
@@ -69,7 +69,7 @@ ERRORS: list[tuple[PortSpec, int, str | None]] = [
 
 
 @pytest.mark.parametrize(("port", "number", "error"), ERRORS)
-def test_invalid_ports_get_an_error(port: PortSpec, number: int, error: str | None) -> None:
+def test_invalid_interface_gets_an_error_in_its_database_row(port: PortSpec, number: int, error: str | None) -> None:
     row = interface(make_board(port), "x")
     assert (row.ofport, row.error) == (number, error)
 
@@ -95,7 +95,7 @@ def test_duplicate_tunnel_is_refused():
     assert (interface(board, "y").ofport, interface(board, "y").error) == refused
 
 
-def test_missing_device_is_retried() -> None:
+def test_missing_device_is_opened_when_it_appears() -> None:
     board = make_board()
     pending = board.store.transact(bridge_operations("br1", [("eth9", "system", {})]))
     assert pending.error is None
@@ -109,7 +109,7 @@ def test_missing_device_is_retried() -> None:
     assert (interface(board, "eth9").ofport, interface(board, "eth9").error) == (1, None)
 
 
-def test_cur_cfg_waits_for_devices() -> None:
+def test_cur_cfg_is_updated_only_after_new_devices_are_opened() -> None:
     board = make_board()
     board.store.transact(bridge_operations("br1", [("t1", "internal", {})]))
     board.switch.tick(0.0)
@@ -140,7 +140,7 @@ IDS = [
 
 
 @pytest.mark.parametrize(("other_config", "expected"), IDS)
-def test_datapath_id_follows_the_settings(other_config: dict[str, str], expected: str) -> None:
+def test_datapath_id_is_taken_from_other_config(other_config: dict[str, str], expected: str) -> None:
     board = make_board("p1")
     board.transact(Update(db.Bridge, EVERY, {"other_config": other_config}))
     assert datapath_id(board) == expected
@@ -196,7 +196,7 @@ def test_bridges_are_added_and_removed() -> None:
     assert not board.switch.ofproto.bridges and not board.switch.ofproto.tunnels
 
 
-def test_controllers_of_the_database_are_connected() -> None:
+def test_bridge_connects_to_the_controller_configured_in_the_database() -> None:
     from pyovn.ovsdb.operation import Insert
 
     board = make_board("p1", fail_mode="standalone")

@@ -206,7 +206,7 @@ PAIRS: list[tuple[str, dict[str, object]]] = [
 
 
 @pytest.mark.parametrize(("actions", "difference"), PAIRS)
-def test_megaflow_of_one_packet_does_not_capture_another(actions: str, difference: dict[str, object]) -> None:
+def test_megaflow_does_not_match_a_packet_that_needs_different_actions(actions: str, difference: dict[str, object]) -> None:
     report_reg0 = "table=1,priority=1,actions=move:NXM_NX_REG0[0..7]->NXM_OF_ETH_DST[0..7],output:3"
     rules = [parse_rule(f"actions={actions}"), parse_rule(report_reg0)]
     other = BASE._replace(**difference)  # type: ignore[arg-type]
@@ -216,7 +216,7 @@ def test_megaflow_of_one_packet_does_not_capture_another(actions: str, differenc
 
 @settings(max_examples=50, deadline=None)
 @given(st.lists(rules(), min_size=6, max_size=16), histories())
-def test_cached_result_equals_the_table_lookup(tables: list[FlowMod], steps: list[object]) -> None:
+def test_cached_megaflows_give_the_same_result_as_the_flow_tables(tables: list[FlowMod], steps: list[object]) -> None:
     check(tables, steps)
 
 

@@ -56,7 +56,7 @@ CASES = [
 
 
 @pytest.mark.parametrize(("packet", "expected"), CASES)
-def test_the_highest_priority_wins(packet: str, expected: str) -> None:
+def test_lookup_returns_the_matching_flow_with_the_highest_priority(packet: str, expected: str) -> None:
     rules = {
         "web": rule("tcp,tcp_dst=80", 30),
         "tcp": rule("tcp", 20),
@@ -95,7 +95,7 @@ PREFIXES = [
 
 
 @pytest.mark.parametrize(("addresses", "packet", "length"), PREFIXES)
-def test_only_the_deciding_prefix_of_an_address_is_read(addresses: list[str], packet: str, length: int) -> None:
+def test_lookup_unwildcards_only_the_address_prefix_that_decides_the_match(addresses: list[str], packet: str, length: int) -> None:
     head, at, width = ("ipv6,ipv6_dst", slot.IPV6_DST, 128) if ":" in packet else ("ip,ip_dst", slot.NW_DST, 32)
     made = table(*(rule(f"{head}={each}", int(each.partition("/")[2] or width)) for each in addresses))
     assert find(made, f"{head}={packet}")[1][at] == (1 << width) - (1 << width - length)
@@ -119,7 +119,7 @@ CONJUNCTIVE = [
 
 
 @pytest.mark.parametrize(("packet", "expected"), CONJUNCTIVE)
-def test_a_conjunction_needs_every_clause(packet: str, expected: str) -> None:
+def test_conjunction_matches_only_if_every_clause_matches(packet: str, expected: str) -> None:
     first, second = (Conjunction(7, 1, 2),), (Conjunction(7, 2, 2),)
     rules = {"both": rule("conj_id=7,ip", 100, (Output(1),)), "else": rule("ip", 1)}
     clauses = [
@@ -146,7 +146,7 @@ def test_loose_match_selects_flows_that_are_at_least_as_specific(match: str, cou
     assert len(list(filter(None, classifier.within(made, parse_match(match))))) == count
 
 
-def test_overlaps_are_detected() -> None:
+def test_overlapping_matches_are_detected() -> None:
     web, udp = parse_match("tcp,tcp_dst=80"), parse_match("udp")
     assert all(classifier.overlap(each, parse_match("ip,ip_src=10.0.0.1")) for each in (web, udp))
     assert not any(classifier.overlap(each, parse_match("tcp,tcp_dst=81")) for each in (web, udp))

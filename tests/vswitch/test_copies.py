@@ -67,12 +67,12 @@ def together(seed: int, branches: list[str]) -> list[list[tuple[str, bytes]]]:
 
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("port", ["FLOOD", "ALL", "NORMAL"])
-def test_each_output_is_independent_of_the_others(port: str, seed: int) -> None:
+def test_flood_sends_each_port_the_same_frames_as_a_single_output_would(port: str, seed: int) -> None:
     assert sent(board_of(seed), port) == together(seed, OUTPUTS)
 
 
 @pytest.mark.parametrize("seed", range(8))
-def test_each_clone_is_independent_of_the_others(seed: int) -> None:
+def test_clone_does_not_affect_the_packets_of_other_clones(seed: int) -> None:
     chance = random.Random(seed)
     # Use each port only once, because two copies through the same bridge would share a connection.
     ports = chance.sample("1245", 4)
@@ -89,7 +89,7 @@ def with_buckets(seed: int, *buckets: str) -> list[list[tuple[str, bytes]]]:
 
 
 @pytest.mark.parametrize("seed", range(8))
-def test_each_bucket_is_independent_of_the_others(seed: int) -> None:
+def test_group_bucket_does_not_affect_the_packets_of_other_buckets(seed: int) -> None:
     chance = random.Random(seed)
     buckets = [",".join((*chance.sample(CHANGES[:8], 2), output)) for output in chance.sample(OUTPUTS, 4)]
     alone = [with_buckets(seed, bucket) for bucket in buckets]

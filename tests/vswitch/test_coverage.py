@@ -37,7 +37,7 @@ def test_tunnels_share_a_datapath_port():
         board.transact(Update(db.Bridge, EVERY, {"ports": ()}))
 
 
-def test_megaflow_events_are_counted():
+def test_megaflow_installs_deletions_and_revalidations_are_counted():
     board = make_board("p1", "p2", "p3")
     with counting("dpif_flow", "rev_", dpif_flow_put=1):
         board.add("actions=output:2")

@@ -72,7 +72,7 @@ def test_invalid_trace_arguments_get_an_error(board: Board, arguments: list[str]
         ask(board, "ofproto/trace", *arguments)
 
 
-def test_dump_commands_show_the_switch_state(board: Board) -> None:
+def test_dpctl_and_dpif_commands_show_conntrack_entries_megaflows_and_ports(board: Board) -> None:
     board.send("p1", udp("10.0.0.1", "10.0.0.2", 1000, 53))
     assert "udp,orig=(src=10.0.0.1,dst=10.0.0.2,sport=1000,dport=53),reply=(src=10.0.0.2," in ask(board, "dpctl/dump-conntrack", "zone=5")
     assert ask(board, "dpctl/dump-conntrack", "zone=6") == ""

@@ -53,7 +53,7 @@ def test_standalone_bridge_forwards_after_three_failed_probes() -> None:
     assert ports(board) == []
 
 
-def test_fail_open_timer_is_scheduled() -> None:
+def test_switch_schedules_a_wakeup_for_its_fail_open_deadline() -> None:
     board = controlled(None)
     assert board.switch.due() <= 6.0
     later(board, 6.0)

@@ -56,7 +56,7 @@ def handling() -> Board:
 
 
 @pytest.mark.parametrize("seed", range(2))
-def test_megaflow_of_one_packet_does_not_capture_another(seed: int) -> None:
+def test_cached_megaflows_give_the_same_result_as_a_fresh_translation(seed: int) -> None:
     """After any sequence of packets, the cached megaflows must give the same result as a fresh translation."""
     warm, cold = handling(), handling()
     frames = random.Random(seed).sample(VARIED * 2, 2 * len(VARIED))
@@ -130,7 +130,7 @@ def ladder() -> list[str]:
     return [*rules, "priority=1,actions=output:2"]
 
 
-def test_hostile_packets_do_not_multiply_masks() -> None:
+def test_adversarial_packets_create_only_a_bounded_number_of_megaflow_masks() -> None:
     """Each distinct mask costs one lookup per packet, so their number must stay small."""
     board = make_board("p1", "p2")
     assert board.ask(*map(parse_rule, ladder())) == []

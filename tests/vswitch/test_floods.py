@@ -25,7 +25,7 @@ def test_a_group_floods_to_a_thousand_ports():
     assert len(board.send("p1", FRAME)) == 1000
 
 
-def test_floods_within_floods_are_dropped():
+def test_packet_with_exponentially_many_resubmits_is_dropped():
     board = make_board("p1", "p2")
     board.add(*(f"table={table} actions=2" + f",resubmit(,{table + 1})" * 100 for table in range(10)))
     assert board.send("p1", FRAME) == []
@@ -44,7 +44,7 @@ def clones(board):
     return sum(isinstance(action, Clone) for megaflow in board.switch.ofproto.changes.every for action in megaflow.actions)
 
 
-def test_changes_in_buckets_are_undone_without_clones():
+def test_header_changes_in_group_buckets_are_reverted_without_datapath_clones():
     board = make_board("p1", "p2", "p3")
     buckets = [f"mod_dl_dst:00:00:00:00:01:{number:02x},2" for number in range(20)] + ["mod_dl_src:00:00:00:00:00:09,2", "mod_vlan_vid:5,2"]
     board.ask(of.GroupMod(of.GroupCommand.ADD, 1, of.GroupType.ALL, tuple(of.Bucket(parse_actions(each)) for each in buckets)))
@@ -55,7 +55,7 @@ def test_changes_in_buckets_are_undone_without_clones():
     assert not clones(board)
 
 
-def test_address_that_nat_may_have_changed_is_not_restored_after_a_clone():
+def test_clone_after_nat_leaves_the_translated_address_on_the_original_packet():
     board = make_board("p1", "p2", "p3")
     board.add("ip actions=ct(commit,nat(dst=10.0.0.9)),clone(mod_nw_dst:10.0.0.5,2),3")
     assert [frame[33] for _, frame in board.send("p1", FRAME)] == [5, 9]

@@ -27,7 +27,7 @@ SAME = [
 
 
 @pytest.mark.parametrize("text", SAME)
-def test_keys_round_trip_through_text(text: str) -> None:
+def test_datapath_flow_keys_round_trip_through_text(text: str) -> None:
     key = parse_flow_key(text)
     assert format_key(text.partition("(")[0], key.values, key.masks) == text
 

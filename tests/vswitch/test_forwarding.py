@@ -230,7 +230,7 @@ def ours(case: Case) -> list[list[tuple[int, bytes]]]:
 
 
 @pytest.mark.parametrize("name", [name for name, case in CASES.items() if case.expected is not None])
-def test_frames_are_forwarded_as_expected(name: str) -> None:
+def test_flows_forward_the_input_frames_to_the_expected_ports(name: str) -> None:
     case = CASES[name]
     assert ours(case) == case.expected
 

@@ -192,7 +192,7 @@ def test_second_nat_in_the_same_zone_does_not_change_the_fragments() -> None:
     assert [frame[26:34] for _, frame in sent] == 2 * [address(A) + address(B)]
 
 
-def test_datagrams_are_reassembled_separately() -> None:
+def test_fragments_with_different_ip_ids_are_reassembled_separately() -> None:
     board = stateful()
     for ident in (8, 9):
         assert board.send("p1", fragment(LONG, 64, None, ident=ident)) == []
@@ -209,7 +209,7 @@ def test_incomplete_datagram_expires() -> None:
     assert board.send("p1", FIRST) + board.send("p1", SECOND) == []
 
 
-def test_fragment_flood_is_bounded() -> None:
+def test_fragment_flood_evicts_only_the_oldest_fragments_of_its_own_zone() -> None:
     board = stateful("in_port=1,ip actions=ct(table=1,zone=5)", "in_port=2,ip actions=ct(table=1,zone=6)", "table=1,ip actions=output:3")
     assert board.send("p2", FIRST) == []
     for number in range(3 * MAX_WAITING):

@@ -28,7 +28,7 @@ HEADERS = [
 
 
 @pytest.mark.parametrize(("kind", "options", "key", "header"), HEADERS, ids=str)
-def test_headers_have_the_expected_bytes(kind: str, options: dict[str, str], key: int, header: str) -> None:
+def test_gre_and_erspan_headers_have_the_expected_bytes(kind: str, options: dict[str, str], key: int, header: str) -> None:
     made = encode(gre_config(kind, options), key, FRAME, 7, 5.0)
     assert made is not None
     assert (made[: -len(FRAME)].hex(), made[-len(FRAME) :]) == (header, FRAME)
@@ -41,7 +41,7 @@ CONFIGS = st.builds(
 
 
 @given(CONFIGS, st.integers(0, 0x3FF), st.binary(max_size=80), st.integers(0, 0xFFFFFFFF))
-def test_packets_round_trip(config: GreConfig, key: int, frame: bytes, number: int) -> None:
+def test_gre_and_erspan_packets_round_trip(config: GreConfig, key: int, frame: bytes, number: int) -> None:
     made = encode(config, key, frame, number, 3.0)
     assert made is not None
     assert decode(made) == Carried(key, frame, config.version)
@@ -52,7 +52,7 @@ def test_erspan_session_id_is_limited_to_ten_bits() -> None:
 
 
 @given(st.binary(max_size=64))
-def test_arbitrary_bytes_are_decoded_or_rejected(payload: bytes) -> None:
+def test_gre_decoder_accepts_or_rejects_arbitrary_bytes_without_crashing(payload: bytes) -> None:
     try:
         decode(payload)
     except Malformed as fault:

@@ -82,7 +82,7 @@ def test_runt_frames_count_as_receive_errors():
 
 
 @pytest.mark.parametrize(("long", "size"), [(0, 1), (0, 7), (1, 1), (1, 20)])
-def test_tiny_segment_size_is_refused(long, size):
+def test_gso_frame_with_a_tiny_segment_size_is_dropped(long, size):
     """Each tiny segment would cost as much as a whole packet, so one frame could stall ovs-vswitchd."""
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
@@ -91,7 +91,7 @@ def test_tiny_segment_size_is_refused(long, size):
     assert not board.switch.take() and port(board, "p1").rx_errors == 1
 
 
-def test_exception_drops_only_its_packet(monkeypatch, left_out):
+def test_exception_during_translation_drops_only_that_packet(monkeypatch, left_out):
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
     frame = udp("10.0.0.1", "10.0.0.2", 1, 2)

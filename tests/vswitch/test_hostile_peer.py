@@ -48,7 +48,7 @@ UNSPEAKABLE = {
 
 
 @pytest.mark.parametrize("what", UNSPEAKABLE)
-def test_invalid_request_gets_an_error(what: str) -> None:
+def test_invalid_openflow_request_gets_an_error_reply(what: str) -> None:
     board, connection = session(OF10)
     (answer,) = answers(board, connection, bytes.fromhex(UNSPEAKABLE[what]))
     assert isinstance(answer, bytes)
@@ -71,7 +71,7 @@ CHANGES = st.lists(st.tuples(st.integers(1, 4000), st.integers(0, 255)), max_siz
     st.sampled_from(VERSIONS), st.lists(st.tuples(st.sampled_from(ENCODED), CHANGES, st.booleans()), max_size=8),
 )  # fmt: skip
 @settings(max_examples=150, deadline=None, suppress_health_check=list(HealthCheck))
-def test_no_message_crashes_the_switch(version: int, sent: list[tuple[bytearray, list[tuple[int, int]], bool]]) -> None:
+def test_no_openflow_message_crashes_the_switch(version: int, sent: list[tuple[bytearray, list[tuple[int, int]], bool]]) -> None:
     board, connection = session(version)
     for original, changes, keep_length in sent:
         data = bytearray(original)

@@ -61,7 +61,7 @@ def test_vlan_tags_are_parsed_up_to_the_vlan_limit(tags, limit, expected):
 
 
 @pytest.mark.parametrize("tags", [(), (0x1005,)])
-def test_masked_keys_differ_only_in_matched_bits(tags):
+def test_masked_flow_keys_are_equal_if_they_differ_only_in_wildcarded_bits(tags):
     bits = {slot.NW_SRC: 0xFFFFFF00}
     first = masked(key_of(source=0x101, tags=tags), bits)
     assert masked(key_of(source=0x1FE, target_port=81, tags=tags), bits) == first
@@ -69,7 +69,7 @@ def test_masked_keys_differ_only_in_matched_bits(tags):
     assert masked(key_of(source=0x101, port=4, tags=tags), bits) != first
 
 
-def test_tunnel_is_matched_only_before_recirculation():
+def test_tunnel_fields_are_part_of_the_masked_key_only_before_recirculation():
     plain, data, control = (key_of(tunnel=tunnel) for tunnel in (None, tunnel_of(5, Tunnel.CSUM), tunnel_of(5, Tunnel.OAM)))
     assert masked(data, {}) != masked(control, {})
     assert masked(data, {}, is_first_pass=False) == masked(plain, {}, is_first_pass=False)

@@ -158,7 +158,7 @@ def test_disabling_lacp_clears_its_state():
         fabric.ask("lacp/show", "a")
 
 
-def test_markers_are_answered_and_bad_pdus_counted():
+def test_lacp_marker_pdus_are_answered_and_malformed_pdus_are_counted():
     fabric = two_bridges()
     del fabric.cables["a1"]
     for frame in (lacp.build(Marker(b"twelve bytes"), 2), lacp.build(Lacpdu(PortInfo(), PortInfo()), 2)[:60]):

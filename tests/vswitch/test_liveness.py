@@ -145,7 +145,9 @@ TAKEN = [
 
 
 @pytest.mark.parametrize(("column", "frame", "taken"), TAKEN)
-def test_only_bfd_frames_are_consumed(column: dict[str, str], frame: bytes, taken: bool) -> None:
+def test_bfd_consumes_only_its_own_control_packets_and_other_frames_are_forwarded(
+    column: dict[str, str], frame: bytes, taken: bool
+) -> None:
     board = make_board("p1", "p2")
     board.ask(FlowMod(actions=(Output(2),)))
     configure(board, {"enable": "true", **column}, "p1")
@@ -194,7 +196,7 @@ def test_cpath_down_stops_the_peer_from_forwarding() -> None:
     assert pair.status(0).items() >= {"state": "up", "forwarding": "false", "remote_diagnostic": "Concatenated Path Down"}.items()
 
 
-def test_data_keeps_a_tunnel_forwarding_when_control_packets_are_lost() -> None:
+def test_forwarding_if_rx_keeps_a_tunnel_forwarding_while_data_arrives_without_bfd_packets() -> None:
     pair = Pair((end(0, forwarding_if_rx="true", check_tnl_key="true"), end(1)))
     pair.run(5)
     pair.cut = True

@@ -26,7 +26,7 @@ def test_bridges_move_to_the_vswitchd_that_takes_the_database_lock() -> None:
     assert second.numbers() == {"p1": 1}
 
 
-def test_database_outage_changes_nothing() -> None:
+def test_bridges_stay_when_the_database_connection_and_its_lock_are_lost() -> None:
     store = Local(new_database().database, Locks(), LOCK)
     board = Board(store, Switch(store))
     board.transact(*bridge_operations("br0", [("p1", "dummy", {})]))

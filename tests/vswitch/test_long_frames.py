@@ -66,7 +66,7 @@ def test_truncation_applies_to_each_segment():
 
 
 @pytest.mark.parametrize(("length", "port"), [(1453, "p2"), (1454, "p3")])
-def test_length_check_uses_the_segment_size(length, port):
+def test_check_pkt_larger_uses_the_segment_size_of_a_gso_frame(length, port):
     rules = "table=0,actions=check_pkt_larger(%d)->NXM_NX_REG0[0],resubmit(,1)\ntable=1,reg0=1,actions=output:{p2}\n%s"
     assert effects_of(rules % (length, "table=1,reg0=0,actions=output:{p3}"))[1] == [Transmit(port, LONG, OFFLOAD)]
 
@@ -76,7 +76,7 @@ def test_mpls_frames_are_segmented():
     assert [effect.frame[18:] for effect in effects] == [segment[14:] for segment in SEGMENTS]
 
 
-def test_unusual_checksum_offset_is_completed_before_the_lookup():
+def test_checksum_offload_that_writes_into_a_header_is_completed_before_the_flow_lookup():
     # This bogus offload writes its checksum into the destination address, which must happen before the flow lookup.
     _, effects = effects_of("ip,nw_dst=10.0.0.2,actions=output:{p2}\npriority=1,actions=output:{p3}", offload=Offload(14, 16))
     assert [effect.interface for effect in effects] == ["p3"]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pyovn.vswitch.model.mac_learning import MacTable, expire, find, forget_port, learn, next_expiry
 
 
-def test_address_is_found_on_its_latest_port() -> None:
+def test_mac_address_is_found_on_the_port_where_it_was_last_learned() -> None:
     table = MacTable()
     assert learn(table, 0, 7, 1, now=0.0) == ((0, 7),)
     assert learn(table, 0, 7, 1, now=1.0) == ()
@@ -13,7 +13,7 @@ def test_address_is_found_on_its_latest_port() -> None:
     assert (find(table, 0, 7), find(table, 5, 7), find(table, 0, 8)) == (2, None, None)
 
 
-def test_idle_entries_expire() -> None:
+def test_idle_mac_entries_expire() -> None:
     table = MacTable(idle_s=10.0)
     learn(table, 0, 7, 1, now=0.0)
     learn(table, 0, 8, 1, now=5.0)
@@ -22,7 +22,7 @@ def test_idle_entries_expire() -> None:
     assert (find(table, 0, 7), find(table, 0, 8)) == (None, 1)
 
 
-def test_oldest_entry_is_evicted() -> None:
+def test_least_recently_learned_mac_entry_is_evicted_from_a_full_table() -> None:
     table = MacTable(limit=2)
     for now, address in enumerate((7, 8, 7, 9)):
         learn(table, 0, address, 1, now=now)

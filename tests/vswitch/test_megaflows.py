@@ -110,7 +110,7 @@ def test_megaflow_is_found_by_its_ufid(board: Board) -> None:
         ask(board, "dpctl/get-flow", ufid)
 
 
-def test_without_wildcards_every_field_is_matched(board: Board) -> None:
+def test_disable_megaflows_makes_datapath_flows_match_every_field(board: Board) -> None:
     ask(board, "upcall/disable-megaflows")
     board.send("p2", FRAME)
     assert "ipv4(src=10.0.0.1,dst=10.0.0.2,proto=17,tos=0,ttl=64,frag=no),udp(src=1,dst=53)" in ask(board, "dpctl/dump-flows")[0]

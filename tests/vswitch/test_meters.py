@@ -32,7 +32,7 @@ CASES = [
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_meter_passes_its_rate(case: tuple[int, tuple[Band, ...], int, int, int, int]) -> None:
+def test_meter_admits_packets_at_its_configured_rate(case: tuple[int, tuple[Band, ...], int, int, int, int]) -> None:
     flags, bands, size, rate, seconds, passing = case
     meter = make(1, flags, bands, 0.0)
     passed = sum(admits(meter, size, number / rate) for number in range(rate * seconds))

@@ -59,14 +59,14 @@ def test_tunnel_packet_is_decapsulated_only_if_it_is_for_the_bridge_address(boar
     assert found == {"192.168.0.1": "tnl_pop(genev_sys_6081)", "192.168.0.7": "br-phys"}
 
 
-def test_outer_packets_create_no_megaflow(board: Board) -> None:
+def test_outer_packets_of_native_tunnels_create_no_megaflow(board: Board) -> None:
     board.switch.receive("br-phys", Outgoing(udp("192.168.0.1", "192.168.0.2", 1000, 6081)), 0.0)
     assert [effect.interface for effect in board.switch.take()] == ["up9"]  # type: ignore[union-attr]
     assert "br-phys" not in ask(board, "dpctl/dump-flows", "--names")
 
 
 @pytest.mark.parametrize("csum", ["true", "false"])
-def test_the_outer_udp_header_follows_the_settings(board: Board, csum: str) -> None:
+def test_outer_udp_header_follows_the_csum_option_and_the_egress_port_range(board: Board, csum: str) -> None:
     board.set(db.Interface, "t5", options={"remote_ip": "192.168.0.2", "csum": csum})
     ask(board, "tnl/egress_port_range", "4660", "4660")
     actions(board, "output:{t5}")

@@ -20,7 +20,7 @@ def board():
 
 
 @pytest.mark.parametrize("port", ["p1", "p2"], ids=["behind the same port", "on another port"])
-def test_a_flood_neither_delays_nor_displaces_another_guests_packet_in(board, port):
+def test_packet_in_flood_neither_delays_nor_drops_the_packet_in_of_another_guest(board, port):
     (session,) = board.switch.agent.sessions
     session.is_congested = lambda: True
     for _ in range(2000):
@@ -43,7 +43,7 @@ def test_packet_ins_are_held_while_many_requests_of_the_controller_are_queued(bo
     assert [message.data for message in board.ask()] == [QUIET]
 
 
-def test_a_few_waiting_packet_ins_come_before_the_reply_to_a_barrier(board):
+def test_queued_packet_ins_are_sent_before_a_barrier_reply(board):
     board.switch.agent.sessions[0].is_congested = lambda: True
     board.send("p2", QUIET)
     assert not board.channel().take()

@@ -60,7 +60,9 @@ CASES = [
 
 
 @pytest.mark.parametrize(("rules", "frame", "sent", "actions"), CASES, ids=[case[0] for case in CASES])
-def test_actions_produce_the_expected_frames(board: Board, rules: str, frame: bytes, sent: list[bytes], actions: str) -> None:
+def test_pipeline_actions_produce_the_expected_frames_and_datapath_actions(
+    board: Board, rules: str, frame: bytes, sent: list[bytes], actions: str
+) -> None:
     board.add(*rules.split(";"))
     assert ask(board, "ofproto/trace", "br0", "in_port=1", frame.hex())[-1] == f"Datapath actions: {actions}"
     assert [board.send("p1", frame) for _ in range(3)] == [[("p2", each) for each in sent]] * 3
@@ -72,7 +74,7 @@ def test_an_expired_ttl_ends_only_the_actions_of_its_flow(board: Board) -> None:
 
 
 @pytest.mark.parametrize(("mode", "ports"), [(0, ["p3"]), (1, []), (3, ["p2"])])
-def test_first_fragment_follows_the_fragment_mode(board: Board, mode: int, ports: list[str]) -> None:
+def test_first_fragment_is_handled_according_to_the_openflow_frag_mode(board: Board, mode: int, ports: list[str]) -> None:
     board.add("udp,tp_dst=2 actions=2", "priority=1 actions=3")
     assert board.ask(of.SetConfig(mode, 0), of.GetConfigRequest()) == [of.GetConfigReply(mode, 0)]
     assert [port for port, _ in board.send("p1", FRAME[:20] + b"\x20" + FRAME[21:])] == ports
@@ -110,7 +112,7 @@ def test_no_action_forwards_between_protected_ports(board: Board, actions: str, 
         assert [port for port, _ in board.send("p1", FRAME)] == (["p3"] if is_protected else ["p2", "p3"])
 
 
-def test_a_mirror_gets_a_packet_again_after_it_has_changed(board: Board) -> None:
+def test_packet_is_mirrored_again_if_it_is_modified_between_two_outputs(board: Board) -> None:
     (watcher,) = (row.uuid for row in board.store.rows(db.Port).values() if row.name == "p3")
     mirror = Insert(db.Mirror, {"select_all": True, "output_port": watcher}, "m")
     board.transact(mirror, Update(db.Bridge, EVERY, {"mirrors": (Named("m"),)}))
@@ -134,7 +136,7 @@ def test_patch_ports_count_packets_and_carry_bfd(board: Board) -> None:
     assert ask(board, "bfd/show").count("  Forwarding: true") == 2
 
 
-def test_a_loop_is_dropped_and_logged_once(board: Board, caplog: pytest.LogCaptureFixture) -> None:
+def test_packet_in_a_resubmit_loop_is_dropped_and_logged_once(board: Board, caplog: pytest.LogCaptureFixture) -> None:
     board.add("actions=3,resubmit(,0)")
     assert board.send("p1", FRAME) == board.send("p2", FRAME) == []
     warning, trace = caplog.messages

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pyovn.vswitch.model.port_numbers import HIGHEST_GIVEN, PortNumbers, choose, leave
 
 
-def test_new_number_follows_the_last_assigned_one():
+def test_new_openflow_port_number_follows_the_last_assigned_one():
     numbers = PortNumbers()
     assert [choose(numbers, {1, 10, 11}, {2}) for _ in range(2)] == [3, 4]
 

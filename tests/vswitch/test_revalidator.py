@@ -31,7 +31,7 @@ def megaflows(board):
     return list(board.switch.ofproto.changes.every)
 
 
-def test_change_revalidates_only_dependent_megaflows():
+def test_flow_change_revalidates_only_the_megaflows_that_depend_on_it():
     board = make_board("p1", "p2", "p3")
     board.add("in_port=1 actions=resubmit(,1)", "in_port=2 actions=resubmit(,2)", "table=1 actions=2", "table=2 actions=1")
     for port in ("p1", "p2"):
@@ -91,7 +91,7 @@ def test_only_idle_megaflows_expire():
     assert not megaflows(board) and not board.switch.ofproto.changes.followers
 
 
-def test_beyond_the_flow_limit_packets_are_still_forwarded():
+def test_packets_are_still_forwarded_when_the_megaflow_limit_is_reached():
     board = make_board("p1", "p2")
     board.transact(Update(db.OpenvSwitch, EVERY, {"other_config": {"flow-limit": "3"}}))
     board.add("udp actions=move:udp_src->reg0[0..15],2")
@@ -153,14 +153,14 @@ UNRELATED = [
 
 
 @pytest.mark.parametrize("flow", UNRELATED)
-def test_an_unrelated_flow_costs_no_translation(flow):
+def test_adding_an_unrelated_flow_retranslates_no_megaflow(flow):
     board = board_with_megaflows(100)
     before, translations = megaflows(board), TRANSLATIONS.count
     board.add(flow)
     assert megaflows(board) == before and TRANSLATIONS.count == translations
 
 
-def test_all_affected_megaflows_are_modified_and_none_misses():
+def test_flow_change_updates_all_affected_megaflows_in_place_without_upcalls():
     board = board_with_megaflows(500)
     board.add("table=1,priority=40000,metadata=7,reg14=1 actions=3")
     misses = board.switch.ofproto.misses
@@ -224,7 +224,7 @@ def test_megaflows_of_a_deleted_port_are_removed_in_slices_before_another_port_i
     assert max(before - after for before, after in pairwise(counts)) <= 400
 
 
-def test_megaflows_that_wait_for_their_deletion_send_nothing_to_a_deleted_port():
+def test_megaflows_pending_deletion_do_not_output_to_a_deleted_port():
     board = board_with_megaflows(2000)
     port = next(row.uuid for row in board.store.rows(db.Port).values() if row.name == "p2")
     assert board.store.transact([Mutate(db.Bridge, EVERY, [Mutation("ports", "delete", (port,))])]).error is None
@@ -264,7 +264,7 @@ def test_a_port_that_fills_the_table_does_not_shorten_the_idle_time_of_others():
     assert Counter(megaflow.origin.name for megaflow in megaflows(board)) == {"p2": 10}
 
 
-def test_the_flow_limit_falls_after_slow_rounds_and_rises_again(monkeypatch):
+def test_megaflow_limit_falls_after_slow_revalidator_rounds_and_rises_after_fast_ones(monkeypatch):
     board = board_with_megaflows(3)
     ofproto = board.switch.ofproto
     monkeypatch.setattr(ofproto.datapath, "dump", lambda now: iter((None,)))
@@ -303,7 +303,7 @@ def test_many_expiring_flows_cause_only_a_few_revalidator_rounds(monkeypatch):
     assert len(dumps) < 10
 
 
-def test_counters_are_exact_with_many_megaflows():
+def test_flow_counters_are_exact_with_many_megaflows():
     board = board_with_megaflows(2 * FEW_MEGAFLOWS)
     for _ in range(5):
         board.send("p1", FRAME)

@@ -13,7 +13,7 @@ from tests.vswitch.board import ipv6, make_board, udp
 
 
 @pytest.mark.parametrize("weights", [(1, 1, 1), (1,) * 5, (100,) * 7, (1, 2, 3)])
-def test_path_selection_is_proportional_and_stable(weights: tuple[int, ...]) -> None:
+def test_path_selection_follows_the_weights_and_removing_a_path_moves_only_its_connections(weights: tuple[int, ...]) -> None:
     def chosen(paths: int) -> list[int]:
         return [max(range(paths), key=lambda path: score(number, path, weights[path])) for number in range(2000)]
 
@@ -24,7 +24,7 @@ def test_path_selection_is_proportional_and_stable(weights: tuple[int, ...]) -> 
 
 
 @pytest.mark.parametrize("action", ["group:7", *(f"bundle({name},0,hrw,ofport,members:2,3,4)" for name in ("symmetric_l4", "nw_src"))])
-def test_three_ports_share_traffic_equally(action: str) -> None:
+def test_select_group_and_bundle_action_spread_traffic_evenly_over_three_ports(action: str) -> None:
     board = make_board("p1", "p2", "p3", "p4")
     board.ask(of.GroupMod(of.GroupCommand.ADD, 7, of.GroupType.SELECT, tuple(of.Bucket((Output(port),), 100) for port in (2, 3, 4))))
     board.add(f"actions={action}")

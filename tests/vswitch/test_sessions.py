@@ -64,7 +64,7 @@ def limit(board: Board, **columns: object) -> None:
     board.transact(Insert(db.FlowTable, columns, "t"), Update(db.Bridge, EVERY, {"flow_tables": {0: Named("t")}}))
 
 
-def test_a_monitor_sees_the_changes_within_its_match(board: Board) -> None:
+def test_flow_monitor_reports_only_the_flow_changes_within_its_match(board: Board) -> None:
     monitor = listener(board, of.FlowMonitorRequest((of.FlowMonitor(1, match=parse_match("ip")),)))
     board.add("cookie=1,udp,hard_timeout=5 actions=1", "cookie=2,arp actions=1")
     board.ask(command(of.FlowCommand.MODIFY, "actions=2"), command(of.FlowCommand.MODIFY, "actions=2"))
@@ -74,7 +74,7 @@ def test_a_monitor_sees_the_changes_within_its_match(board: Board) -> None:
     assert board.ask(of.FlowMonitorCancel(1)) == [of.Error.of(Fault.OFPMOFC_UNKNOWN_MONITOR)]
 
 
-def test_slow_monitor_gets_merged_updates(board: Board) -> None:
+def test_slow_flow_monitor_gets_merged_updates(board: Board) -> None:
     board.add("cookie=1,arp actions=1")
     monitor = listener(board, of.FlowMonitorRequest((of.FlowMonitor(1),)))
     session = board.switch.agent.sessions[-1]
@@ -86,7 +86,7 @@ def test_slow_monitor_gets_merged_updates(board: Board) -> None:
     assert events(board, monitor) == [(DELETED, 1), (ADDED, 3), (of.FlowEvent.RESUMED, 0)]
 
 
-def test_a_full_table_refuses_or_evicts_from_its_largest_group(board: Board) -> None:
+def test_full_table_refuses_a_flow_or_evicts_one_from_its_largest_eviction_group(board: Board) -> None:
     limit(board, flow_limit=3)
     board.add("cookie=1,in_port=1,idle_timeout=5 actions=", "cookie=2,in_port=2,ip,idle_timeout=20 actions=")
     board.add("cookie=3,in_port=2,arp,idle_timeout=10 actions=")
@@ -98,7 +98,7 @@ def test_a_full_table_refuses_or_evicts_from_its_largest_group(board: Board) -> 
     assert flows(board).keys() == {4}
 
 
-def test_vacancy_events_alternate(board: Board) -> None:
+def test_vacancy_down_and_vacancy_up_events_alternate(board: Board) -> None:
     limit(board, flow_limit=4)
     controller = listener(board, of.SetAsync(of.AsyncConfig(table_status=(0x18, 0))), of.TableMod(0, config=8, vacancy=(30, 80, 0)))
     board.add(*(f"in_port={number} actions=" for number in range(1, 5)))
@@ -127,7 +127,7 @@ def test_table_name_in_the_database_takes_precedence(board: Board) -> None:
         (OF14, "actions=write_actions(output:CONTROLLER)", ["ACTION_SET"]),
     ],
 )  # fmt: skip
-def test_the_reason_of_a_packet_in_depends_on_the_version(board: Board, version: int, rule: str, reasons: list[str]) -> None:
+def test_packet_in_reason_depends_on_the_openflow_version(board: Board, version: int, rule: str, reasons: list[str]) -> None:
     board.add(rule)
     board.send("p1", FRAME)
     controller = listener(board, version=version)
@@ -135,7 +135,7 @@ def test_the_reason_of_a_packet_in_depends_on_the_version(board: Board, version:
     assert [of.PacketInReason(message.reason).name for message in received(board, controller)] == reasons
 
 
-def test_a_miss_continues_in_the_next_table_and_is_counted(board: Board) -> None:
+def test_table_miss_with_continue_goes_to_the_next_table_and_is_counted(board: Board) -> None:
     board.ask(of.TableMod(0, of.TableMiss.CONTINUE), parse_rule("table=1 actions=2"))
     assert [board.send("p1", FRAME) for _ in range(3)] == [[("p2", FRAME)]] * 3
     assert [(table.lookups, table.matched) for table in board.ask(of.TableStatsRequest())[0].tables[:2]] == [(3, 0), (3, 3)]

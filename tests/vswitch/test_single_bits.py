@@ -139,7 +139,7 @@ def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, ca
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_bits_outside_the_mask_never_change_the_result(seed: int) -> None:
+def test_flipping_a_wildcarded_bit_never_changes_the_translation_of_a_packet(seed: int) -> None:
     random, count = Random(seed), 0
     for frame in random.sample(LONG_ENOUGH, 12):
         carried = [random.getrandbits(992) & width if random.random() < 0.5 else 0 for width in WIDTHS]

@@ -76,7 +76,7 @@ def test_ring_is_loop_free_and_reconverges_after_a_link_failure(protocol):
     assert (blocked(fabric), fabric.send("b", frame(4))) == (["cb"], ["a", "c"])
 
 
-def test_a_port_listens_then_learns_then_forwards():
+def test_stp_port_goes_through_listening_learning_and_forwarding():
     fabric = ring("stp")
     port = fabric.board.switch.ofproto.ingress_ports["a"].port
     seen = []
@@ -161,7 +161,7 @@ def test_rstp_blocks_a_unidirectional_link():
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_disabling_the_protocol_clears_its_state(protocol):
+def test_disabling_stp_or_rstp_unblocks_the_ports_and_clears_the_status_columns(protocol):
     fabric = ring(protocol)
     fabric.wait(1)
     fabric.link(False, "cb", "bc")
@@ -197,7 +197,7 @@ BPDUS = st.builds(
 
 @pytest.mark.parametrize("kind", [Stp, Rstp])
 @given(st.lists(st.tuples(st.sampled_from("ab"), BPDUS), max_size=12))
-def test_state_machines_settle_after_any_input(kind, arrivals):
+def test_stp_and_rstp_state_machines_settle_after_arbitrary_bpdus(kind, arrivals):
     tree = kind(BridgeSettings(5), 0.0)
     tree.configure(tree.settings, {"a": PortSettings(1, 4), "b": PortSettings(5, 4)}, 0.0)
     for now, (port, message) in enumerate(arrivals):

@@ -42,7 +42,7 @@ def test_vxlan_round_trips(key: int, frame: bytes) -> None:
 
 
 @given(st.binary(max_size=64))
-def test_arbitrary_bytes_are_decoded_or_rejected(payload: bytes) -> None:
+def test_geneve_and_vxlan_decoders_accept_or_reject_arbitrary_bytes_without_crashing(payload: bytes) -> None:
     for decode in (decode_geneve, decode_vxlan):
         try:
             decode(payload)
@@ -118,7 +118,7 @@ OUTER = [
 
 
 @pytest.mark.parametrize(("options", "tos", "ttl", "expected"), OUTER)
-def test_outer_header_follows_the_options(options, tos, ttl, expected):
+def test_outer_tos_ttl_and_df_follow_the_tunnel_options(options, tos, ttl, expected):
     board = make_board("p1", ("t", "geneve", {"remote_ip": "192.0.2.2", **options}))
     board.ask(FlowMod(actions=(Output(board.numbers()["t"]),)))
     (datagram,) = board.send_for_udp("p1", with_tos(tos, ttl))

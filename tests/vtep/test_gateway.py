@@ -137,7 +137,7 @@ def test_duplicate_vtep_port_is_not_bound(world):
     assert world.bound() == {"a-duplicate": "br-vtep"}
 
 
-def test_a_logical_switch_belongs_to_one_network(world):
+def test_vtep_logical_switch_can_be_bound_to_only_one_ovn_logical_switch(world):
     world.run(
         "ovn-nbctl ls-add sw1", "vtep-ctl add-ps other -- add-port other p0 -- bind-ls other p0 100 ls0",
         port("sw1", "sw1-ls0", "other", "ls0"),
@@ -146,7 +146,7 @@ def test_a_logical_switch_belongs_to_one_network(world):
     assert "ignore logical port (sw1-ls0) which belongs to logical datapath" in world.gateway.complaints[0]
 
 
-def test_vm_locations_are_written_to_the_vtep(world):
+def test_vm_macs_and_their_chassis_tunnel_ips_are_written_to_the_vtep_database(world):
     assert world.macs() == [("02", "ls0", "1.2.3.5")]
     world.run("ovn-nbctl lsp-set-addresses vm1 'f0:ab:cd:ef:01:04 192.168.0.1' f0:ab:cd:ef:01:05 unknown")
     assert world.macs() == [("04", "ls0", "1.2.3.5"), ("05", "ls0", "1.2.3.5")]
@@ -166,7 +166,7 @@ def test_first_of_two_vms_with_the_same_mac_is_used(world):
     ]
 
 
-def test_router_mac_points_to_its_gateway(world):
+def test_router_port_mac_is_mapped_to_the_tunnel_ip_of_its_gateway_chassis(world):
     world.run(
         "ovn-nbctl lr-add r0 -- lrp-add r0 r0-sw0 02:00:00:00:00:01 10.0.0.1/24 -- lrp-set-gateway-chassis r0-sw0 ch0",
         "ovn-nbctl lsp-add sw0 sw0-r0 -- lsp-set-type sw0-r0 router -- lsp-set-addresses sw0-r0 router"
@@ -176,7 +176,7 @@ def test_router_mac_points_to_its_gateway(world):
     assert ("01", "ls0", "1.2.3.5") in world.macs()
 
 
-def test_version_mismatch_stops_updates(world):
+def test_northd_version_mismatch_stops_database_updates(world):
     world.run("vtep-ctl set global . other_config:ovn-match-northd-version=true")
     assert world.gateway.complaints == []
     # Stop ovn-northd, which would otherwise restore its version.
@@ -186,7 +186,7 @@ def test_version_mismatch_stops_updates(world):
     assert ("bar",) in {row.vtep_logical_switches for row in world.rows(sb.Chassis).values()}
 
 
-def test_restart_writes_nothing_and_exit_removes_the_rows(world):
+def test_restart_writes_nothing_and_exit_removes_the_chassis_and_remote_macs(world):
     world.gateway = world.another()
     world.settle()
     assert world.gateway.transactions == 0

@@ -78,7 +78,7 @@ def test_activated_port_has_no_activation_flows() -> None:
     assert signs(db) == []
 
 
-def test_unknown_strategy_is_logged(caplog: pytest.LogCaptureFixture) -> None:
+def test_unknown_activation_strategy_is_logged(caplog: pytest.LogCaptureFixture) -> None:
     with caplog.at_level(logging.WARNING, "physical"):
         assert signs(moving(options=options("telepathy"))) == []
     assert caplog.messages == ["Unknown activation strategy defined for port p: telepathy"]

@@ -60,7 +60,7 @@ BAD = [{"ipv6_ra_address_mode": "magic"}, {"ipv6_ra_prefixes": "10.0.0.0/8"}, {"
 
 
 @pytest.mark.parametrize("changes", BAD)
-def test_invalid_options_send_no_advertisement(changes: dict[str, str | None]) -> None:
+def test_port_with_invalid_ra_options_sends_no_router_advertisement(changes: dict[str, str | None]) -> None:
     assert not list(Advertiser(network(**changes)).tick(0.0))
 
 

@@ -92,7 +92,7 @@ def test_dhcp_messages_other_than_discover_request_and_inform_get_no_reply(kind:
     assert reply(dhcp(kind), OFFER) is None
 
 
-def test_truncated_request_gets_no_reply() -> None:
+def test_truncated_dhcp_request_gets_no_reply() -> None:
     assert OFFER is not None
     whole = dhcp(3, b"\x32\x04" + ADDRESS)
     for length in range(len(whole)):

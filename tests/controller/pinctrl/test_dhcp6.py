@@ -88,14 +88,14 @@ def test_request_without_client_id_gets_no_reply() -> None:
     assert reply(message(1, ASSOCIATION), OFFERED) is None
 
 
-def test_truncated_options_give_no_reply() -> None:
+def test_dhcpv6_message_with_truncated_options_gets_no_reply() -> None:
     assert parse_options(OFFERED[:-1]) is None
     assert parse_message(message(1, b"\0\x01\0\x09x")) is None
     assert reply(message(1, CLIENT_ID), OFFERED[:-1]) is None
 
 
 @given(st.binary(max_size=120), st.binary(max_size=40))
-def test_arbitrary_frames_raise_no_exception(frame: bytes, payload: bytes) -> None:
+def test_dhcpv6_server_raises_no_exception_for_arbitrary_frames(frame: bytes, payload: bytes) -> None:
     reply(frame, payload)
     reply(message(1, frame), payload)
 

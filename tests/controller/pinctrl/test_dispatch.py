@@ -104,7 +104,7 @@ def test_packet_in_with_an_unknown_opcode_is_counted_and_dropped() -> None:
 
 
 @given(st.integers(0, 40), st.binary(max_size=90), st.binary(max_size=60))
-def test_arbitrary_packets_raise_no_exception(opcode: int, frame: bytes, payload: bytes) -> None:
+def test_dispatcher_raises_no_exception_for_arbitrary_packet_ins(opcode: int, frame: bytes, payload: bytes) -> None:
     dispatcher = Dispatcher(network())
     dispatcher.take(packet(opcode, frame, payload), 0.0)
     dispatcher.take(packet(opcode, solicit6()[: len(frame)], payload), 0.0)

@@ -110,7 +110,7 @@ def test_dns_records_apply_only_to_their_switch() -> None:
 
 
 @given(st.binary(max_size=60))
-def test_arbitrary_queries_raise_no_exception(text: bytes) -> None:
+def test_dns_responder_raises_no_exception_for_arbitrary_queries(text: bytes) -> None:
     answer(host(), 1, question(text.hex()))
 
 

@@ -51,7 +51,7 @@ def test_ipv6_error_has_the_expected_type_and_code() -> None:
 
 
 @given(st.binary(max_size=200))
-def test_arbitrary_frames_raise_no_exception(frame: bytes) -> None:
+def test_building_an_icmp_error_raises_no_exception_for_arbitrary_frames(frame: bytes) -> None:
     icmp_error(frame)
 
 

@@ -74,7 +74,7 @@ def test_truncated_igmp_or_mld_packet_is_rejected_or_parsed_like_the_whole_packe
 
 
 @given(st.binary(max_size=80))
-def test_arbitrary_packets_raise_no_exception(data: bytes) -> None:
+def test_igmp_and_mld_parser_raises_no_exception_for_arbitrary_packets(data: bytes) -> None:
     for frame in (data, bytes(12) + b"\x08\x00" + data, bytes(12) + b"\x86\xdd" + data):
         read(frame)
 

@@ -50,14 +50,14 @@ def test_solicitation_is_sent_to_the_solicited_node_address() -> None:
     assert made[21] == 255
 
 
-def test_invalid_solicitation_gets_no_answer() -> None:
+def test_invalid_neighbor_solicitation_gets_no_advertisement() -> None:
     assert advertisement(icmp4(), router=False) is None
     for length in range(len(solicit6())):
         assert advertisement(solicit6()[:length], router=False) is None
 
 
 @given(st.binary(max_size=120))
-def test_arbitrary_frames_raise_no_exception(frame: bytes) -> None:
+def test_building_arp_and_nd_packets_raises_no_exception_for_arbitrary_frames(frame: bytes) -> None:
     arp_request(frame)
     advertisement(frame, router=True)
     solicitation(frame, 1)

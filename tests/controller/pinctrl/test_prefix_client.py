@@ -74,7 +74,7 @@ def test_client_rebinds_and_then_solicits_if_the_server_does_not_answer_renew():
     assert not first_sent[REBIND][1] and not first_sent[SOLICIT][1]
 
 
-def test_solicitations_back_off():
+def test_dhcpv6_solicit_retransmissions_back_off_exponentially():
     talk, times = Talk(), []
     for _ in range(8):
         assert talk.next()[0] == SOLICIT
@@ -96,7 +96,7 @@ def test_client_solicits_again_if_the_server_has_no_binding():
     assert talk.next()[0] == SOLICIT
 
 
-def test_invalid_replies_are_ignored():
+def test_invalid_dhcpv6_replies_are_ignored():
     talk = Talk()
     talk.next()
     assert not talk.answer(ADVERTISE, granted(), transaction=b"abc")
@@ -126,6 +126,6 @@ def test_granted_prefixes_are_parsed(option, grant):
 
 
 @given(st.binary(max_size=60))
-def test_arbitrary_options_raise_no_exception(noise):
+def test_prefix_delegation_parser_raises_no_exception_for_arbitrary_options(noise):
     read_grant(noise, 0)
     read_grant(bytes(12) + noise, 0)

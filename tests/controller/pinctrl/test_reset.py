@@ -118,5 +118,5 @@ def test_ipv6_packet_to_multicast_or_from_the_unspecified_address_gets_no_reject
 
 
 @given(st.binary(max_size=120))
-def test_arbitrary_frames_raise_no_exception(frame: bytes) -> None:
+def test_building_a_reject_reply_raises_no_exception_for_arbitrary_frames(frame: bytes) -> None:
     refusal(frame)

@@ -24,13 +24,13 @@ def test_router_advertisement_is_built_from_the_solicitation() -> None:
     assert checksum(made[54:], pseudo_header(A6, ROUTERS, 58, len(ADVERTISEMENT))) == 0
 
 
-def test_invalid_solicitation_gets_no_answer() -> None:
+def test_invalid_router_solicitation_gets_no_advertisement() -> None:
     assert advertise(solicit6(), ADVERTISEMENT) is None
     assert advertise(SOLICITATION, ADVERTISEMENT[:10]) is None
 
 
 @given(st.binary(max_size=100), st.binary(max_size=40))
-def test_arbitrary_frames_raise_no_exception(frame: bytes, message: bytes) -> None:
+def test_building_a_router_advertisement_raises_no_exception_for_arbitrary_frames(frame: bytes, message: bytes) -> None:
     advertise(frame, message)
 
 

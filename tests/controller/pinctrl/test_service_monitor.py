@@ -185,7 +185,7 @@ def test_service_monitor_status_changes_after_success_count_or_failure_count_pro
     assert seen == [[], ["online"], ["online"], ["online"], ["offline"]]
 
 
-def test_removed_target_is_not_probed() -> None:
+def test_backend_is_no_longer_probed_when_its_port_leaves_this_chassis() -> None:
     db = network()
     prober = Prober(db)
     question(prober, 0.0)

@@ -34,12 +34,12 @@ def test_why_reports_a_missing_provider_bridge_on_the_local_host(net):
     assert found.sentence == "node1 has no bridge br-ex for the physical network physnet1"
 
 
-def test_gateway_mtu_gets_a_note(net):
+def test_why_notes_that_gateway_mtu_limits_the_packet_size(net):
     type_in(net, "set Logical_Router_Port r1-outside options:gateway_mtu=1400")
     assert "longer than 1400 bytes do not fit: router port r1-outside has" in net.must("node1", "pyovn why vm1 internet")
 
 
-def test_unresponsive_host_gets_a_note(net):
+def test_why_notes_a_host_that_has_not_applied_the_latest_changes(net):
     net.stop("node2", "ovn-controller")
     net.sh("node1", "ovn-nbctl --wait=hv --timeout=2 sync")
     output = net.sh("node1", "pyovn why vm1 vm2").out

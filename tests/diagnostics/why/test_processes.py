@@ -71,7 +71,7 @@ def test_why_prints_the_same_via_northd_via_the_database_servers_and_from_files(
     assert [central.ask(json.dumps(each)) for each in declined] == [""] * 4
 
 
-def test_watch_survives_a_server_restart(central):
+def test_check_watch_continues_after_a_database_server_restart(central):
     (central.folder / "expected").write_text("must web db tcp/5432\nmust vm1 vm3\n")
     command = ["timeout", "300", BIN / "pyovn", "check", "--watch", "--no-hosts", "--json", central.folder / "expected"]
     with subprocess.Popen(command, env=central.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as watcher:

@@ -37,7 +37,7 @@ def rows(said: dict[str, str], *networks: str, **columns: Any) -> list[Table]:
         ),
     ],
 )  # fmt: skip
-def test_solicitation_gets_an_advertisement(said: dict[str, str], parts: str) -> None:
+def test_router_solicitation_flows_use_the_configured_ra_options(said: dict[str, str], parts: str) -> None:
     advert = f"reg0[5] = put_nd_ra_opts({parts.replace('MAC', MAC)}, prefix = fd00::/64); next;"
     check(rows(said), Stage.LR_IN_ND_RA_OPTIONS, f'50 inport == "lrp" && ip6.dst == ff02::2 && nd_rs -> {advert}')
     back = f"eth.dst = eth.src; eth.src = {MAC}; ip6.dst = ip6.src; ip6.src = {OWN}; outport = inport; flags.loopback = 1; output;"

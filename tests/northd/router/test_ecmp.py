@@ -67,7 +67,7 @@ def test_route_whose_output_port_is_on_another_router_gets_its_flow_on_that_rout
     assert places == {"other"}
 
 
-def test_group_with_a_discard_route_discards_everything() -> None:
+def test_ecmp_group_with_a_discard_route_drops_the_packets_of_all_members() -> None:
     quiet = "150 reg8[0..15] == 0 -> next;"
     group = "100 reg8[0..15] == 1 && reg8[16..31] =="
     found = rows(via("172.16.0.8"), via("discard"))

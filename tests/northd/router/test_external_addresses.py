@@ -18,7 +18,7 @@ def test_gateway_router_answers_arp_for_nat_addresses() -> None:
     check_among(at_a_gateway_router(floating()), Stage.LR_IN_IP_INPUT, f"90 {ASKS} -> {arp_reply('xreg0[0..47]')}")
 
 
-def test_only_the_gateway_chassis_answers_arp() -> None:
+def test_arp_for_a_nat_address_is_answered_only_on_the_chassis_that_performs_the_nat() -> None:
     here = f'inport == "out" && {ASKS}'
     check_among(
         at_a_gateway_port(floating()),
@@ -67,7 +67,7 @@ def test_external_mac_is_accepted_on_the_chassis_of_the_vm() -> None:
     check_among(rows, Stage.LS_IN_L2_LKUP, found)
 
 
-def test_switch_forwards_arp_requests_to_the_router() -> None:
+def test_switch_forwards_arp_requests_for_a_nat_address_to_the_router() -> None:
     match = f"flags[1] == 0 && eth.dst == ff:ff:ff:ff:ff:ff && {ASKS}"
     expected = f'80 {match} -> clone {{outport = "sw-out"; output; }}; outport = "_MC_unknown"; output;'
     check_among(at_a_gateway_port(floating()), Stage.LS_IN_L2_LKUP, expected)
@@ -93,7 +93,7 @@ def test_distributed_nat_resolves_next_hops_on_the_vms_chassis_with_bridged_redi
 
 
 @pytest.mark.parametrize("enabled", [True, False])
-def test_external_mac_is_reachable_through_a_disabled_port(enabled: bool) -> None:
+def test_l2_lookup_flow_for_an_external_mac_stays_when_the_port_is_disabled(enabled: bool) -> None:
     rows = at_a_gateway_port(distributed(), enabled=enabled)
     own = '50 eth.dst == 00:00:00:00:00:99 && is_chassis_resident("vm") -> outport = "sw-out"; output;'
     check_among(rows, Stage.LS_IN_L2_LKUP, own)

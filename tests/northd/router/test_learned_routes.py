@@ -60,7 +60,7 @@ def test_learned_route_gets_a_routing_flow(case: str) -> None:
     ]
 
 
-def test_port_without_addresses_sets_no_source_address() -> None:
+def test_learned_route_via_a_port_without_addresses_sets_no_source_address() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *router(router_port("out", MAC), options=ON)])
     learn(pair, "172.16.0.0/24", "10.0.0.9")

@@ -61,6 +61,6 @@ def test_contradictory_nat_rule_is_ignored(rule: NAT) -> None:
     assert facts(rule) is None
 
 
-def test_snat_addresses_are_recognized() -> None:
+def test_snat_and_force_snat_addresses_are_recognized_as_snat_sources() -> None:
     db = engine(at_a_gateway_router(snat(), floating(), options={"dnat_force_snat_ip": "172.16.0.7"}))
     assert [is_source(db, "lr", f"172.16.0.{host}") for host in (2, 3, 7, 8)] == [True, False, True, False]

@@ -64,7 +64,7 @@ def test_dnat_flows_rewrite_destinations() -> None:
     check(at_a_gateway_port(snat()), Stage.LR_IN_DNAT)
 
 
-def test_replies_are_translated_back() -> None:
+def test_unsnat_and_undnat_flows_reverse_the_translation_of_replies() -> None:
     check(at_a_gateway_router(snat()), Stage.LR_IN_UNSNAT, "90 ip && ip4.dst == 172.16.0.2 -> ct_snat;")
     check(at_a_gateway_port(snat()), Stage.LR_IN_UNSNAT, f"100 ip && ip4.dst == 172.16.0.2 && {IN} -> ct_snat;")
     check(at_a_gateway_port(floating()), Stage.LR_OUT_UNDNAT, f"100 ip && ip4.src == 10.0.0.3 && {OUT} -> ct_dnat;")
@@ -122,7 +122,7 @@ def test_distributed_nat_drops_packets_of_a_virtual_port_that_is_not_bound_local
     check_among(rows, Stage.LR_IN_GW_REDIRECT, '80 ip4.src == 10.0.0.3 && outport == "out" -> drop;')
 
 
-def test_without_a_gateway_nothing_is_translated() -> None:
+def test_router_without_a_gateway_gets_no_unsnat_flows() -> None:
     check([*router(nat=("snat",)), snat()], Stage.LR_IN_UNSNAT)
 
 

@@ -31,7 +31,7 @@ def test_gateway_mtu_bypass_exempts_packets() -> None:
     check_among([*router(port), *vlan], Stage.LR_IN_CHK_PKT_LEN, f'50 outport == "out" -> reg9[1] = check_pkt_larger(1418); {KEPT}next;')
 
 
-def test_current_ct_state_is_used_if_a_chassis_cannot_save_it() -> None:
+def test_mtu_check_uses_the_live_ct_state_if_a_chassis_lacks_ct_state_save() -> None:
     old = Chassis("old", name="old", encaps=("e",))
     check_among([*ROWS, old], Stage.LR_IN_CHK_PKT_LEN, '50 outport == "out" -> reg9[1] = check_pkt_larger(1414); next;')
     for rows, reply in (([*ROWS, old], "ct.trk && ct.rpl && ct.dnat"), (ROWS, "reg4[5] && reg4[3] && reg4[7]")):
@@ -39,7 +39,7 @@ def test_current_ct_state_is_used_if_a_chassis_cannot_save_it() -> None:
         assert found and all(match.endswith(reply) for match in found)
 
 
-def test_icmp_error_comes_from_the_port_that_the_sender_used() -> None:
+def test_icmp_too_big_error_has_the_address_of_the_ingress_router_port_as_source() -> None:
     error = (
         f"eth.dst = {OTHER_MAC}; ip4.dst = ip4.src; ip4.src = 10.0.0.1; ip.ttl = 255; icmp4.type = 3; /* Destination Unreachable. */ "
         "icmp4.code = 4; /* Frag Needed and DF was Set. */ icmp4.frag_mtu = 1400; next(pipeline=ingress, table=0); };"

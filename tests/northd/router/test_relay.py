@@ -32,6 +32,6 @@ def test_mcast_flood_port_gets_all_multicast() -> None:
     )
 
 
-def test_without_relay_nothing_is_routed_to_groups() -> None:
+def test_router_without_mcast_relay_gets_no_multicast_routing_flows() -> None:
     rows = router(router_port("end", MAC, "10.0.0.1/24", options={"mcast_flood": "true"}))
     assert not [flow for flow in flows(rows) if flow.stage is Stage.LR_IN_IP_ROUTING and "mcast" in shown(flow)]

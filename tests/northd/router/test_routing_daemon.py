@@ -32,7 +32,7 @@ def test_bfd_goes_to_both_the_router_and_the_daemon_if_the_port_has_a_bfd_sessio
     check_among(found, Stage.LS_IN_L2_LKUP, f"100 ip4.dst == 10.0.0.1 && udp.dst == 3784 -> {BOTH}")
 
 
-def test_routing_daemon_cannot_answer_for_the_port_addresses() -> None:
+def test_arp_replies_and_ipv6_advertisements_from_the_routing_daemon_port_are_dropped() -> None:
     for answer in ("arp.op == 2", "nd_na", "nd_ra"):
         check_among(rows(), Stage.LS_IN_CHECK_PORT_SEC, f'80 inport == "daemon" && {answer} -> reg0[15] = 1; next;')
 

@@ -34,7 +34,7 @@ def rows(vips: dict[str, str], **columns: Any) -> list[Table]:
         ({"20.0.0.10:80": "10.0.0.2:81"}, {}, "next;"),
     ],
 )
-def test_a_hash_picks_the_backend(vips: dict[str, str], columns: dict[str, Any], action: str) -> None:
+def test_stateless_load_balancer_selects_the_backend_by_hash(vips: dict[str, str], columns: dict[str, Any], action: str) -> None:
     check_among(rows(vips, **columns), Stage.LR_IN_CT_EXTRACT, f"120 ip && ip4.dst == 20.0.0.10 -> {action}")
 
 

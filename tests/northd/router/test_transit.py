@@ -40,7 +40,7 @@ def test_port_of_another_zone_is_bound_to_its_remote_chassis(wanted_on: str, opt
     assert (row.type, row.chassis, row.requested_chassis) == (kind, there, there)
 
 
-def test_port_type_follows_the_zone_of_its_chassis() -> None:
+def test_transit_router_port_is_remote_or_patch_depending_on_the_zone_of_its_chassis() -> None:
     pair = asking_for("near")
     for config, kind in (({"is-remote": "true"}, "remote"), ({}, "patch")):
         pair.hear(Update(sb.Chassis, by_uuid(chassis(pair, "near").uuid), {"other_config": config}))

@@ -37,7 +37,7 @@ def answered(db: Engine) -> tuple[tuple[str, ...], tuple[str, ...]]:
         ("172.16.0.9:80", {"template": "true", "neighbor_responder": "all"}, ((), ("172.16.0.9",))),
     ],
 )
-def test_neighbor_responder_option_selects_the_answered_vips(
+def test_neighbor_responder_option_selects_the_vips_that_get_arp_and_nd_replies(
     vip: str, options: dict[str, str], expected: tuple[tuple[str, ...], tuple[str, ...]]
 ) -> None:
     assert answered(engine(beside(vip, **options))) == expected

@@ -24,7 +24,7 @@ ALL = [f"lives 10.0.0.2 {MACS[2]}", f"lives fd00::2 {MACS[2]}", f"side 10.0.0.1 
         ("some", "ip", []),
     ],
 )
-def test_addresses_of_vms_and_routers_are_advertised(vni: str, kinds: str, expected: list[str]) -> None:
+def test_mac_bindings_of_vms_and_routers_are_advertised_to_evpn(vni: str, kinds: str, expected: list[str]) -> None:
     ports = [
         towards("side", "lrp"), port("lives", f"{MACS[2]} 10.0.0.2 fd00::2 fe80::2", f"{MACS[3]} 10.0.0.3"),
         port("local", f"{MACS[4]} 10.0.0.4", type="localport"), port("nobody", "unknown"),

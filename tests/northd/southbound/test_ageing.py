@@ -34,7 +34,7 @@ def counts(pair: Pair) -> tuple[int, int]:
     return len(pair.southbound(sb.MACBinding)), len(pair.southbound(sb.FDB))
 
 
-def test_old_bindings_expire() -> None:
+def test_mac_bindings_and_fdb_entries_expire_at_their_age_thresholds() -> None:
     pair = learned()
     assert pair.northd.due() == 110.0
     pair.northd.tick(109.9)
@@ -46,7 +46,7 @@ def test_old_bindings_expire() -> None:
     assert counts(pair) == (0, 0)
 
 
-def test_refreshed_binding_does_not_expire() -> None:
+def test_refreshed_mac_binding_does_not_expire() -> None:
     pair = learned()
     (row,) = pair.southbound(sb.MACBinding)
     pair.hear(Update(sb.MACBinding, by_uuid(row.uuid), {"timestamp": 105_000}), now=105.0)

@@ -51,7 +51,7 @@ def test_garps_for_nat_addresses_are_sent_by_the_chassis_that_translates_them() 
     check(at_a_gateway_port(snat(external_ip="172.16.0.1")), "router", f"{OWN} {HERE}")
 
 
-def test_nat_addresses_option_can_list_addresses() -> None:
+def test_nat_addresses_option_accepts_an_explicit_mac_and_ip_list() -> None:
     named = "00:00:00:00:aa:bb 1.1.1.1"
     check([*at_a_gateway_router(), *around()], named, named, OWN)
     check(at_a_gateway_port(), named, f"{named} {HERE}", f"{OWN} {HERE}")

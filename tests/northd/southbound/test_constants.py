@@ -7,7 +7,7 @@ from pyovn.schemas import nb, sb
 from tests.northd.stores import Pair
 
 
-def test_constant_rows_exist_exactly_once() -> None:
+def test_dhcp_option_and_rbac_rows_are_created_in_the_southbound() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global")])
     assert {row.name for row in pair.southbound(sb.DHCPOptions)} == {name for name, _, _ in DHCPV4}

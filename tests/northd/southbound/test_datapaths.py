@@ -11,7 +11,7 @@ from tests.northd.differential import put
 from tests.northd.stores import Pair
 
 
-def test_datapaths_get_names_and_keys() -> None:
+def test_datapath_bindings_get_names_and_tunnel_keys() -> None:
     pair = Pair()
     ids = {"neutron:network_name": "blue"}
     pair.load([nb.NBGlobal("global"), *switch(external_ids=ids, other_config={"requested-tnl-key": "7"}), *router()])

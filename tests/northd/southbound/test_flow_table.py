@@ -54,7 +54,7 @@ def test_flow_of_several_datapaths_uses_a_group() -> None:
     assert isinstance(flow, Insert) and flow.row["logical_dp_group"] == group.uuid
 
 
-def test_group_is_extended_when_all_its_flows_gain_a_datapath() -> None:
+def test_datapath_group_is_extended_when_all_its_flows_gain_a_datapath() -> None:
     table, _ = made("a", "b")
     table.want(Difference(placed("c"), ()))
     (grown,) = asked(table)
@@ -82,7 +82,7 @@ def test_datapath_group_grows_with_most_of_its_flows_and_the_rest_get_a_new_grou
     assert isinstance(left, Update) and left.row == {"logical_dp_group": made_.uuid}
 
 
-def test_new_flow_does_not_reuse_a_group_that_has_changed() -> None:
+def test_new_flow_does_not_reuse_a_datapath_group_whose_members_are_changing() -> None:
     table, group = grouped()
     outgrown = tuple(each for flow in OTHERS for each in placed("c", flow=flow))
     table.want(Difference((*outgrown, *placed("a", "b")), ()))
@@ -92,7 +92,7 @@ def test_new_flow_does_not_reuse_a_group_that_has_changed() -> None:
     assert isinstance(new, Insert) and new.row["logical_dp_group"] == made_.uuid
 
 
-def test_unwanted_flow_is_deleted() -> None:
+def test_logical_flow_that_is_no_longer_generated_is_deleted() -> None:
     table, _ = made("a")
     table.want(Difference((), placed("a")))
     (gone,) = asked(table)
@@ -173,7 +173,7 @@ def test_flow_is_deleted_when_its_scope_is_empty_and_inserted_when_it_gains_a_me
     assert isinstance(back, Insert)
 
 
-def test_changed_source_line_rewrites_no_row():
+def test_changed_source_location_of_a_flow_rewrites_no_logical_flow_row():
     table, _ = made("a")
     table.want(Difference(placed("a", flow=FLOW._replace(source="elsewhere.py:1")), placed("a")))
     assert asked(table) == []

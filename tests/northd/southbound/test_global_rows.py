@@ -30,7 +30,7 @@ def test_vxlan_lowers_the_highest_datapath_and_port_keys(rows: list[Table], data
     assert (max_tunnel_id(db), max_port_key(db)) == (datapaths, ports)
 
 
-def test_generated_macs_are_local_unicast_and_repeatable() -> None:
+def test_generated_macs_are_locally_administered_unicast_and_deterministic() -> None:
     for seed in ("a", "b", "c"):
         assert re.fullmatch(r"[0-9a-f][26ae](:[0-9a-f]{2}){5}", made_mac(seed))
         assert made_mac(seed) == made_mac(seed)

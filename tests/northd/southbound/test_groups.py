@@ -36,7 +36,7 @@ def test_port_group_gets_a_row_per_switch_and_two_address_sets() -> None:
     }  # fmt: skip
 
 
-def test_address_set_is_copied() -> None:
+def test_address_set_is_copied_to_the_southbound() -> None:
     pair = compiled([nb.AddressSet("as", name="mine", addresses=("10.0.0.1",))])
     sets = {row.name: row.addresses for row in pair.southbound(sb.AddressSet)}
     assert sets["mine"] == ("10.0.0.1",)

@@ -41,14 +41,14 @@ def test_ha_chassis_group_takes_precedence_over_gateway_chassis() -> None:
     assert groups([*router(port), group, *members]) == {"blue": ("hv1", "hv2")}
 
 
-def test_external_ids_of_a_group_are_not_copied() -> None:
+def test_external_ids_of_an_ha_chassis_group_are_not_copied_to_the_southbound() -> None:
     port = router_port("out", MAC, "172.16.0.1/24", ha_chassis_group="group")
     group = HAChassisGroup("group", name="blue", external_ids={"note": "mine"})
     (row,) = (row for row in engine([*router(port), group]).items(ROWS) if row.table is sb.HAChassisGroup)
     assert _columns(row)["external_ids"] == ()
 
 
-def test_a_chassis_may_be_in_a_group_twice() -> None:
+def test_chassis_listed_twice_in_an_ha_chassis_group_keeps_both_entries() -> None:
     members = [HAChassis("a", chassis_name="hv1", priority=1), HAChassis("b", chassis_name="hv1", priority=2)]
     group = HAChassisGroup("group", name="blue", ha_chassis=("a", "b"))
     port = router_port("out", MAC, "172.16.0.1/24", ha_chassis_group="group")

@@ -10,7 +10,7 @@ from tests.northd.stores import Pair
 MAC = "00:00:00:00:00:01"
 
 
-def test_learned_mac_is_kept_while_its_port_exists() -> None:
+def test_fdb_entry_is_kept_only_if_its_port_and_datapath_exist() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *switch(port("any", "unknown"))])
     (datapath,), (binding,) = pair.southbound(sb.DatapathBinding), pair.southbound(sb.PortBinding)
@@ -22,7 +22,7 @@ def test_learned_mac_is_kept_while_its_port_exists() -> None:
     assert [(row.mac, row.dp_key) for row in pair.southbound(sb.FDB)] == [(MAC, datapath.tunnel_key)]
 
 
-def test_learned_rows_are_deleted_with_their_router() -> None:
+def test_mac_bindings_and_dynamic_routes_are_deleted_with_their_router() -> None:
     pair = Pair()
     out = router_port("out", MAC, "10.0.0.1/24")
     options = {"dynamic-routing": "true", "dynamic-routing-redistribute": "connected"}
@@ -51,7 +51,7 @@ def test_learned_mac_is_not_inherited_when_tunnel_keys_are_reused() -> None:
     assert not pair.southbound(sb.FDB)
 
 
-def test_duplicate_datapath_is_deleted_with_its_referrers() -> None:
+def test_duplicate_datapath_binding_is_deleted_with_the_rows_that_refer_to_it() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *router(router_port("out", MAC, "10.0.0.1/24"))])
     before = pair.southbound(sb.DatapathBinding)

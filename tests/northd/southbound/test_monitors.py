@@ -30,7 +30,7 @@ def test_monitor_requested_by_another_zone_is_kept_until_a_local_load_balancer_t
     assert pair.southbound(sb.ServiceMonitor) == []
 
 
-def test_arp_for_the_probe_source_is_answered() -> None:
+def test_arp_request_for_the_source_address_of_a_service_monitor_is_answered() -> None:
     monitor = sb.ServiceMonitor("m", **COLUMNS)
     reply = (
         "110 arp.tpa == 10.0.0.9 && arp.op == 1 -> eth.dst = eth.src; eth.src = 00:00:00:00:00:09; arp.op = 2; /* ARP reply */ "

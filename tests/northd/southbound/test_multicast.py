@@ -41,7 +41,7 @@ def relayed(**options: Any) -> Pair:
     return pair
 
 
-def test_snooping_settings_are_clamped() -> None:
+def test_multicast_snooping_settings_are_clamped_to_their_ranges() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *switch(other_config={"mcast_idle_timeout": "5", "mcast_query_interval": "9999"})])
     (row,) = pair.southbound(sb.IPMulticast)

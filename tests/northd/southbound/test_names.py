@@ -22,7 +22,7 @@ def test_dns_row_without_a_switch_is_not_copied() -> None:
     assert not pair.southbound(sb.DNS)
 
 
-def test_template_variables_are_copied() -> None:
+def test_template_variables_are_copied_to_the_southbound() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), nb.ChassisTemplateVar("tv", chassis="hv1", variables={"vip": "10.0.0.1"})])
     (found,) = pair.southbound(sb.ChassisTemplateVar)

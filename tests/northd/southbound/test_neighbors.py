@@ -24,7 +24,7 @@ def compiled(**options: str) -> Pair:
     return pair
 
 
-def test_static_mac_binding_is_copied() -> None:
+def test_static_mac_binding_is_copied_to_the_southbound() -> None:
     (row,) = compiled().southbound(sb.StaticMACBinding)
     assert (row.uuid[-1], row.logical_port, row.ip, row.mac, row.override_dynamic_mac) == ("1", "out", "172.16.0.7", MAC, False)
 

@@ -38,13 +38,13 @@ def binding(pair: Pair) -> sb.PortBinding:
     return row
 
 
-def test_port_that_becomes_a_container_is_bound_anew() -> None:
+def test_port_binding_is_recreated_when_the_port_becomes_a_container_port() -> None:
     pair = claimed()
     pair.say(Update(nb.LogicalSwitchPort, by_uuid("vm"), {"parent_name": "last"}))
     assert (binding(pair).up, binding(pair).parent_port) == (False, "last")
 
 
-def test_port_that_moves_to_another_switch_is_bound_anew() -> None:
+def test_port_binding_is_recreated_when_the_port_moves_to_another_switch() -> None:
     pair = claimed()
     leaves, comes = Mutation("ports", "delete", ("vm",)), Mutation("ports", "insert", ("vm",))
     pair.say(Mutate(nb.LogicalSwitch, by_uuid("sw"), [leaves]), Mutate(nb.LogicalSwitch, by_uuid("other"), [comes]))

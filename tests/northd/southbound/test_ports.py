@@ -31,7 +31,7 @@ def test_connected_router_and_switch_ports_become_patch_ports_that_name_each_oth
     assert (rows["end"].type, rows["end"].options, rows["end"].mac) == ("patch", {"peer": "side"}, (f"{MAC} 10.0.0.1/24",))
 
 
-def test_router_addresses_are_normalized() -> None:
+def test_router_port_addresses_are_normalized_in_the_port_binding() -> None:
     networks = ("2001:dba::", "10.0.0.1", "FD00:0:0::1/64", "10.5.0.1/255.255.255.0")
     end = router_port("end", "00:00:00:00:00:AB", *networks, gateway_chassis=("gc",))
     gateway = nb.GatewayChassis("gc", name="end-hv1", chassis_name="hv1", priority=1)

@@ -35,7 +35,7 @@ def test_missing_row_is_inserted_with_its_initial_columns() -> None:
     }  # fmt: skip
 
 
-def test_matching_row_is_kept_whatever_its_uuid() -> None:
+def test_row_with_the_desired_contents_is_kept_whatever_its_uuid() -> None:
     assert not list(reconciler([SET], [sb.AddressSet("other", name="s", addresses=("10.0.0.1",))]).operations())
 
 
@@ -44,7 +44,7 @@ def test_only_differing_columns_are_updated() -> None:
     assert isinstance(update, Update) and update.row == {"addresses": ("10.0.0.1",)}
 
 
-def test_inserted_row_is_compared_again_when_it_arrives() -> None:
+def test_inserted_row_is_compared_again_when_it_appears_in_the_replica() -> None:
     for came, missing in ((("10.0.0.1",), []), ((), [{"addresses": ("10.0.0.1",)}])):
         made = reconciler([SET], [])
         (insert,) = made.operations()
@@ -52,7 +52,7 @@ def test_inserted_row_is_compared_again_when_it_arrives() -> None:
         assert isinstance(insert, Insert) and [update.row for update in made.operations() if isinstance(update, Update)] == missing
 
 
-def test_unwanted_and_duplicate_rows_are_deleted() -> None:
+def test_undesired_and_duplicate_rows_are_deleted() -> None:
     old = sb.AddressSet("old", name="old")
     twins = [sb.AddressSet(uuid, name="s", addresses=("10.0.0.1",)) for uuid in ("one", "two")]
     gone = [operation.where[0].value for operation in reconciler([SET], [old, *twins]).operations() if isinstance(operation, Delete)]
@@ -68,7 +68,7 @@ def test_rbac_roles_added_by_operators_are_kept() -> None:
     assert isinstance(gone, Delete) and gone.where[0].value == "two"
 
 
-def test_conflict_between_wanted_rows_is_resolved_independently_of_order() -> None:
+def test_conflict_between_desired_rows_is_resolved_independently_of_order() -> None:
     other = wanted(sb.AddressSet, "s", name="s", addresses=("10.0.0.2",))
     for first, second in ((SET, other), (other, SET)):
         held = reconciler([first, second], [])
@@ -96,7 +96,7 @@ def test_insert_by_another_client_forces_a_rebuild_of_the_reconciler() -> None:
     assert not reconciler([SET], []).saw(there(sb.AddressSet("theirs", name="s")))
 
 
-def test_reference_set_omits_a_row_until_that_row_is_wanted() -> None:
+def test_reference_set_omits_a_row_until_that_row_is_in_the_desired_state() -> None:
     members = (Key(sb.PortBinding, "p"),)
     group = wanted(sb.MulticastGroup, ("sw", "g"), name="g", ports=members)
     held = reconciler([group], [sb.MulticastGroup("group", datapath="sw", name="g")])

@@ -63,7 +63,7 @@ def test_bfd_status_is_written_back_and_decides_which_next_hops_are_used(status:
     assert pair.northbound(nb.BFD)[0].status == status
 
 
-def test_unused_session_is_admin_down() -> None:
+def test_bfd_session_that_no_route_or_policy_uses_is_admin_down() -> None:
     pair = compiled(rows(users=False))
     assert pair.southbound(sb.BFD)[0].status == pair.northbound(nb.BFD)[0].status == "admin_down"
     says(pair, "up")

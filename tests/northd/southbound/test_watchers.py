@@ -65,5 +65,5 @@ def test_ha_group_that_no_gateway_port_uses_has_no_ref_chassis() -> None:
         ("ed dc cb ba", {"a": "a", "b": "a", "c": "a", "d": "a", "e": "a"}),
     ],
 )
-def test_connected_components_are_found(links: str, expected: dict[str, str]) -> None:
+def test_connected_components_of_a_graph_are_computed(links: str, expected: dict[str, str]) -> None:
     assert dict(islands((link[0], link[1]) for link in links.split())) == expected

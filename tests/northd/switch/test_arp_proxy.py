@@ -31,12 +31,12 @@ def test_proxy_replies_with_the_router_mac_unless_a_mac_is_configured() -> None:
     check_among(rows(f"{OWN} 169.254.0.0/24"), Stage.LS_IN_L2_LKUP, f'50 eth.dst == {{ {OWN}, {MAC} }} -> outport = "side"; output;')
 
 
-def test_unicast_request_reaches_the_owner_of_the_address() -> None:
+def test_unicast_arp_request_to_a_port_bypasses_the_arp_proxy() -> None:
     check_among(
         rows("169.254.0.0/24"), Stage.LS_IN_ARP_RSP, "50 arp.tpa == 10.0.0.2 && arp.op == 1 && eth.dst == 00:00:00:00:00:01 -> next;"
     )
 
 
 @pytest.mark.parametrize(("text", "ok"), [("nonsense", False), ("", False), ("10.0.0.1", True), (OWN, True), (f"{OWN} fd00::/64", True)])
-def test_proxy_option_is_parsed(text: str, ok: bool) -> None:
+def test_arp_proxy_option_is_parsed(text: str, ok: bool) -> None:
     assert (parse_proxy(text) is not None) is ok

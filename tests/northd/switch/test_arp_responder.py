@@ -28,7 +28,7 @@ def test_neighbor_solicitation_for_a_port_is_answered() -> None:
     )
 
 
-def test_no_responder_for_virtual_external_unknown_or_vlan_ports() -> None:
+def test_virtual_external_unknown_and_vlan_passthru_ports_get_no_arp_responder_flows() -> None:
     for columns in ({"type": "virtual"}, {"type": "external"}):
         check(switch(port("vm", f"{MAC} 10.0.0.2", **columns)), Stage.LS_IN_ARP_RSP)
     check(switch(port("vm", f"{MAC} 10.0.0.2", "unknown")), Stage.LS_IN_ARP_RSP)

@@ -10,7 +10,7 @@ RECORDS = DNS("dns", records={"vm.example": "10.0.0.2"})
 BACK = "udp.dst = udp.src; udp.src = 53; outport = inport; flags.loopback = 1; output;"
 
 
-def test_queries_are_looked_up_and_answers_sent_back() -> None:
+def test_switch_with_dns_records_gets_dns_lookup_and_response_flows() -> None:
     rows = [RECORDS, *switch(dns_records=("dns",))]
     check(rows, Stage.LS_IN_DNS_LOOKUP, "100 udp.dst == 53 -> reg0[4] = dns_lookup(); next;")
     check(

@@ -30,7 +30,7 @@ def test_arp_request_for_a_router_address_is_flooded_only_if_gratuitous() -> Non
     )
 
 
-def test_switch_with_only_routers_floods_no_router_arp() -> None:
+def test_switch_with_only_router_ports_does_not_flood_router_arp_requests() -> None:
     rows = [*switch(towards("sw-lr", "lr-sw")), *router(router_port("lr-sw", "00:00:00:00:ff:01", "10.0.0.1/24"))]
     check_among(rows, LOOKUP, f'80 {REQUEST} -> outport = "sw-lr"; output;')
     assert not [flow for flow in flows(rows) if flow.stage is LOOKUP and flow.priority == 75]

@@ -17,7 +17,7 @@ def rows(sink: str = "tap", filter_: str = "both") -> list[Table]:
     ]
 
 
-def test_mirror_copies_both_directions_unless_a_rule_skips() -> None:
+def test_mirror_copies_both_directions_except_packets_that_match_a_skip_rule() -> None:
     copy = 'mirror("mp-sw-tap"); next;'
     for stage, field in ((Stage.LS_IN_MIRROR, "inport"), (Stage.LS_OUT_MIRROR, "outport")):
         check(rows(), stage, f'100 {field} == "vm" -> {copy}', f'107 {field} == "vm" && (ip4) -> next;')
@@ -29,11 +29,11 @@ def test_mirror_can_copy_one_direction() -> None:
     check(rows(filter_="to-lport"), Stage.LS_IN_MIRROR)
 
 
-def test_missing_sink_gets_no_flows() -> None:
+def test_mirror_with_a_missing_sink_port_gets_no_flows() -> None:
     check(rows(sink="missing"), Stage.LS_IN_MIRROR)
 
 
-def test_mirrored_packets_leave_by_a_dedicated_port() -> None:
+def test_lport_mirror_gets_a_port_binding_of_type_mirror() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *rows()])
     bindings = {row.logical_port: row for row in pair.southbound(sb.PortBinding)}

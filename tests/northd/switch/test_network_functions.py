@@ -56,7 +56,9 @@ def found(**status: str) -> list[Table]:
         ("to-lport", Stage.LS_OUT_PRE_NETWORK_FUNCTION, f"{ANSWER} == 11", f"{REQUEST} == 11"),
     ],
 )
-def test_requests_and_replies_pass_the_active_function(direction: str, choose: Stage, into_first: str, into_second: str) -> None:
+def test_requests_and_replies_are_redirected_through_the_active_network_function(
+    direction: str, choose: Stage, into_first: str, into_second: str
+) -> None:
     rows = redirecting(direction)
     check(rows, choose, NO_MEMBER, f"99 {REQUEST} == 7 -> reg0[22..29] = 11; next;")
     kept = "reg5[16..31] = ct_label.tun_if_id; next;"
@@ -103,13 +105,13 @@ def test_only_allowed_stateful_traffic_is_redirected(action: str, expected: list
         (("f1", "f2"), {"f1": "error"}, "f2", None),
     ],
 )
-def test_active_function_stays_while_it_is_healthy(
+def test_active_network_function_stays_active_while_it_is_healthy(
     checks: tuple[str, ...], status: dict[str, str], now: str | None, expected: str | None
 ) -> None:
     assert active(engine([*redirecting(checks=checks, now=now), *found(**status)]), "g") == expected
 
 
-def test_health_check_needs_probe_addresses() -> None:
+def test_network_function_health_check_needs_both_svc_monitor_addresses() -> None:
     rows = [*redirecting(checks=("f1", "f2"), options={"svc_monitor_ip": "169.254.0.1"}), *found(f1="online")]
     assert active(engine(rows), "g") is None
     assert not [*function_monitor(engine(rows), "f1")]
@@ -159,6 +161,6 @@ def test_active_function_is_written_back_and_monitored() -> None:
         ([*redirecting(), nb.LogicalSwitch("far", name="far", acls=("acl",))], "f1", "ports not found on switch far"),
     ],
 )
-def test_invalid_configuration_is_reported(rows: list[Table], row: str, fact: str) -> None:
+def test_invalid_network_function_configuration_is_reported(rows: list[Table], row: str, fact: str) -> None:
     facts = [problem.fact for problem in engine(rows).items(PROBLEMS) if problem.row == row]
     assert any(fact in text for text in facts), facts

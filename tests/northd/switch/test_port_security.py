@@ -9,7 +9,7 @@ MAC = "00:00:00:00:00:01"
 TOO_BIG = "((ip4 && icmp4.type == 3 && icmp4.code == 4) || (ip6 && icmp6.type == 2 && icmp6.code == 0))"
 
 
-def test_every_switch_drops_invalid_frames() -> None:
+def test_switch_drops_vlan_tagged_frames_and_frames_with_a_multicast_source() -> None:
     check(
         switch(),
         Stage.LS_IN_CHECK_PORT_SEC,
@@ -26,7 +26,7 @@ def test_vlan_passthru_admits_tagged_frames() -> None:
     assert not [flow for flow in flows(rows) if "vlan.present" in flow.match]
 
 
-def test_a_disabled_port_sends_nothing() -> None:
+def test_frames_from_a_disabled_port_are_dropped() -> None:
     check_among(switch(port("vm", enabled=False)), Stage.LS_IN_CHECK_PORT_SEC, '100 inport == "vm" -> reg0[15] = 1; next;')
 
 

@@ -11,7 +11,7 @@ from tests.northd.compiled import check_among, flows, port, router, router_port,
 MAC = "00:00:00:00:00:01"
 
 
-def test_igmp_is_handled_only_with_snooping() -> None:
+def test_igmp_and_mld_are_sent_to_the_controller_only_with_mcast_snoop() -> None:
     rows = switch(port("vm"), other_config={"mcast_snoop": "true"})
     check_among(
         rows,

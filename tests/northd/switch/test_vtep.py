@@ -14,5 +14,5 @@ def test_packets_from_a_vtep_gateway_are_marked_and_skip_to_the_l2_lookup() -> N
     check_among(rows, Stage.LS_IN_ARP_RSP, "65535 reg0[14] == 1 && (arp || nd_ns) -> flags.loopback = 1; next;")
 
 
-def test_switch_without_a_vtep_port_marks_nothing() -> None:
+def test_switch_without_a_vtep_port_has_no_flows_that_use_the_vtep_flag() -> None:
     assert not [flow for flow in flows(switch(port("vm"))) if "reg0[14]" in flow.match + flow.actions]

@@ -38,12 +38,12 @@ def after(*edits: Edit) -> tuple[list[nb.LogicalSwitch], list[str]]:
         (Put(nb.LogicalSwitch, SWITCH, "ports", (new(nb.LogicalSwitchPort, name="q"),)), "sw", {"a": "1"}, ["q"]),
     ],
 )
-def test_single_edit_changes_its_row(edit: Edit, name: str, config: dict[str, str], ports: list[str]) -> None:
+def test_each_kind_of_edit_changes_its_row_as_specified(edit: Edit, name: str, config: dict[str, str], ports: list[str]) -> None:
     (row,), names = after(edit)
     assert (row.name, row.other_config, names) == (name, config, ports)
 
 
-def test_row_is_replaced_in_one_transaction() -> None:
+def test_one_transaction_can_remove_a_row_and_insert_its_replacement() -> None:
     (row,), names = after(Remove(nb.LogicalSwitch, SWITCH), new(nb.LogicalSwitch, name="new", other_config={"c": "3"}))
     assert (row.name, row.other_config, names) == ("new", {"c": "3"}, [])
 
@@ -54,7 +54,7 @@ def test_new_row_is_refused_if_a_row_with_the_same_unique_columns_exists() -> No
     assert [store.transact(list(operations([edit]))).error is None for edit in wanted] == [True, False]
 
 
-def test_only_differences_become_edits() -> None:
+def test_edits_are_generated_only_for_columns_and_keys_that_differ() -> None:
     assert list(differing(HELD, name="sw", ports=(PORT,))) == []
     assert list(differing(HELD, name="x", other_config={})) == [
         Put(nb.LogicalSwitch, SWITCH, "name", "x"), Put(nb.LogicalSwitch, SWITCH, "other_config", ()),

@@ -49,7 +49,7 @@ COMMITS = {
 
 
 @pytest.mark.parametrize("rules", COMMITS.values(), ids=COMMITS)
-def test_packets_beyond_a_zones_limit_are_dropped_until_there_is_room(rules):
+def test_new_connections_over_the_zone_limit_are_dropped_until_entries_are_freed(rules):
     board, before = make(*rules), coverage.ALL["conntrack_zone_full"].count
     command(board, "dpctl/ct-set-limits", "zone=1,limit=10")
     assert [port for _, port in sources(board, datagrams(range(2000, 2030)))] == list(range(2000, 2010))

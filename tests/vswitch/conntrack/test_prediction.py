@@ -69,7 +69,7 @@ def state_of(entries: list[CtEntry]) -> list[tuple[object, ...]]:
 
 
 @pytest.mark.parametrize("family", [4, 6])
-def test_prediction_agrees_with_the_general_tracking(family: int) -> None:
+def test_tcp_header_prediction_leaves_the_same_state_as_full_tcp_tracking(family: int) -> None:
     layout, predicted = tcp_layout(14, family == 4), Counter[int]()
     for seed in range(1000 * family, 1000 * family + 400):
         (_, first), *others = conversation(Random(seed))

@@ -201,7 +201,7 @@ def test_masked_writes_to_mark_and_label_persist_for_later_packets() -> None:
     assert (packet.flow[slot.CT_MARK], packet.flow[slot.CT_LABEL]) == (0xF0, 1 << 100)
 
 
-def test_zones_are_independent() -> None:
+def test_connection_in_one_zone_is_not_visible_in_another() -> None:
     tracker = Conntrack()
     ct.track(tracker, Packet(OUT), Ct(5, True), 0.0)
     packet = Packet(BACK)
@@ -209,7 +209,7 @@ def test_zones_are_independent() -> None:
     assert names(packet.flow[slot.CT_STATE]) == "new"
 
 
-def test_force_reverses_the_direction_of_a_connection() -> None:
+def test_ct_force_commit_reverses_the_direction_of_a_connection() -> None:
     tracker = Conntrack()
     ct.track(tracker, Packet(OUT), Ct(5, True), 0.0)
     for frame, how, state in ((BACK, Ct(5, True, force=True), "new"), (OUT, Ct(5), "est rpl")):
@@ -237,7 +237,7 @@ def test_snat_gives_a_source_the_same_translation_for_all_destinations(want: Nat
 
 
 @pytest.mark.parametrize("key", ["udp_single", "udp_first"])
-def test_a_policy_sets_the_timeout_of_unanswered_udp(key: str) -> None:
+def test_timeout_policy_sets_the_timeout_of_unreplied_udp_connections(key: str) -> None:
     tracker = Conntrack(policies={5: timeouts_of({key: 600})})
     pass_through(tracker, OUT, None)
     assert [each.expires for each in entry.connections(tracker)] == [600]
@@ -262,7 +262,7 @@ def test_idle_connections_expire() -> None:
     assert not tracker.by_key and tracker.sweep_at == float("inf")
 
 
-def test_sweep_is_spread_over_several_ticks(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_expired_connections_are_removed_in_batches_over_several_ticks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(entry, "SWEPT_AT_ONCE", 4)
     tracker, left = Conntrack(), []
     for port in range(10):
@@ -274,7 +274,7 @@ def test_sweep_is_spread_over_several_ticks(monkeypatch: pytest.MonkeyPatch) -> 
 
 
 @pytest.mark.parametrize("frame", [OUT, segment(SYN), PING, icmp(C, A, 3, 3, bytes(4) + OUT[14:42])])
-def test_truncated_packets_raise_no_exception(frame: bytes) -> None:
+def test_conntrack_raises_no_exception_for_truncated_packets(frame: bytes) -> None:
     tracker = Conntrack()
     ct.track(tracker, Packet(OUT), Ct(5, True, nat=Nat("src", number(C))), 0.0)
     for end in range(14, len(frame)):

@@ -69,14 +69,14 @@ def test_sequence_checking_accepts_an_ack_slightly_ahead_of_the_data() -> None:
     assert ct_state_of(connected(4, checks_sequence=True), tcp(4, 1, 2, PORTS, ACK, seq=NEXT, ack=THEIRS + 9)) & ESTABLISHED
 
 
-def test_handshake_numbers_are_checked_even_without_sequence_checking() -> None:
+def test_syn_ack_with_a_wrong_ack_number_is_invalid_even_without_sequence_checking() -> None:
     tracker = Conntrack()
     ct_state_of(tracker, tcp(4, 1, 2, PORTS, SYN, seq=1000, ack=0))
     assert ct_state_of(tracker, tcp(4, 2, 1, BACK, SYN | ACK, seq=THEIRS, ack=2000)) & INVALID
     assert ct_state_of(tracker, tcp(4, 2, 1, BACK, SYN | ACK, seq=THEIRS, ack=1001)) & ESTABLISHED
 
 
-def test_a_connection_that_is_picked_up_in_midstream_may_have_any_window() -> None:
+def test_connection_picked_up_in_midstream_accepts_any_sequence_number() -> None:
     """The window scale is unknown without the handshake, so no segment may be rejected for its sequence number."""
     tracker = Conntrack(checks_sequence=True)
     ct_state_of(tracker, tcp(4, 1, 2, PORTS, ACK, seq=1000, ack=THEIRS))

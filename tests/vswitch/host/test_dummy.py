@@ -86,7 +86,7 @@ def test_tunnel_connects_dummy_hosts(hosts: list[Host]) -> None:
     eventually(lambda: hosts[1].seen("vm.pcap")[-2:] == fragments)
 
 
-def test_time_stop_and_warp_move_the_clock(hosts: list[Host]) -> None:
+def test_time_stop_and_time_warp_control_the_clock_of_mac_aging(hosts: list[Host]) -> None:
     host = hosts[0]
     host.vsctl("add-br", "br0", "--", "add-port", "br0", "p1", "--", "add-port", "br0", "p2")
     host.ask("time/stop")
@@ -111,7 +111,7 @@ WRONG = [
 ]
 
 
-def test_dummy_device_commands_take_effect(hosts: list[Host]) -> None:
+def test_netdev_dummy_commands_inject_frames_and_set_the_admin_state(hosts: list[Host]) -> None:
     host = hosts[0]
     host.vsctl("add-br", "br0", "--", "add-port", "br0", "p1", "--", "add-port", "br0", "p2")
     host.vsctl("set", "Interface", "p2", "options:pcap=p2")

@@ -53,7 +53,7 @@ def test_only_a_permanent_error_moves_a_megaflow_to_the_slow_path(kernel, error,
     assert put(FlowTable(Families())).is_slow is is_slow
 
 
-def test_failed_deletion_is_repeated_until_it_succeeds(kernel):
+def test_failed_kernel_flow_deletion_is_retried_until_it_succeeds(kernel):
     table = FlowTable(Families())
     (ufid,) = put(table).handle
     kernel.error, kernel.sent = errno.ENOBUFS, []

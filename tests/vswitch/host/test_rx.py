@@ -91,7 +91,7 @@ class Backlog(Sender):
     [(20_000, 0.0, 0.001, 500 + MAX_LATE), (2000, 0.0, 0.00001, 2000), (MAX_LATE, 3.0, 0.001, MAX_LATE)],
     ids=["flood of expensive frames", "burst of cheap frames", "pause of the daemon"],
 )
-def test_only_a_long_backlog_of_late_frames_is_dropped(monkeypatch, count, age_s, frame_s, forwarded):
+def test_received_frames_are_dropped_only_if_the_backlog_is_both_long_and_old(monkeypatch, count, age_s, frame_s, forwarded):
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
     port = board.switch.ofproto.ingress_ports["p1"].port
@@ -110,7 +110,7 @@ def test_only_a_long_backlog_of_late_frames_is_dropped(monkeypatch, count, age_s
 
 
 @pytest.mark.parametrize("drop_s", [0.0, 0.00001], ids=["dropping is free", "dropping takes many slices"])
-def test_backlog_of_very_expensive_frames_is_gone_within_seconds(monkeypatch, drop_s):
+def test_backlog_of_slow_to_process_frames_is_drained_within_seconds(monkeypatch, drop_s):
     """A frame can take over 10 ms, such as an ARP packet that changes a MAC binding and so causes revalidation."""
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
@@ -220,7 +220,7 @@ def test_bfd_upcall_is_served_even_while_openflow_sessions_have_their_time_share
     assert host.served == ["bfd"]
 
 
-def test_hold_calls_its_callback_after_the_hold_time(host):
+def test_receive_hold_calls_its_release_callback_after_the_hold_time(host):
     released = []
     host.intake.hold(lambda: released.append(True))
     host.intake.turn(HOLD_S / 2)

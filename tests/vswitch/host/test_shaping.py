@@ -34,7 +34,7 @@ def tc_show(kind, device):
 
 
 @pytest.mark.integration
-def test_shape_creates_exactly_the_requested_queues(device):
+def test_shaping_creates_exactly_the_requested_htb_classes(device):
     first = Qos(max_rate=10**9, queues=((0, Queue()), (1, Queue(200_000, 300_000, 3_000_000)), (9, Queue(5 * 10**8))))
     assert shape(device, first) == ""
     assert "qdisc htb 1: root" in tc_show("qdisc", device)

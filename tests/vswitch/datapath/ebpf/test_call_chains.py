@@ -27,7 +27,7 @@ def stack_of(chain):
 
 
 @pytest.mark.parametrize("program", [programs.receive, upkeep.upkeep])
-def test_call_chains_fit_linux_6_1(program):
+def test_ebpf_call_chains_fit_the_depth_and_stack_limits_of_linux_6_1(program):
     deepest, largest = chains(_translate(program, 0))
     assert len(deepest) <= MAX_FRAMES, deepest
     assert stack_of(largest) <= MAX_STACK, largest

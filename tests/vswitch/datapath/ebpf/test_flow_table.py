@@ -10,7 +10,7 @@ from pyovn.vswitch.datapath.ebpf import tables
 from pyovn.vswitch.datapath.ebpf.program.flow_table import FLOWS, MAX_MASKS
 
 
-def test_flow_that_does_not_fit_leaks_no_mask(monkeypatch):
+def test_failed_insert_into_a_full_flow_table_leaks_no_mask(monkeypatch):
     monkeypatch.setattr(tables, "REST_S", 0)
     with closing(Maps("test_", lengths={FLOWS: 2})) as maps:
         try:

@@ -36,7 +36,7 @@ def random_burst(random, lengths):
 
 
 @pytest.mark.parametrize("actions", ["dec_ttl,output:{p2}", "mod_vlan_vid:7,mod_nw_dst:10.0.0.9,output:{p2}", "mod_tp_src:7,output:{p3}"])
-def test_bursts_give_the_same_result_as_single_packets(actions):
+def test_batch_forwarding_gives_the_same_frames_and_counters_as_single_packets(actions):
     random, together = Random(1), 0
     warm, cold = pair = [make_board("p1", "p2", ("p3", "geneve", {"remote_ip": "192.0.2.2"})) for _ in range(2)]
     cold.switch.userspace.cache.is_enabled = False

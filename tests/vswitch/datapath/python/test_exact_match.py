@@ -65,7 +65,7 @@ def random_frame(random: Random) -> bytes:
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_cache_gives_the_same_result_as_the_megaflows(seed):
+def test_exact_match_cache_gives_the_same_frames_and_counters_as_the_megaflows(seed):
     random = Random(seed)
     pair, rules = make_pair(), random_rules(random)
     for board in pair:
@@ -200,7 +200,7 @@ def test_only_the_first_nat_connection_between_two_hosts_goes_through_the_megafl
     assert passed == {1000}
 
 
-def test_a_wrong_checksum_is_counted_once():
+def test_packet_with_a_bad_checksum_is_counted_once_when_its_connection_is_cached():
     board, frame = make_board(*PORTS), udp(HOSTS[0], HOSTS[1], 1000, 80)
     board.add("ip actions=ct(commit,zone=1),2")
     before = BAD_CHECKSUM.count

@@ -78,7 +78,7 @@ def tracked(board: Board) -> list[tuple[object, ...]]:
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_cache_gives_the_same_result_as_the_megaflows(seed):
+def test_exact_match_cache_gives_the_same_frames_and_conntrack_entries_as_the_megaflows(seed):
     random = Random(seed)
     pair = make_pair()
     for board in pair:
@@ -100,7 +100,7 @@ def test_cache_gives_the_same_result_as_the_megaflows(seed):
     assert tracked(pair[0]) == tracked(pair[1])
 
 
-def test_cache_gives_the_same_result_in_faulty_conversations():
+def test_exact_match_cache_agrees_with_the_megaflows_on_random_conversations_in_two_zones():
     """In these scripts, the entries of a connection in the two zones mostly share one TCP window state (see `CtEntry.twin`)."""
     pair, twins = make_pair(), set()
     for board in pair:
@@ -149,7 +149,7 @@ def test_only_the_tcp_handshake_goes_through_the_megaflows(monkeypatch):
     assert passed == [SYN, SYN_ACK, ACK]
 
 
-def test_usual_segments_after_the_handshake_skip_the_general_tcp_tracking(monkeypatch):
+def test_ordinary_segments_after_the_handshake_use_tcp_header_prediction(monkeypatch):
     board, tracked_in_full, advance = make_board("p1", "p2", "p3"), [], tcp_tracking.advance
     board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
     monkeypatch.setattr(tcp_tracking, "advance", lambda *arguments: (tracked_in_full.append(flags), advance(*arguments))[1])
