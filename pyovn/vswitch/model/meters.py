@@ -13,6 +13,8 @@ DROPPED = counter("datapath_drop_meter")
 CONTROLLER_METER = 0xFFFFFFFE
 """The meter for all packet-ins that have none of their own."""
 
+_PKTPS = int(MeterFlag.PKTPS)
+
 DEFAULT_BURST_S = 1.0
 """A band without a burst size may burst for this many seconds at its rate."""
 
@@ -56,13 +58,26 @@ def make(meter_id: int, flags: int, bands: tuple[Band, ...], now: float) -> Mete
     return MeterState(meter_id, flags, buckets, drop_buckets, filled=now, created=now)
 
 
+def _cost(meter: MeterState, length: int) -> float:
+    return 1.0 if meter.flags & _PKTPS else length * 8 / 1000
+
+
+def has_tokens(meter: MeterState, length: int, now: float) -> bool:
+    """Whether `admits` would let this packet pass. It changes nothing."""
+    elapsed, cost = max(0.0, now - meter.filled), _cost(meter, length)
+    for bucket in meter.drop_buckets:  # noqa: SIM110 (a generator is slower)
+        if bucket.capacity < cost or bucket.tokens + elapsed * bucket.band.rate < cost:
+            return False
+    return True
+
+
 def admits(meter: MeterState, length: int, now: float) -> bool:
     """Whether a packet of `length` bytes may pass the meter. The meter's counters include the packet either way."""
     meter.packets += 1
     meter.bytes += length
     elapsed = max(0.0, now - meter.filled)
     meter.filled = now
-    cost = 1.0 if meter.flags & MeterFlag.PKTPS else length * 8 / 1000
+    cost = _cost(meter, length)
     exceeded: Bucket | None = None
     for bucket in meter.drop_buckets:
         bucket.tokens = min(bucket.capacity, bucket.tokens + elapsed * bucket.band.rate)

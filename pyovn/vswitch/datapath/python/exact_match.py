@@ -3,6 +3,9 @@
 An entry is recorded from the processing of a packet, and applies only to the same headers. Nothing invalidates an entry; instead each
 packet checks that the megaflows still exist, and that the connections have the same version.
 
+An entry covers only the usual result of a meter: a rate limit admits the packet, and the meter of a `Controller` action, as for a logged
+ACL, refuses the copy. A packet with the other result goes through the megaflows.
+
 A `Pattern` is an entry that ignores the L4 port bits that its megaflows do not read. It serves the first packets of new connections of the
 same two hosts, and creates their entries.
 """
@@ -26,7 +29,20 @@ from pyovn.vswitch.conntrack.prediction import advance_usual
 from pyovn.vswitch.conntrack.repetition import Repetition, find_alike, has_one_choice, may_begin, repeat, repetition_of
 from pyovn.vswitch.conntrack.table import Visit, Visits
 from pyovn.vswitch.conntrack.validation import NO_SEGMENT, is_intact, new_segment, read_segment
-from pyovn.vswitch.datapath.actions import CheckPktLen, Ct, CtClear, Output, Recirc, Reshape, SetFields, TunnelOutput, flattened
+from pyovn.vswitch.datapath.actions import (
+    CheckPktLen,
+    Controller,
+    Ct,
+    CtClear,
+    DpAction,
+    Meter,
+    Output,
+    Recirc,
+    Reshape,
+    SetFields,
+    TunnelOutput,
+    flattened,
+)
 from pyovn.vswitch.datapath.ebpf.program.stages import ACK, kind_of
 from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.megaflow import LearnAddress, Megaflow, hit
@@ -35,6 +51,7 @@ from pyovn.vswitch.datapath.python.rewriting import Rewriting, apply, compare
 from pyovn.vswitch.datapath.revalidator import is_current
 from pyovn.vswitch.effects import OffloadedFrame, make_transmit
 from pyovn.vswitch.model.frozen_state import is_header
+from pyovn.vswitch.model.meters import MeterState, admits, has_tokens
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.tunnel import encap
@@ -55,6 +72,15 @@ _SEGMENT = new_segment()
 """Scratch space for the TCP segment of the current frame."""
 
 
+class MeterUse(NamedTuple):
+    """A meter on a packet's path, and the result that it must have for a cache entry to apply."""
+
+    meter: MeterState
+    growth: int
+    """The number of bytes by which the frame has grown when it reaches the meter."""
+    must_admit: bool
+
+
 @dataclass(slots=True, eq=False)
 class Trail:
     """The record of a packet's path through the megaflows."""
@@ -65,6 +91,7 @@ class Trail:
     passes: list[tuple[Megaflow, int]] = field(default_factory=list)
     """The megaflows that the packet passed, each with the number of bytes by which the frame had grown at that point."""
     visits: Visits = field(default_factory=Visits)
+    meters: list[MeterUse] = field(default_factory=list)
     sent: bytes = b""
     """The last frame sent."""
 
@@ -86,6 +113,7 @@ class Chain:
     """Whether each NAT action of the megaflows has only one possible result."""
     port_bits: tuple[int, ...]
     """For each L4 port field in `_PORTS`, the bits that the megaflows match."""
+    meters: list[MeterUse]
     packets: int = 0
     bytes: int = 0
     used: float = 0.0
@@ -127,7 +155,7 @@ class ExactMatchCache:
     def follow(self, tracker: Conntrack, source: BridgePort, entries: dict[bytes, Entry], trail: Trail) -> None:
         """Cache the path of a packet that has just been sent, as an entry and as a pattern, if later packets will be treated the same."""
         visits = trail.visits
-        chain = self._chain_of(tuple(trail.passes)) if self.is_enabled and not visits.is_unique else None
+        chain = self._chain_of(trail) if self.is_enabled and not visits.is_unique else None
         if chain is None or chain.exit is None:
             return
         if len(pair := visits.made or [each for each, _, _ in visits.found]) == 2:
@@ -193,13 +221,14 @@ class ExactMatchCache:
             return True
         return False
 
-    def _chain_of(self, passes: tuple[tuple[Megaflow, int], ...]) -> Chain | None:
-        """Find or create the chain for these megaflows, and list it in their `handle`. Returns None if a megaflow is not installed."""
+    def _chain_of(self, trail: Trail) -> Chain | None:
+        """Find or create the chain for the trail's megaflows, and list it in their `handle`. Returns None if one is not installed."""
+        passes = tuple(trail.passes)
         chain = self._chains.get(passes)
         if chain is None and all(megaflow in self._ofproto.changes.every for megaflow, _ in passes):
             if len(self._chains) >= MAX_CHAINS:
                 self._clear()
-            chain = self._chains[passes] = _analysed(passes)
+            chain = self._chains[passes] = _analysed(passes, trail.meters)
             for megaflow, _ in passes:
                 megaflow.handle = megaflow.handle or []
                 megaflow.handle.append(chain)
@@ -221,6 +250,8 @@ class ExactMatchCache:
                 return False
         if chain.longest and (size if offload is None else offloads.longest(frame, offload)) > chain.longest:
             return False
+        if chain.meters and not _meters_agree(chain, size, now):
+            return False
         if entry.absent and not _stays_absent(tracker, entry, frame):
             return False
         if offload is None and (passes or entry.absent) and not _is_intact(how, frame):
@@ -231,6 +262,8 @@ class ExactMatchCache:
         elif passes and not advance_usual(tracker, passes, how.layout, frame, now):
             if read_segment(_SEGMENT, frame, how.tcp_at, _end_of(how, frame)) is None or not advance_all(tracker, passes, _SEGMENT, now):
                 return False
+        if chain.meters:
+            _charge_meters(chain, size, now)
         source = entry.source
         source.rx_packets += 1
         source.rx_bytes += size
@@ -277,6 +310,10 @@ class ExactMatchCache:
                 break
             if is_checked and ones_sum(frame[covered]) != right_sum and not _is_intact(how, frame):
                 break
+            if entry.chain.meters:
+                if not _meters_agree(entry.chain, length, now):
+                    break
+                _charge_meters(entry.chain, length, now)
             frames.append(apply(how, frame, offload is not None))
         entry.source.rx_packets += len(frames)
         entry.source.rx_bytes += len(frames) * length
@@ -351,6 +388,19 @@ def _stays_absent(tracker: Conntrack, entry: Entry, frame: bytes) -> bool:
     return tracker.by_key.keys().isdisjoint(entry.absent) and (not at or kind_of(frame[at + 13]) == ACK)
 
 
+def _meters_agree(chain: Chain, length: int, now: float) -> bool:
+    """Whether each meter would give a frame of this length the result that the chain covers."""
+    for meter, growth, must_admit in chain.meters:  # noqa: SIM110 (a generator is slower)
+        if has_tokens(meter, length + growth, now) != must_admit:
+            return False
+    return True
+
+
+def _charge_meters(chain: Chain, length: int, now: float) -> None:
+    for meter, growth, _ in chain.meters:
+        admits(meter, length + growth, now)
+
+
 def _is_current(ofproto: Ofproto, chain: Chain) -> bool:
     return all(is_current(ofproto, each) for each, _ in chain.passes)
 
@@ -369,14 +419,20 @@ def _moved(how: Rewriting, offload: Offload) -> Offload:
     return offload if how.network == how.skip else offload._replace(start=offload.start + how.network - how.skip)
 
 
-def _analysed(passes: tuple[tuple[Megaflow, int], ...]) -> Chain:
+def _is_cacheable(action: DpAction) -> bool:
+    return isinstance(action, _SIMPLE) or (isinstance(action, Meter | Controller) and action.meter is not None)
+
+
+def _analysed(passes: tuple[tuple[Megaflow, int], ...], meters: list[MeterUse]) -> Chain:
     actions = [action for megaflow, _ in passes for action in flattened(megaflow.actions)]
     exits = [action for action in actions if isinstance(action, Output | TunnelOutput)]
     # Take the written fields from the actions, because a field that was set to its old value shows no change in the frame.
     written = {at for action in actions if isinstance(action, SetFields) for at, _, _ in action.slots}
     read = {at for megaflow, _ in passes for at, _ in megaflow.mask}
     is_fixed = all(at in FIXED or not is_header(at) for at in read | written) and slot.TUN_TTL not in read
-    is_simple = all(isinstance(action, _SIMPLE) for action in actions) and not any(_needs_each_packet(each) for each, _ in passes)
+    is_simple = all(map(_is_cacheable, actions)) and not any(_needs_each_packet(each) for each, _ in passes)
+    # A second use of a meter depends on the tokens that the first has taken, which `_meters_agree` does not foresee.
+    is_simple = is_simple and len({use.meter for use in meters}) == len(meters)
     way = exits[0] if is_fixed and is_simple and len(exits) == 1 and not exits[0].max_len else None
     longest = min((action.length for action in actions if isinstance(action, CheckPktLen)), default=0)
     tracks = [each for each in actions if isinstance(each, Ct)]
@@ -387,7 +443,7 @@ def _analysed(passes: tuple[tuple[Megaflow, int], ...]) -> Chain:
     if any(each.nat and each.nat.first_port and each.nat.kind == "dst" for each in tracks):
         # Match the whole destination port: DNAT to a port leaves the packet's port unchanged only if the two are equal.
         bits[slot.TP_DST] = 0xFFFF
-    return Chain(passes, way, longest, allows_patterns, all(has_one_choice(each.nat) for each in tracks), tuple(bits.values()))
+    return Chain(passes, way, longest, allows_patterns, all(has_one_choice(each.nat) for each in tracks), tuple(bits.values()), meters)
 
 
 def _port_masks(chain: Chain, visits: Visits) -> tuple[int, int]:

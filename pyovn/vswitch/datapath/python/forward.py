@@ -34,7 +34,7 @@ from pyovn.vswitch.datapath.actions import (
 from pyovn.vswitch.datapath.counters import count
 from pyovn.vswitch.datapath.dp_hash import dp_hash
 from pyovn.vswitch.datapath.learning import learn
-from pyovn.vswitch.datapath.python.exact_match import Trail
+from pyovn.vswitch.datapath.python.exact_match import MeterUse, Trail
 from pyovn.vswitch.datapath.python.headers import exact_key
 from pyovn.vswitch.datapath.python.state import DatapathState, PortCache
 from pyovn.vswitch.datapath.recirc import RecircPoint
@@ -43,7 +43,7 @@ from pyovn.vswitch.datapath.upcalls import is_drawn, new_megaflow, packet_out, r
 from pyovn.vswitch.effects import Datagram, OffloadedFrame, Transmit, make_transmit
 from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, fresh_state
-from pyovn.vswitch.model.meters import admits
+from pyovn.vswitch.model.meters import MeterState, admits, has_tokens
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.tunnel import encap
 from pyovn.vswitch.tunnel.arrivals import Arrival, arrival_of
@@ -324,11 +324,26 @@ def _recirc(dp: DatapathState, packet: Packet, action: Recirc, now: float, depth
 
 
 def _meter(dp: DatapathState, packet: Packet, action: Meter, now: float, depth: int) -> bool:
-    return admits(action.meter, packet.length, now)
+    is_admitted = admits(action.meter, packet.length, now)
+    if dp.trail is not None:
+        dp.trail.visits.is_unique |= not is_admitted
+        _record_meter(dp.trail, action.meter, packet, must_admit=True)
+    return is_admitted
+
+
+def _record_meter(trail: Trail, meter: MeterState, packet: Packet, *, must_admit: bool) -> None:
+    trail.meters.append(MeterUse(meter, packet.length - len(trail.received), must_admit))
 
 
 def _userspace(dp: DatapathState, packet: Packet, action: Controller | SlowPath, now: float, depth: int) -> bool:
     meter = action.meter if isinstance(action, Controller) else None
+    if meter is not None:
+        if dp.trail is not None:
+            _record_meter(dp.trail, meter, packet, must_admit=False)
+        if not has_tokens(meter, packet.length, now):
+            # As in Linux, a packet that exceeds the meter counts once, without being segmented.
+            admits(meter, packet.length, now)
+            return True
     frames = [frame for frame in packet.whole_frames() if meter is None or admits(meter, len(frame), now)]
     to_userspace(dp.ofproto, action, packet.flow, frames, now)
     return True
