@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from struct import Struct
 
 from pyovn.packet import slot
 from pyovn.packet.checksum import checksum
@@ -10,6 +11,8 @@ from pyovn.packet.flow import ETH_IPV4, fragment_header
 from pyovn.packet.packet import Packet
 
 _MORE_4, _HOP_BY_HOP, _ROUTING, _FRAGMENT = 0x2000, 0, 43, 44
+_IPV4_WORDS = Struct(">6H")
+"""The 16-bit words of an IPv4 header that precede the addresses."""
 
 
 def reassemble(fragments: Sequence[Packet]) -> bytes | None:
@@ -68,10 +71,10 @@ def _next_header_offsets(head: bytes | bytearray, skipped: Sequence[int]) -> tup
 
 
 def _ipv4(head: bytes, payload: bytes, fragment_word: int) -> bytes:
-    header = bytearray(head)
-    header[2:4], header[6:8], header[10:12] = (len(head) + len(payload)).to_bytes(2), fragment_word.to_bytes(2), bytes(2)
-    header[10:12] = checksum(bytes(header)).to_bytes(2)
-    return bytes(header) + payload
+    version, _, identification, _, protocol, _ = _IPV4_WORDS.unpack_from(head)
+    length, rest = len(head) + len(payload), head[_IPV4_WORDS.size :]
+    header_checksum = checksum(rest, version + length + identification + fragment_word + protocol)
+    return _IPV4_WORDS.pack(version, length, identification, fragment_word, protocol, header_checksum) + rest + payload
 
 
 def _ipv6(head: bytearray, payload: bytes) -> bytes:

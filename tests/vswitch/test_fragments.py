@@ -12,7 +12,7 @@ from pyovn.packet.packet import Packet
 from pyovn.vswitch.commands.command import CommandRefused
 from pyovn.vswitch.commands.fragments import COMMANDS, set_min_size
 from pyovn.vswitch.conntrack import entry as conntrack
-from pyovn.vswitch.conntrack.fragments import LIFE_S, MAX_WAITING, _part_of
+from pyovn.vswitch.conntrack.fragments import LIFE_S, MAX_WAITING, _read_fragment
 from tests.vswitch.board import Board, address, ethernet, make_board, parse_rule, udp
 from tests.vswitch.conntrack import frames as samples
 
@@ -68,7 +68,7 @@ def stateful(*rules: str) -> Board:
 
 def whole(frames: list[bytes]) -> bytes | None:
     """Reassemble fragments into one frame."""
-    return reassemble(sorted(map(Packet, set(frames)), key=lambda packet: _part_of(packet).start))
+    return reassemble(sorted(map(Packet, set(frames)), key=lambda packet: _read_fragment(packet, 0)[1].start))
 
 
 def joined(sent: list[tuple[str, bytes]]) -> tuple[str, bytes | None]:

@@ -15,6 +15,7 @@ from __future__ import annotations
 from bisect import bisect
 from collections import Counter
 from dataclasses import dataclass, field
+from struct import Struct
 from typing import NamedTuple, TypeAlias
 
 from pyovn.core.machine import NEVER
@@ -33,6 +34,8 @@ MAX_DATAGRAM_BYTES = 0xFFFF
 """Maximum length of an IP packet."""
 
 KINDS = ("accepted", "completed", "expired", "too small", "overlapped", "purged")
+
+_read_ipv4, _read_ipv6 = Struct(">B3xHH").unpack_from, Struct(">2xHI").unpack_from
 
 Datagram: TypeAlias = tuple[int, ...]
 """The key of a fragmented datagram: zone, identification, source, destination, and for IPv4 the protocol."""
@@ -98,8 +101,8 @@ def gather(fragments: Fragments, packet: Packet, zone: int, now: float) -> Whole
     """Add a fragment, and return the reassembled datagram if it is now complete. The caller must not change the fragment while it
     waits.
     """
-    datagram = _datagram_of(packet, zone)
-    parts = _add(fragments, datagram, _part_of(packet), now)
+    datagram, part = _read_fragment(packet, zone)
+    parts = _add(fragments, datagram, part, now)
     if not parts or (frame := reassemble([part.packet for part in parts])) is None:
         return None
     return Whole(frame, max(part.length for part in parts), datagram[1])
@@ -114,7 +117,9 @@ def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> li
         fragments.seen[version, "too small"] += 1
         return []
     expire(fragments, now)
-    gathering = fragments.gatherings.setdefault(datagram, Gathering(now))
+    gathering = fragments.gatherings.get(datagram)
+    if gathering is None:
+        gathering = fragments.gatherings[datagram] = Gathering(now)
     parts = gathering.parts
     contradicts = _contradicts_end(gathering, part)
     if size <= 0 or (size % 8 and not part.is_last) or (contradicts and version == 4):
@@ -124,7 +129,7 @@ def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> li
         return []
     if part.is_last:
         gathering.size = part.end
-    index = bisect(parts, part.start, key=_start)
+    index = len(parts) if not parts or parts[-1].start <= part.start else bisect(parts, part.start, key=_start)
     if index and parts[index - 1][:2] == part[:2]:
         # Ignore an exact duplicate instead of treating it as an overlap.
         return []
@@ -151,27 +156,20 @@ def _contradicts_end(gathering: Gathering, part: Part) -> bool:
     return part.is_last and bool(gathering.parts) and part.end < gathering.parts[-1].end
 
 
-def _part_of(packet: Packet) -> Part:
-    """The range of a fragment in its datagram."""
-    frame, layers = packet.frame, packet.layers
-    if packet.flow[slot.ETH_TYPE] == ETH_IPV4:
-        word = int.from_bytes(frame[layers.l3 + 6 : layers.l3 + 8], "big")
-        start, more, payload = (word & 0x1FFF) * 8, word & 0x2000, layers.l3 + (frame[layers.l3] & 0xF) * 4
-        size = layers.end - payload & ~7 if more else layers.end - payload
-    else:
-        header = fragment_header(frame, layers)
-        word = int.from_bytes(frame[header + 2 : header + 4], "big")
-        start, more, size = word & 0xFFF8, word & 1, layers.end - header - 8
-    return Part(start, start + size, not more, packet, version_of(packet), layers.end - layers.l3)
-
-
-def _datagram_of(packet: Packet, zone: int) -> Datagram:
-    flow, frame, layers = packet.flow, packet.frame, packet.layers
+def _read_fragment(packet: Packet, zone: int) -> tuple[Datagram, Part]:
+    """The datagram of a fragment, and the fragment's range in it."""
+    flow, (frame, layers) = packet.flow, packet.as_written
+    l3, _, end = layers
     if flow[slot.ETH_TYPE] == ETH_IPV4:
-        ident = int.from_bytes(frame[layers.l3 + 4 : layers.l3 + 6], "big")
-        return zone, ident, flow[slot.NW_SRC], flow[slot.NW_DST], flow[slot.NW_PROTO]
+        first_byte, identification, word = _read_ipv4(frame, l3)
+        start, more, size = (word & 0x1FFF) * 8, word & 0x2000, end - l3 - (first_byte & 0xF) * 4
+        part = Part(start, start + (size & ~7 if more else size), not more, packet, 4, end - l3)
+        return (zone, identification, flow[slot.NW_SRC], flow[slot.NW_DST], flow[slot.NW_PROTO]), part
     header = fragment_header(frame, layers)
-    return zone, int.from_bytes(frame[header + 4 : header + 8], "big"), flow[slot.IPV6_SRC], flow[slot.IPV6_DST]
+    word, identification = _read_ipv6(frame, header)
+    start = word & 0xFFF8
+    part = Part(start, start + end - header - 8, not word & 1, packet, 6, end - l3)
+    return (zone, identification, flow[slot.IPV6_SRC], flow[slot.IPV6_DST]), part
 
 
 def expire(fragments: Fragments, now: float) -> float:
