@@ -62,6 +62,14 @@ def mac_in(entries: tuple[str, ...]) -> int:
     return next((parsed.mac for parsed in parse_address_lists(entries) if parsed.mac), UNKNOWN_MAC)
 
 
+@lru_cache(maxsize=1 << 14)
+def macs_in(entries: tuple[str, ...]) -> tuple[int, ...]:
+    """All MAC addresses in a port's `addresses`."""
+    if len(entries) == 1 and (listed := addresses_in(entries)):
+        return (listed[0].mac,)
+    return tuple(parsed.mac for parsed in parse_address_lists(entries))
+
+
 _PRIVATE = ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/6")
 PRIVATE = tuple(filter(None, map(parse_address, _PRIVATE)))
 """The networks to which the internet has no routes."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
+from typing import NamedTuple
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, tracking
@@ -16,7 +17,7 @@ from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.physical import has_disabled_gateway, physical_routers, vm_addresses
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, TARGET, Box, Divided, divide, lowest, members, spread, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at, within
-from pyovn.diagnostics.reach.walk import SetWalk, WalkContext
+from pyovn.diagnostics.reach.walk import SetWalk, Step, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
@@ -26,6 +27,15 @@ EFFECTS = (assignments, lookups, neighbors, output, tracking)
 TTL = 64
 _VARYING = {slot.NW_PROTO: BitSource(PROTOCOL, 8), slot.TP_SRC: BitSource(SOURCE_PORT, 16), slot.TP_DST: BitSource(PORT, 16)}
 _SYN, _SYN_ACK = (bits_of(Tabulated(PROTOCOL, 12, dict.fromkeys(range(256), 0) | {TCP: flags})) for flags in (0x02, 0x12))
+
+
+class Journey(NamedTuple):
+    """Packets as they were sent, with the steps at which they were forwarded or lost."""
+
+    sent: PacketSet
+    next_hop: Bits | None
+    steps: list[Step]
+    is_request: bool
 
 
 class Sending(Value, frozen=True):
@@ -38,6 +48,11 @@ class Sending(Value, frozen=True):
     """The walk of the packets through the logical flows, or of the ARP request if the next hop did not answer."""
     arrivals: tuple[PacketSet, ...] = ()
     is_resolved: bool = False
+
+    def journey(self, *, is_request: bool) -> Journey:
+        """The journey of all the packets and their copies."""
+        steps = [*self.walk.forwarded, *(Step(each.datapath, each.fields, each.boxes) for each in self.walk.lost)] if self.walk else []
+        return Journey(self.packets, self.next_hop, steps, is_request)
 
 
 def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:

@@ -32,9 +32,9 @@ one index.
 """
 
 
-def precedence(flow: Row) -> tuple[int, bool, str]:
+def precedence(flow: Row) -> tuple[int, bool, str, str]:
     """The sort key for trying flows. OVN leaves the order of equal priorities undefined; here, a flow that drops comes first."""
-    return -flow["priority"], _lets_pass(flow["actions"]), flow["match"]
+    return -flow["priority"], _lets_pass(flow["actions"]), flow["match"], flow["actions"]
 
 
 @lru_cache(maxsize=KEPT)

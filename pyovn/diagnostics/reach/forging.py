@@ -36,7 +36,7 @@ EFFECTS = exchange.EFFECTS
 MAX_STEPS = 20_000_000
 """The analysis is abandoned after this many steps, which take several minutes."""
 IPV6_FRAGMENT = 44
-EQUAL_PRIORITY = "which of two ACLs or policies with the same priority applies is undefined"
+EQUAL_PRIORITY = "which of two ACLs, policies or other flows with the same priority applies is undefined"
 OUTSIDE_ROUTER = "a router outside may send it back in"
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pyovn.diagnostics.reach.exchange import Sending, acknowledgment, replies, requests, understood
+from pyovn.diagnostics.reach.exchange import Journey, Sending, acknowledgment, replies, requests, understood
 from pyovn.diagnostics.reach.flows import TableId
 from pyovn.diagnostics.reach.forging import Attack
 from pyovn.diagnostics.reach.matches import match_predicate
@@ -35,6 +35,7 @@ class Passage:
         """Requests and replies that leave the network by a port other than their receiver's."""
         self.arrivals: list[PacketSet] = []
         """The requests as they arrive."""
+        self.journeys: list[Journey] = []
         self._hops: list[tuple[Bits, list[Box]]] = []
         pings = [as_echo(ipv6=context.sender.ipv6) for box in traffic if is_ping(box)]
         for boxes in filter(None, ([box for box in traffic if not is_ping(box)], pings)):
@@ -43,6 +44,7 @@ class Passage:
         self.arrives, self.answered, self.at_risk = (tidy(as_traffic(boxes)) for boxes in (self.arrives, self.answered, self.at_risk))
 
     def _reply(self, sending: Sending) -> None:
+        self.journeys.append(sending.journey(is_request=True))
         self._note_risk(sending)
         self._note_strays(self.context, sending)
         self._hops.append((sending.packets.fields[slot.ETH_DST], as_traffic(box for each in sending.arrivals for box in each.boxes)))
@@ -50,6 +52,7 @@ class Passage:
         for arrival in sending.arrivals:
             answered = understood(sending.packets, arrival)[0] if arrival.is_echo_reply else []
             for back in () if arrival.is_echo_reply else replies(self.context, arrival):
+                self.journeys.append(back.journey(is_request=False))
                 self._note_risk(back)
                 self._note_strays(self.context.turned(), back)
                 answered = answered + [box for reply in back.arrivals for box in self._established(sending, reply)]

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import partial
+from functools import lru_cache, partial
 from heapq import heappop, heappush
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 from pyovn.core.value import Value, replace
+from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flows import TableId
 from pyovn.diagnostics.reach.hosts import is_linked
 from pyovn.diagnostics.reach.matches import actions_of, groups_of, match_predicate
@@ -20,8 +21,8 @@ from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party
 from pyovn.diagnostics.reach.space import Box, Divided, is_to_itself, tidy
-from pyovn.diagnostics.reach.values import HOST, cases, cut, number_at
-from pyovn.diagnostics.trace.network import Row
+from pyovn.diagnostics.reach.values import HOST, Bits, cases, cut, number_at
+from pyovn.diagnostics.trace.network import Datapath, Row
 from pyovn.logical.actions.environment import Action
 from pyovn.logical.sets import Range
 from pyovn.logical.tables import Pipeline
@@ -32,10 +33,28 @@ MAX_HOPS = 40
 """Packets that pass more datapaths than this are in a forwarding loop."""
 MULTICAST_BIT = 40
 RESIDENT = re.compile(r'(?<!!)is_chassis_resident\("([^"]+)"\)')
+ROUTING = "ip.ttl--"
+"""An action that the flows of routes have."""
 _WORDS = {pipeline: pipeline.word for pipeline in Pipeline}
 
 Visits: TypeAlias = dict[tuple[str, TableId], list[PacketSet]]
 """The packets that have reached each table of each datapath."""
+
+
+class Step(NamedTuple):
+    """Packets with their fields before a flow's actions. `uuid` and `actions` are those of the flow, and empty if there is none."""
+
+    datapath: Datapath
+    fields: list[Bits]
+    boxes: list[Box]
+    uuid: str = ""
+    actions: str = ""
+
+
+@lru_cache(maxsize=KEPT)
+def is_forwarding(actions: str) -> bool:
+    """Whether a flow outputs or routes packets, or chooses among ports."""
+    return any(action in actions for action in ("output;", ROUTING, "fwd_group(", "ct_lb_mark_local("))
 
 
 class WalkContext(Value, frozen=True):
@@ -96,6 +115,8 @@ class SetWalk:
         """The packets that have left the network, through the port in their `outport`."""
         self.lost: list[PacketSet] = []
         """The packets that were dropped, rejected, or sent to ovn-controller."""
+        self.forwarded: list[Step] = []
+        """The packets at each flow that `is_forwarding`, in the order of their paths."""
         self._waiting: dict[tuple[int, int, str], list[PacketSet]] = {}
         self._order: list[tuple[int, int, str]] = []
         self.network.pause()
@@ -186,6 +207,8 @@ class SetWalk:
             actions = actions if self._is_taken_by_host_of(resident[1], matched) else ()
             # Keep a broadcast for the remaining flows too, because this flow does not match on the other hosts.
             unfit = unfit + inside if cut(packets.fields[slot.ETH_DST], MULTICAST_BIT, 1) == 1 else unfit
+        if is_forwarding(flow["actions"]):
+            self.forwarded.append(Step(packets.datapath, packets.fields, matched.boxes, flow["_uuid"], flow["actions"]))
         self.lost += [each for each in self.act(matched, actions) if not each.gone]
         return outside + unfit
 

@@ -15,6 +15,6 @@ the change against expectations.
 `ovn-nbctl --check` commits with `wait` operations on all rows that it has examined, so a concurrent change makes it start again. A
 running `ovn-northd` computes the preview in a forked process, which it first updates to the rows that the command has read.
 
-An answer that depends on anything outside the databases, or on a feature in `unverified.py`, is *unknown*. A question that cannot be
-understood raises `Unclear`.
+An answer that depends on anything outside the databases, on a feature in `unverified.py`, or on an address in `duplicates.py`, is
+*unknown*. A question that cannot be understood raises `Unclear`.
 """

@@ -11,6 +11,7 @@ from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, TARGET, Box
 from pyovn.diagnostics.reach.traffic import BadTraffic, parse_traffic
 from pyovn.diagnostics.reach.walk import WalkContext
+from pyovn.diagnostics.why.causes.machines import duplicate_addresses
 from pyovn.diagnostics.why.causes.ordered import causes
 from pyovn.diagnostics.why.causes.owners import owner_of
 from pyovn.diagnostics.why.depends import depends
@@ -100,12 +101,15 @@ def explain(question: Question) -> Answer:
     goal = question.goal if start.port else seen_from_outside(network, question.goal)
     question = replace(question, goal=goal, entry=start.port or entry_of(network, goal))
     attempts = [(each, list(causes(each))) for each in _sent(question)]
-    if all(reasons for _, reasons in attempts):
+    if contested := [(each, [*found, *reasons]) for each, reasons in attempts if (found := list(duplicate_addresses(each)))]:
+        result = _no(*contested[0])
+    elif all(reasons for _, reasons in attempts):
         # If the outcome is unknown for any backend or route, the answer is unknown.
         result = _no(*min(attempts, key=lambda attempt: attempt[1][0].certain))
     else:
         result = _yes([each for each, reasons in attempts if not reasons], [reasons[0] for _, reasons in attempts if reasons])
-    unverified = dict.fromkeys(line for each, _ in attempts for line in unverified_features(each))
+    journeys = (journey for each, _ in attempts for journey in each.journeys)
+    unverified = dict.fromkeys(line for journey in journeys for line, _ in unverified_features(network, journey))
     return replace(result, notes=(*result.notes, *unverified), certain=False) if unverified else result
 
 

@@ -21,7 +21,7 @@ from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_
 from pyovn.diagnostics.why.notes import NOT_COMPILED, not_following
 from pyovn.diagnostics.why.result import Answer, Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
-from pyovn.diagnostics.why.unknown import is_stranger, may_be_outside, undecided
+from pyovn.diagnostics.why.unknown import is_stranger, may_be_outside, undecided, unexamined
 from pyovn.diagnostics.why.witness import Exposed, best_witness
 
 OK, FAILED, UNCLEAR = "ok", "failed", "unclear"
@@ -167,7 +167,7 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
 
     The expectation fails only if a violation is certain. Otherwise it is unclear if the outcome of any packet is unknown.
     """
-    doubts = {part: undecided(network, part) for part in parts}
+    doubts = {part: (unexamined(network, part) if expected.must else []) + undecided(network, part) for part in parts}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     wrong = {part: subtract(part.missing, unknown[part]) if expected.must else part.arrives for part in parts}
     failing = [part for part in parts if wrong[part]]

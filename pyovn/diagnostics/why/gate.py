@@ -8,7 +8,7 @@ from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, subnets
 from pyovn.diagnostics.reach.ranges import Undecidable
-from pyovn.diagnostics.reach.space import is_to_itself, subtract
+from pyovn.diagnostics.reach.space import Box, is_to_itself, subtract
 from pyovn.diagnostics.trace.network import as_list
 from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.endpoints import plain_address
@@ -18,6 +18,7 @@ from pyovn.diagnostics.why.groups import EndSet, ends_in
 from pyovn.diagnostics.why.preview import Preview, hiding
 from pyovn.diagnostics.why.result import Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
+from pyovn.diagnostics.why.unknown import doubts_of
 from pyovn.diagnostics.why.unusual import only_in
 from pyovn.schemas import nb
 
@@ -52,7 +53,7 @@ class Gate:
                 yield result
             elif self._upstream and self._broken(*self._upstream, expected):
                 yield CheckResult(expected.line, expected.text, UNCLEAR, WITH_UPSTREAM)
-            elif expected.must and self._holds(self._before, expected) and (doubt := next(self._doubts(expected), "")):
+            elif expected.must and _passes(self._before, expected) and (doubt := next(self._doubts(expected), "")):
                 yield CheckResult(expected.line, expected.text, UNCLEAR, doubt)
 
     def _holds(self, network: ReadNetwork, expected: Expectation) -> bool:
@@ -64,10 +65,12 @@ class Gate:
         return result if result.result != OK and (self._holds(before, expected) or self._is_worse((after, before), expected)) else None
 
     def _is_worse(self, sides: tuple[ReadNetwork, ReadNetwork], expected: Expectation) -> bool:
-        """Whether an expectation that fails in both networks is violated by additional packets in the first."""
+        """Whether an expectation that fails in both networks is violated or unclear for additional packets in the first."""
         if expected.must:
             new, old = ([box for part in _parts(network, expected) for box in part.missing] for network in sides)
-            return not all(map(is_to_itself, subtract(new, old)))
+            doubts, known = (_doubted(network, expected) for network in sides)
+            newly_doubted = (box for sentence, boxes in doubts.items() for box in subtract(boxes, known.get(sentence, [])))
+            return not all(map(is_to_itself, subtract([*new, *newly_doubted], old)))
         terms = ExposureTerms(expected.traffic, self._well_behaved)
         try:
             some, others = (list(arrivals(each, ends[0], ends[1], terms)) if (ends := _ends(each, expected)) else [] for each in sides)
@@ -92,9 +95,23 @@ class Gate:
             # The expectation relies on the dependency if it fails without these ports, or then needs a new assumed next hop. A new
             # next hop is assumed when a VM with `unknown` addresses stands in for a missing localnet port, which is not a real
             # alternative path.
-            if named.intersection(need.ports) or check(network, expected, False).result != OK or _assumed(_parts(network, expected)) - hops:
+            if named.intersection(need.ports) or not _passes(network, expected) or _assumed(_parts(network, expected)) - hops:
                 yield _depending(need)
         yield from (f"it would pass only by IPv{6 if ipv6 else 4}" for ipv6 in (False, True) if _is_left_with(after, before, ipv6=ipv6))
+
+
+def _passes(network: ReadNetwork, expected: Expectation) -> bool:
+    """Whether the logical flows pass all traffic of a `must` line. The line may still be unclear."""
+    parts = _parts(network, expected)
+    return bool(parts) and not any(part.missing for part in parts)
+
+
+def _doubted(network: ReadNetwork, expected: Expectation) -> dict[str, list[Box]]:
+    """The packets of a `must` line that depend on a duplicate address or an unverified feature, by the sentence that says so."""
+    found: dict[str, list[Box]] = {}
+    for sentence, some in (each for part in _parts(network, expected) for each in doubts_of(network, part).items()):
+        found.setdefault(sentence, []).extend(box for _, boxes in some for box in boxes)
+    return found
 
 
 def _depending(need: Dependency) -> str:

@@ -17,7 +17,7 @@ from pyovn.diagnostics.why.groups import find_group, grouped, machines_on
 from pyovn.diagnostics.why.question import PacketKind, Question, kind_of
 from pyovn.diagnostics.why.result import Answer
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
-from pyovn.diagnostics.why.unknown import undecided
+from pyovn.diagnostics.why.unknown import undecided, unexamined
 from pyovn.diagnostics.why.words import called, in_order
 
 
@@ -80,10 +80,10 @@ class TrafficTable(Value, frozen=True):
 def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyTerms) -> TrafficTable:
     """Follow all packets from one group to another. Raises `Unclear`."""
     parts = survey(network, find_group(network, source), find_group(network, destination), terms)
-    passes = lines(network, parts, lambda part: part.reliable)
-    sometimes = lines(network, parts, lambda part: subtract(part.answered, part.reliable) if part.at_risk else [])
-    doubts = {part: undecided(network, part) for part in parts}
+    doubts = {part: unexamined(network, part) + undecided(network, part) for part in parts}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
+    passes = lines(network, parts, lambda part: subtract(part.reliable, unknown[part]))
+    sometimes = lines(network, parts, lambda part: subtract(part.answered, [*part.reliable, *unknown[part]]) if part.at_risk else [])
     blocked = {part: subtract(part.asked, {(*box[:PROTOCOL], -1, -1, -1) for box in (*part.arrives, *unknown[part])}) for part in parts}
     first = next(((part, box) for part in parts for box in blocked[part] if not is_to_itself(box)), None)
     ends = _ends(parts).values() if terms.on_hosts else ()

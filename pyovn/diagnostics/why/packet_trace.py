@@ -7,13 +7,13 @@ from typing import cast
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.reach.addresses import text_of
-from pyovn.diagnostics.reach.exchange import Sending, acknowledgment, replies, requests, understood
+from pyovn.diagnostics.reach.exchange import Journey, Sending, acknowledgment, replies, requests, understood
 from pyovn.diagnostics.reach.network import NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, number_at, number_in
-from pyovn.diagnostics.reach.walk import MAX_HOPS, WalkContext
+from pyovn.diagnostics.reach.walk import MAX_HOPS, Step, WalkContext, is_forwarding
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row
 from pyovn.diagnostics.why.stages import stage_named
 from pyovn.northd.pipeline import Stage
@@ -80,6 +80,7 @@ class Leg(Value, frozen=True):
     is_looping: bool = False
     assumed: tuple[tuple[str, str], ...] = ()
     """Addresses that are assumed to exist, each with the port that leads there."""
+    journey: Journey | None = None
 
 
 def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
@@ -136,8 +137,15 @@ def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: Packe
     return Leg(
         port, text(sent.source), text(sent.destination), text(sending.next_hop), sending.is_resolved, tables_passed(network, last),
         departed, arrived, text(last.source), text(last.destination), bool(understood(request, last)[0]), last.hops > MAX_HOPS,
-        tuple((text(address), name) for address, name in last.assumed),
+        tuple((text(address), name) for address, name in last.assumed), _journey(sending, last, is_request=sent is request),
     )  # fmt: skip
+
+
+def _journey(sending: Sending, last: PacketSet, *, is_request: bool) -> Journey:
+    """The journey of the one copy of a packet that ends as `last`."""
+    steps = [Step(datapath, fields, last.boxes, flow["_uuid"], flow.get("actions", "")) for datapath, flow, fields in _steps(last)]
+    forwarded = [step for step in steps[:-1] if is_forwarding(step.actions)]
+    return Journey(sending.packets, sending.next_hop, forwarded + steps[-1:], is_request)
 
 
 def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] = ()) -> tuple[TraceStep, ...]:

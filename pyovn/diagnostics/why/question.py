@@ -8,6 +8,7 @@ from ipaddress import IPv4Interface, IPv6Interface, ip_interface
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.rows import FetchedRows
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowest
@@ -90,6 +91,10 @@ class Question(Value, frozen=True):
     def legs(self) -> list[Leg]:
         """The traces of the request and the reply."""
         return [leg for leg in (self.there, self.back) if leg]
+
+    @property
+    def journeys(self) -> list[Journey]:
+        return [leg.journey for leg in self.legs if leg.journey]
 
     def routers(self, switch: Datapath) -> list[tuple[LogicalPort, IPv4Interface | IPv6Interface]]:
         """The addresses of routers on a switch, with the routers' ports."""

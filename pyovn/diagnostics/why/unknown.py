@@ -1,24 +1,28 @@
-"""Finds the packets whose outcome the databases cannot decide, because they leave OVN or are sent to an address without an owner."""
+"""Finds the packets whose outcome the databases cannot decide, for example because they leave OVN or use a duplicate address."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.core.value import replace
 from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress, parse_address
 from pyovn.diagnostics.reach.network import OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.output import owned
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.passage import Passage
-from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, is_to_itself, members, subtract
+from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, is_to_itself, members, subtract, tidy
 from pyovn.diagnostics.reach.traffic import as_traffic
 from pyovn.diagnostics.reach.values import OUTPORT, cases
 from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.why.answer import explain
+from pyovn.diagnostics.why.causes.outside import snat_without_gateway
+from pyovn.diagnostics.why.duplicates import duplicates_on
 from pyovn.diagnostics.why.endpoints import INTERNET, End
 from pyovn.diagnostics.why.entry import balanced, external_addresses
 from pyovn.diagnostics.why.question import Question, kind_of
 from pyovn.diagnostics.why.result import Answer
 from pyovn.diagnostics.why.survey import Reachability
+from pyovn.diagnostics.why.unverified import Doubt, unverified_features
 
 
 def undecided(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box], Answer]]:
@@ -31,6 +35,37 @@ def undecided(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box],
             if answer and not answer.certain:
                 results.append((boxes, answer))
     return results
+
+
+def unexamined(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box], Answer]]:
+    """The packets whose answer is *unknown* whether or not the logical flows deliver them. Each set has an example answer."""
+    results = []
+    for sentence, found in doubts_of(network, part).items():
+        passage, boxes = found[0]
+        answer = _explained(network, part, passage, min(boxes))
+        notes = tuple(note for note in answer.notes if note != sentence)
+        example = replace(answer, reached=False, sentence=sentence, notes=notes, certain=False)
+        results.append((tidy([box for _, some in found for box in some]), example))
+    return results
+
+
+def doubts_of(network: ReadNetwork, part: Reachability) -> dict[str, list[tuple[Passage, list[Box]]]]:
+    """The packets of `unexamined`, by the sentence that gives the reason."""
+    found: dict[str, list[tuple[Passage, list[Box]]]] = {}
+    for passage in part.passages:
+        for sentence, boxes in _doubts(network, passage):
+            if real := [box for box in as_traffic(boxes) if not is_to_itself(box)]:
+                found.setdefault(sentence, []).append((passage, real))
+    return found
+
+
+def _doubts(network: ReadNetwork, passage: Passage) -> Iterator[Doubt]:
+    for journey in passage.journeys:
+        yield from ((duplicate.sentence, boxes) for duplicate, boxes in duplicates_on(network, journey))
+        yield from unverified_features(network, journey)
+    for arrival in passage.arrivals:
+        for sentence, boxes in snat_without_gateway(network, passage.context.sender.ip, arrival):
+            yield sentence, subtract(as_traffic(boxes), subtract(as_traffic(boxes), passage.answered))
 
 
 def _may_return(context: WalkContext, packets: PacketSet) -> Iterator[list[Box]]:

@@ -1,111 +1,62 @@
 """Features that change where packets go, and whose model has not been compared with real packets.
 
-An answer whose path uses one of them is *unknown*.
+An answer whose path uses one of them is *unknown*, and a `must` line is unclear.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import pairwise
+from typing import TypeAlias
 
+from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.exchange import Journey
+from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.physical import distributed_addresses
-from pyovn.diagnostics.reach.values import INPORT, OUTPORT
+from pyovn.diagnostics.reach.space import Box, subtract
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, equal, within
+from pyovn.diagnostics.reach.walk import ROUTING, Step
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.entry import balanced
-from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.words import called
-from pyovn.northd.pipeline import Stage
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
-from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
+from pyovn.schemas.sb_settings import ChassisConfig, FlowIds, PortOptions
+
+Doubt: TypeAlias = tuple[str, list[Box]]
+"""A sentence that says why the outcome of some packets is unknown, and those packets."""
 
 _PORT_TYPES = {"vtep": "the port of a VTEP gateway", "l2gateway": "the port of an L2 gateway", "external": "an external port"}
 _ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distributed load balancer"}
 
 
-def unverified_features(question: Question) -> Iterator[str]:
-    """A sentence for each feature on the path of the packet or its reply whose model is not verified."""
-    network, tables = question.network, [table for leg in question.legs for table in leg.tables]
-    numbers = dict.fromkeys(table.packet[at] for table in tables for at in (INPORT, OUTPORT))
-    for port in filter(None, map(network.port_at, numbers)):
-        if feature := _feature_of(network, port):
-            yield f"the path depends on {port.name}, {feature}, which is not analyzed"
-    for table in tables:
-        yield from (f"the path depends on {name}, which is not analyzed" for action, name in _ACTIONS.items() if action in table.actions)
-        if table.stage is Stage.LR_IN_IP_ROUTING and (route := network.southbound.hinted("Learned_Route", table.hint)):
-            yield f"the path depends on a learned route to {route['ip_prefix']}, which is not analyzed"
-    yield from _committing_routers(question)
-    yield from _bridged_hairpin(question)
-    yield from _ambiguous_vip(question)
-    yield from _replaced_macs(question)
-    switches = {table.datapath.northbound: table.datapath for table in tables if not table.datapath.is_router and table.datapath.northbound}
-    for row in network.northbound.among("Logical_Switch", "_uuid", list(switches), columns="other_config"):
-        if SwitchConfig.dynamic_routing_vni in row["other_config"]:
-            yield f"switch {called(switches[row['_uuid']])} uses EVPN, whose remote addresses are in no database"
-        if SwitchConfig.vlan_passthru(row["other_config"]) and network.localnets(switches[row["_uuid"]].uuid):
-            yield f"switch {called(switches[row['_uuid']])} has vlan-passthru and a localnet port, so several hosts may answer for a router"
+def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
+    of_requests = (_committing_routers, _bridged_hairpin, _ambiguous_vip) if journey.is_request else ()
+    for find in (_ports, _actions, _learned_routes, *of_requests, _replaced_macs, _switches):
+        yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
 
-def _committing_routers(question: Question) -> Iterator[str]:
-    """Report routers that combine `ct-commit-all` with a distributed floating IP.
-
-    A packet for the floating IP's logical address passes the gateway chassis, and its reply does not.
-    """
-    network, leg = question.network, question.there
-    inports = {table.packet[INPORT]: table.datapath for table in (leg.tables if leg else ()) if table.datapath.is_router}
-    for number, router in inports.items():
-        if leg and _is_gateway_port(network.port_at(number)):
-            rows = network.northbound.among("Logical_Router", "_uuid", [router.northbound], columns="options") if router.northbound else []
-            commits = any(RouterOptions.ct_commit_all(row["options"]) for row in rows)
-            if commits and any(str(inner) == leg.destination for inner, _ in distributed_addresses(network, router.uuid)):
-                yield f"router {called(router)} has ct-commit-all and a distributed floating IP, a combination that is not analyzed"
+def _port_at(network: ReadNetwork, number: Bits) -> LogicalPort | None:
+    """The port with this number; None if the number is symbolic, as that of a set of VMs is."""
+    return network.port_at(number) if isinstance(number, int) else None
 
 
-def _bridged_hairpin(question: Question) -> Iterator[str]:
-    """Report traffic to a router's own distributed floating IP with `redirect-type=bridged`.
-
-    The gateway chassis gets the packet before SNAT. It may translate only the destination, and then the reply bypasses it.
-    """
-    network, leg = question.network, question.there
-    outports = {table.packet[OUTPORT]: table.datapath for table in (leg.tables if leg else ()) if table.datapath.is_router}
-    for number, router in outports.items():
-        port = network.port_at(number)
-        if leg and port and port.kind == "chassisredirect" and PortOptions.redirect_type(port.options) == "bridged":
-            if any(str(outer) == leg.destination for _, outer in distributed_addresses(network, router.uuid)):
-                yield f"router {called(router)} has redirect-type=bridged, and traffic to its own distributed floating IPs is not analyzed"
+def _ports(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    sent = journey.sent
+    entry = sent.datapath.uuid, sent.fields[INPORT], sent.boxes
+    passed = ((step.datapath.uuid, step.fields[at], step.boxes) for step in journey.steps for at in (INPORT, OUTPORT))
+    for datapath, number, boxes in (entry, *passed) if journey.steps else ():
+        for own, sentence in _unverified_ports(network, datapath, number if isinstance(number, int) else None):
+            yield sentence, equal(number, own, boxes)[0]
 
 
-def _is_gateway_port(port: LogicalPort | None) -> bool:
-    return port is not None and PortOptions.chassis_redirect_port in port.options
-
-
-def _ambiguous_vip(question: Question) -> Iterator[str]:
-    """Report a VIP for which several hosts answer ARP.
-
-    On a VLAN switch, all hosts answer with the router's MAC address, and the physical switch may learn it from any of them.
-    """
-    network, leg = question.network, question.there
-    if leg is None or leg.next_hop != leg.destination or not network.localnets(leg.port.datapath):
-        return
-    port = next((network.port_at(table.packet[INPORT]) for table in leg.tables if table.datapath.is_router), None)
-    is_on_all_hosts = port is not None and port.kind == "patch" and not _is_gateway_port(port)
-    if is_on_all_hosts and leg.destination in balanced(network):
-        yield f"several hosts answer for the VIP {leg.destination} on a physical network, whose switches may choose any of them"
-
-
-def _replaced_macs(question: Question) -> Iterator[str]:
-    """Report gateway routers on hosts with `ovn-chassis-mac-mappings`.
-
-    The host puts its own MAC address on the router's ARP requests. OVN's responders reply to that address, and the reply is lost.
-    """
-    network = question.network
-    for table, following in (pair for leg in question.legs for pair in pairwise(leg.tables)):
-        inport, outport, entry = map(network.port_at, (table.packet[INPORT], table.packet[OUTPORT], following.packet[INPORT]))
-        if inport and outport and entry and (inport.kind, outport.kind, entry.kind) == ("l3gateway", "localnet", "localnet"):
-            chassis, name = network.chassis(table.host), PortOptions.network_name(outport.options)
-            mappings = ChassisConfig.ovn_chassis_mac_mappings(chassis["other_config"]) if chassis else ""
-            if name in (entry.partition(":")[0] for entry in mappings.split(",")):
-                yield f"the host of {inport.name} has ovn-chassis-mac-mappings for {name}, so its gateway router may get no ARP replies"
+@remembered
+def _unverified_ports(network: ReadNetwork, datapath: str, number: int | None) -> list[tuple[int, str]]:
+    """The number and a sentence for a port if it has an unverified feature. Without a number, for each such port of the datapath."""
+    ports = network.ports(datapath) if number is None else filter(None, [network.port_at(number)])
+    found = ((port.name, feature) for port in ports if (feature := _feature_of(network, port)))
+    return [(network.port_number(name), f"the path depends on {name}, {feature}, which is not analyzed") for name, feature in found]
 
 
 def _feature_of(network: ReadNetwork, port: LogicalPort) -> str:
@@ -118,3 +69,108 @@ def _feature_of(network: ReadNetwork, port: LogicalPort) -> str:
     if SwitchPortOptions.arp_proxy in port.options and network.localnets(port.datapath):
         return "an ARP proxy on a physical network, where several hosts may answer"
     return _PORT_TYPES.get(port.kind, "")
+
+
+def _actions(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    for action, name in _ACTIONS.items():
+        using = (step for step in journey.steps if action in step.actions)
+        yield from ((f"the path depends on {name}, which is not analyzed", step.boxes) for step in using)
+
+
+def _learned_routes(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    steps = [step for step in journey.steps if ROUTING in step.actions]
+    if steps and network.southbound.where("Learned_Route", columns=""):
+        flows = network.southbound.fetch(
+            "Logical_Flow", [["_uuid", "==", ["uuid", step.uuid]] for step in steps], ("_uuid", "external_ids")
+        )
+        for step, row in ((step, row) for step, rows in zip(steps, flows) for row in rows):
+            if route := network.southbound.hinted("Learned_Route", FlowIds.stage_hint(row["external_ids"])):
+                yield f"the path depends on a learned route to {route['ip_prefix']}, which is not analyzed", step.boxes
+
+
+def _switches(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    for step in (each for each in journey.steps if not each.datapath.is_router):
+        yield from ((sentence, step.boxes) for sentence in _features_of_switch(network, step.datapath.uuid))
+
+
+@remembered
+def _features_of_switch(network: ReadNetwork, uuid: str) -> list[str]:
+    row, name, found = network.southbound.row("Datapath_Binding", uuid), called(network.datapath(uuid)), []
+    if row and SwitchConfig.dynamic_routing_vni in row["external_ids"]:
+        found.append(f"switch {name} uses EVPN, whose remote addresses are in no database")
+    if any(SwitchConfig.vlan_passthru(port.options) for port in network.localnets(uuid)):
+        found.append(f"switch {name} has vlan-passthru and a localnet port, so several hosts may answer for a router")
+    return found
+
+
+def _router_ports(network: ReadNetwork, journey: Journey, at: int) -> Iterator[tuple[Step, LogicalPort]]:
+    """The steps in routers, each with the port in the field `at`."""
+    return ((step, port) for step in journey.steps if step.datapath.is_router and (port := _port_at(network, step.fields[at])))
+
+
+def _committing_routers(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report routers that combine `ct-commit-all` with a distributed floating IP.
+
+    A packet for the floating IP's logical address passes the gateway chassis, and its reply does not.
+    """
+    for step in (step for step, port in _router_ports(network, journey, INPORT) if _is_gateway_port(port)):
+        router, sent = step.datapath, journey.sent
+        rows = network.northbound.among("Logical_Router", "_uuid", [router.northbound], columns="options") if router.northbound else []
+        if any(RouterOptions.ct_commit_all(row["options"]) for row in rows):
+            inner = subnets((each for each, _ in distributed_addresses(network, router.uuid)), ipv6=sent.ipv6)
+            sentence = f"router {called(router)} has ct-commit-all and a distributed floating IP, a combination that is not analyzed"
+            yield sentence, within(sent.destination, inner.ranges(), step.boxes)[0]
+
+
+def _bridged_hairpin(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report traffic to a router's own distributed floating IP with `redirect-type=bridged`.
+
+    The gateway chassis gets the packet before SNAT. It may translate only the destination, and then the reply bypasses it.
+    """
+    for step, port in _router_ports(network, journey, OUTPORT):
+        if port.kind == "chassisredirect" and PortOptions.redirect_type(port.options) == "bridged":
+            router, sent = called(step.datapath), journey.sent
+            outer = subnets((each for _, each in distributed_addresses(network, step.datapath.uuid)), ipv6=sent.ipv6)
+            sentence = f"router {router} has redirect-type=bridged, and traffic to its own distributed floating IPs is not analyzed"
+            yield sentence, within(sent.destination, outer.ranges(), step.boxes)[0]
+
+
+def _is_gateway_port(port: LogicalPort) -> bool:
+    return PortOptions.chassis_redirect_port in port.options
+
+
+def _ambiguous_vip(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report a VIP for which several hosts answer ARP.
+
+    On a VLAN switch, all hosts answer with the router's MAC address, and the physical switch may learn it from any of them.
+    """
+    sent = journey.sent
+    if journey.next_hop != sent.destination or not network.localnets(sent.datapath.uuid):
+        return
+    routed: list[Box] = []
+    for step, port in _router_ports(network, journey, INPORT):
+        if port.kind == "patch" and not _is_gateway_port(port) and (first := subtract(step.boxes, routed)):
+            vips = {each.ip: str(each) for each in map(parse_address, balanced(network)) if each and each.ipv6 == sent.ipv6}
+            for vip, boxes in ((vips[address], boxes) for address, boxes in cases(sent.destination, first) if address in vips):
+                yield f"several hosts answer for the VIP {vip} on a physical network, whose switches may choose any of them", boxes
+        routed += step.boxes
+
+
+def _replaced_macs(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report gateway routers on hosts with `ovn-chassis-mac-mappings`, if their packets enter OVN again from the physical network.
+
+    The host puts its own MAC address on the router's ARP requests. OVN's responders reply to that address, and the reply is lost.
+    """
+    for at, step in enumerate(journey.steps):
+        inport = _port_at(network, step.fields[INPORT])
+        outport = _port_at(network, step.fields[OUTPORT]) if inport and inport.kind == "l3gateway" else None
+        if not inport or not outport or outport.kind != "localnet":
+            continue
+        later = ((each, _port_at(network, each.fields[INPORT])) for each in journey.steps[at + 1 :])
+        entering = [box for each, port in later if port and port.kind == "localnet" for box in each.boxes]
+        for host, boxes in cases(step.fields[HOST], subtract(step.boxes, subtract(step.boxes, entering))) if entering else ():
+            chassis, name = network.chassis(host), PortOptions.network_name(outport.options)
+            mappings = ChassisConfig.ovn_chassis_mac_mappings(chassis["other_config"]) if chassis else ""
+            if name in (entry.partition(":")[0] for entry in mappings.split(",")):
+                fact = f"the host of {inport.name} has ovn-chassis-mac-mappings for {name}"
+                yield f"{fact}, so its gateway router may get no ARP replies", boxes

@@ -101,6 +101,33 @@ def test_verdict_is_unknown_for_a_path_through_a_feature_that_the_analysis_does_
     change(lab, commands)
     done = lab.sh("node1", f"pyovn why a {target} tcp/80")
     assert done.status == 2 and feature in done.out
+    assert_unclear(lab, f"a {target} tcp/80", feature)
+
+
+def assert_unclear(lab, question, reason):
+    """Assert that the question is unclear as a `must` line, for this reason."""
+    done = lab.sh("node1", f"echo must {question} | pyovn check -")
+    assert done.status == 2 and reason in done.out, done.out
+
+
+def test_only_the_pairs_whose_path_uses_an_unverified_feature_are_unclear(lab):
+    change(lab, "lsp-add red d -- lsp-set-addresses d '02:00:00:00:00:09 10.0.1.9' -- lsp-set-options d ethtype=802.1ad")
+    assert lab.sh("node1", "echo must a c | pyovn check --no-hosts -").status == 0
+    output = lab.sh("node1", "pyovn why --no-hosts --from a --to red icmp").out
+    assert "passes   a  → c  icmp" in output and "unknown  a  → d  icmp" in output, output
+
+
+def test_check_option_still_protects_a_line_that_is_unclear_because_of_an_unverified_feature(lab):
+    change(lab, "set Logical_Switch red other_config:dynamic-routing-vni=10")
+    assert gate(lab, "must a internet", "lr-nat-add r1 snat 172.16.0.77 10.0.1.2").status == 0
+    for harmful in ("acl-add red from-lport 1 ip drop", "lrp-set-gateway-chassis r1-outside node2 99"):
+        assert gate(lab, "must a internet", harmful).status == 1, harmful
+
+
+def test_snat_rule_without_a_gateway_chassis_makes_a_must_line_unclear(lab):
+    change(lab, "lrp-del-gateway-chassis r1-outside node1")
+    assert lab.sh("node1", "pyovn why --no-preview a 172.16.0.1").status == 2
+    assert_unclear(lab, "a 172.16.0.1", "only an external route")
 
 
 def test_disabled_router_is_reported_even_if_the_switch_has_a_vlan_localnet_port(lab):
@@ -152,6 +179,7 @@ def test_path_through_an_evpn_switch_is_unknown(lab):
     change(lab, "set Logical_Switch red other_config:dynamic-routing-vni=10")
     done = lab.sh("node1", "pyovn why a c tcp/80")
     assert done.status == 2 and "uses EVPN" in done.out
+    assert_unclear(lab, "a c", "uses EVPN")
 
 
 def test_yes_verdict_names_the_mac_binding_that_it_depends_on(lab):
@@ -219,6 +247,8 @@ def test_verdict_is_unknown_for_a_gateway_router_behind_a_chassis_mac(lab):
     change(lab, "sync")
     assert lab.sh("node1", "pyovn why a 172.16.0.22 tcp/80").status == 2
     assert lab.sh("node1", "pyovn why a internet").status == 0
+    assert_unclear(lab, "a 172.16.0.22 tcp/80", "ovn-chassis-mac-mappings")
+    assert lab.sh("node1", "echo must a internet | pyovn check -").status == 0
 
 
 def test_no_verdict_names_a_stale_mac_binding_of_this_host(lab):

@@ -25,10 +25,10 @@ def works(net: Network, line: str) -> bool:
     return net.sh(host, command).status == 0
 
 
-def holds(net: Network, mistake: Mistake) -> bool:
-    """Whether the mistake's question holds as a `must` line of `pyovn check`."""
+def holds(net: Network, mistake: Mistake, *, is_certain: bool = True) -> bool:
+    """Whether the mistake's question holds as a `must` line of `pyovn check`. It may be unclear only if the answer is unknown."""
     outcome = net.sh("node1", f"echo must {mistake.question} | pyovn check -")
-    assert not outcome.err and outcome.status in (0, 1), outcome
+    assert not outcome.err and outcome.status in ((0, 1) if is_certain else (0, 1, 2)), outcome
     return not outcome.status
 
 
@@ -37,7 +37,7 @@ def test_why_identifies_each_misconfiguration_and_its_suggested_fix_restores_tra
     type_in(net, mistake.commands)
     try:
         found = diagnose(net, mistake)
-        assert not mistake.is_in_flows or not holds(net, mistake)
+        assert not mistake.is_in_flows or not holds(net, mistake, is_certain=found["certain"])
         if mistake.works:
             assert not works(net, mistake.works), "there is no mistake"
             apply_fixes(net, mistake, found)

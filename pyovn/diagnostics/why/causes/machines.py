@@ -6,10 +6,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, addresses_in, mac_in, parse_address
+from pyovn.diagnostics.reach.addresses import mac_in, parse_address
+from pyovn.diagnostics.reach.network import PAIRED
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
+from pyovn.diagnostics.why.duplicates import duplicates_on
 from pyovn.diagnostics.why.endpoints import ips_of
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
@@ -168,17 +170,16 @@ def not_up(question: Question, port: LogicalPort, row: Columns) -> Iterator[Caus
         yield Cause(f"{port.name} is bound to a host, but is not up yet", _of(row, "up"), (nbctl("--wait=hv", "sync"),))
 
 
-def duplicate_address(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """The causes if another port on the switch has the same IP or MAC address."""
-    own, mac = {(each.ip, each.ipv6) for each in addresses_in(port.addresses)}, mac_in(port.addresses)
-    for other in (each for each in question.network.ports(port.datapath) if each.kind == port.kind == "" and each is not port):
-        decided = Row("Logical_Switch_Port", other.name, "addresses")
-        for address in (each for each in addresses_in(other.addresses) if (each.ip, each.ipv6) in own):
-            remedy = nbctl("lsp-set-addresses", other.name, format_mac(mac_in(other.addresses)))
-            yield Cause(f"{port.name} and {other.name} both have the address {address}", decided, (remedy,))
-        if mac_in(other.addresses) == mac != UNKNOWN_MAC:
-            remedy = nbctl("lsp-set-addresses", other.name, " ".join(["MAC", *ips_of(other)]))
-            yield Cause(f"{port.name} and {other.name} both have the MAC address {format_mac(mac)}", decided, (remedy,))
+def duplicate_addresses(question: Question) -> Iterator[Cause]:
+    """The causes if the path depends on an IP or MAC address that two ports of a switch have. Either may get the packets."""
+    ends = [end.port for end in (question.start, question.goal)]
+    for duplicate in dict.fromkeys(each for journey in question.journeys for each, _ in duplicates_on(question.network, journey)):
+        # Suggest a change to the port that is neither a router's nor in the question.
+        kept, other = sorted(duplicate.ports, key=lambda port: (port.kind not in PAIRED, [*ends, port].index(port)))
+        entry = " ".join(["MAC", *ips_of(other)]) if duplicate.ipv6 is None else format_mac(mac_in(other.addresses))
+        remedy = () if other.kind in PAIRED else (nbctl("lsp-set-addresses", other.name, entry),)
+        sentence = duplicate._replace(ports=(kept, other)).sentence
+        yield Cause(sentence, Row("Logical_Switch_Port", other.name, "addresses"), remedy, certain=False)
 
 
 def no_dhcp_router(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
@@ -196,5 +197,5 @@ def no_dhcp_router(question: Question, port: LogicalPort, row: Columns) -> Itera
         yield Cause(f"DHCP gives {port.name} no router, so it has no route to {far[0]}", decided, (remedy,))
 
 
-CHECKS = (disabled, missing_type, no_addresses, unbound, missing_tag, not_up, wrong_mac, duplicate_address, no_dhcp_router)
+CHECKS = (disabled, missing_type, no_addresses, unbound, missing_tag, not_up, wrong_mac, no_dhcp_router)
 """The checks that `port_faults` runs, in order of precedence."""

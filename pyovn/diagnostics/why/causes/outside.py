@@ -6,11 +6,15 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.reach.addresses import is_private, is_within, text_of
+from pyovn.diagnostics.reach.addresses import is_private, is_within, parse_address, text_of
 from pyovn.diagnostics.reach.balancers import vips_of, without_port
 from pyovn.diagnostics.reach.links import distances
-from pyovn.diagnostics.reach.network import PHYSICAL, bridge_mappings
+from pyovn.diagnostics.reach.network import PHYSICAL, ReadNetwork, bridge_mappings
+from pyovn.diagnostics.reach.outside import subnets
+from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.reach.space import Box
+from pyovn.diagnostics.reach.values import OUTPORT, Bits, equal, within
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.causes.route_commands import network_of
@@ -21,6 +25,7 @@ from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
 from pyovn.diagnostics.why.words import atom, called, nbctl, some_of
 from pyovn.northd.pipeline import Stage
+from pyovn.packet import slot
 from pyovn.schemas.sb_settings import PortOptions
 
 
@@ -92,7 +97,7 @@ def untranslated(question: Question, leg: Leg) -> Iterator[Cause]:
 def without_gateway(question: Question, router: str, switch: str, fact: str) -> Cause | None:
     """The cause if a router's port on a switch has no gateway chassis, so that no host applies its NAT rules."""
     ports = [port for port, _ in question.network.routers(switch) if port.datapath == router]
-    if not ports or any(port.kind == "l3gateway" or PortOptions.chassis_redirect_port in port.options for port in ports):
+    if not ports or any(map(_has_gateway, ports)):
         return None
     networks = {PortOptions.network_name(port.options) for port in question.network.localnets(switch)}
     hosts = sorted((networks.isdisjoint(bridge_mappings(row)), row["name"]) for row in question.southbound.where("Chassis"))
@@ -127,8 +132,26 @@ def without_snat(question: Question, leg: Leg) -> Iterator[Cause]:
         if port := next((port for port, _ in question.network.routers(leg.departed.datapath) if port.datapath == router.uuid), None):
             fact = f"only an external route can bring replies back to {leg.source}: {called(router)} has a snat rule for it"
             found = without_gateway(question, port.datapath, leg.departed.datapath, fact)
-            if found and any(is_within(leg.source, rule["logical_ip"]) for rule in _sources(question, router.northbound)):
+            if found and any(is_within(leg.source, rule["logical_ip"]) for rule in _sources(question.network, router.northbound)):
                 yield replace(found, certain=False)
+
+
+def snat_without_gateway(network: ReadNetwork, source: Bits, arrival: PacketSet) -> Iterator[tuple[str, list[Box]]]:
+    """Like `without_snat`, for a set of packets that were sent from `source`. Yields a sentence with the affected packets."""
+    outport = arrival.fields[OUTPORT]
+    departed = network.port_at(outport) if isinstance(outport, int) else None
+    if departed is None or departed.kind not in PHYSICAL or not (boxes := equal(arrival.source, source, arrival.boxes)[0]):
+        return
+    for port in {port for port, own in network.routers(departed.datapath) if own.mac == arrival.fields[slot.ETH_SRC]}:
+        if not _has_gateway(port):
+            router = network.datapath(port.datapath)
+            covered = subnets((parse_address(rule["logical_ip"]) for rule in _sources(network, router.northbound)), ipv6=arrival.ipv6)
+            sentence = f"only an external route can bring replies back: {called(router)} has a snat rule, but no gateway chassis"
+            yield sentence, within(source, covered.ranges(), boxes)[0]
+
+
+def _has_gateway(port: LogicalPort) -> bool:
+    return port.kind == "l3gateway" or PortOptions.chassis_redirect_port in port.options
 
 
 def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
@@ -144,7 +167,7 @@ def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
     router = question.network.datapath(port.datapath)
     remedy = nbctl("lr-nat-add", question.record(router), "snat", own.ip, network_of(question, source) or source)
     problem = f"it leaves with its own address {source}, to which external machines cannot reply"
-    rules = _sources(question, router.northbound)
+    rules = _sources(question.network, router.northbound)
     fitting = next((rule for rule in rules if is_within(source, rule["logical_ip"])), None)
     if (applied := _applied(question, leg, Stage.LR_OUT_SNAT)) and applied in rules and source != leg.source:
         fact = f"it leaves with the address {source}, to which external machines cannot reply: {port.name} is on {own.network}"
@@ -161,8 +184,8 @@ def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
         yield Cause(f"{problem}: {called(router)} has no snat rule", row, (remedy,))
 
 
-def _sources(question: Question, router: str) -> list[Columns]:
+def _sources(network: ReadNetwork, router: str) -> list[Columns]:
     """A router's `snat` and `dnat_and_snat` rules."""
-    row = question.northbound.row("Logical_Router", router)
+    row = network.northbound.row("Logical_Router", router)
     own = as_list(row["nat"]) if row else []
-    return [rule for rule in question.northbound.where("NAT") if rule["_uuid"] in own and rule["type"] != "dnat"]
+    return [rule for rule in network.northbound.where("NAT") if rule["_uuid"] in own and rule["type"] != "dnat"]

@@ -1,0 +1,91 @@
+"""Tests for ports of one switch that have the same IP or MAC address."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.diagnostics.why.small_network import rows_of, type_in
+from tests.diagnostics.why.test_across_hosts import gate
+
+PORT = "Logical_Switch_Port"
+
+
+def port(name, addresses, more="", switch="db"):
+    """The commands that add a port without the duplicate test of `lsp-set-addresses`."""
+    return f"""lsp-add {switch} {name} -- set {PORT} {name} 'addresses="{addresses}"' {more}"""
+
+
+SAME_IP, SAME_MAC = "02:00:00:00:02:09 10.0.2.2", "02:00:00:00:02:02 10.0.2.9"
+UNKNOWN = f"add {PORT} vm3 addresses unknown -- add {PORT} NEW addresses unknown"
+SECOND_ROUTER = "lr-add r2 -- lrp-add r2 r2-outside {} -- lsp-add-router-port outside NEW r2-outside"
+CONFLICTS = {
+    "receiver's IP": (port("NEW", SAME_IP), "vm1 vm2", "vm2", "10.0.2.2"),
+    "receiver's MAC": (port("NEW", SAME_MAC), "vm1 vm2", "vm2", "02:00:00:00:02:02"),
+    "sender's IP": (port("NEW", SAME_IP), "vm2 internet", "vm2", "10.0.2.2"),
+    "neighbor's IP": (port("NEW", "02:00:00:00:01:09 10.0.1.3", switch="web"), "vm1 vm3", "vm3", "10.0.1.3"),
+    "second entry": (f"{port('NEW', '02:00:00:00:02:08')} -- add {PORT} NEW addresses '\"{SAME_MAC}\"'", "vm1 vm2", "vm2", ":02:02"),
+    "no ARP responder": (f"{port('NEW', '02:00:00:00:01:09 10.0.1.3', switch='web')} -- {UNKNOWN}", "vm1 vm3", "vm3", "10.0.1.3"),
+    "gateway's IP": (port("NEW", "02:00:00:00:02:09 10.0.2.1"), "vm1 vm2", "db-r1", "10.0.2.1"),
+    "gateway's MAC": (port("NEW", "02:00:00:00:02:01 10.0.2.9"), "vm2 vm1", "db-r1", "02:00:00:00:02:01"),
+    "uplink's MAC": (port("NEW", "02:00:00:00:03:01 172.16.0.9", switch="outside"), "vm1 internet", "outside-r1", ":03:01"),
+    "router's MAC": (SECOND_ROUTER.format("02:00:00:00:03:01 172.16.0.9/24"), "vm1 internet", "outside-r1", ":03:01"),
+    # A switch drops the frames for a disabled port's MAC address, and still answers ARP for its IP address.
+    "disabled with the MAC": (port("NEW", SAME_MAC, "enabled=false"), "vm1 vm2", "vm2", "02:00:00:00:02:02"),
+    "disabled with the IP": (port("NEW", "02:00:00:00:01:09 10.0.1.3", "enabled=false", "web"), "vm1 vm3", "vm3", "10.0.1.3"),
+}
+
+
+@pytest.mark.parametrize("name", ["a-twin", "z-twin"])
+@pytest.mark.parametrize("conflict", CONFLICTS.values(), ids=CONFLICTS)
+def test_traffic_that_uses_a_duplicate_address_is_unknown(net, name, conflict):
+    commands, pair, owner, address = conflict
+    commands, before = commands.replace("NEW", name), rows_of(net)
+    refused = gate(net, f"must {pair}", commands)
+    assert refused.status == 1 and rows_of(net) == before
+    type_in(net, commands)
+    why, must = (net.sh("node1", line) for line in (f"pyovn why --no-preview {pair}", f"echo must {pair} | pyovn check -"))
+    table = net.sh("node1", "pyovn why --from {} --to {} icmp".format(*pair.split()))
+    assert (why.status, must.status, table.status) == (2, 2, 2)
+    for text in (refused.err, why.out.splitlines()[0], must.out):
+        assert name in text and owner in text and address in text, text
+
+
+VIRTUAL = port("vip", "02:00:00:00:02:09 10.0.2.9", "type=virtual options:virtual-ip=10.0.2.9 options:virtual-parents=vm2")
+PAIR = "lsp-set-port-security vm2 '02:00:00:00:02:02 10.0.2.2 10.0.2.9'"
+HARMLESS = {
+    "virtual port": f"{VIRTUAL} -- {PAIR}",
+    "parent lists the virtual address": f"""{VIRTUAL} -- set {PORT} vm2 'addresses="02:00:00:00:02:02 10.0.2.2 10.0.2.9"'""",
+    "allowed address pair": f"{port('twin', '02:00:00:00:02:09 10.0.2.9')} -- lsp-set-port-security twin '{SAME_IP} 10.0.2.9'",
+    "disabled port behind a router": port("twin", SAME_IP, "enabled=false"),
+    "another switch": port("twin", "02:00:00:00:02:02 10.0.2.2", switch="web"),
+    "other ports": f"{port('one', '02:00:00:00:02:08 10.0.2.9')} -- {port('other', '02:00:00:00:02:08 10.0.2.9')}",
+}
+
+
+@pytest.mark.parametrize("commands", HARMLESS.values(), ids=HARMLESS)
+def test_harmless_sharing_is_committed(net, commands):
+    outcome = gate(net, "must vm1 vm2", f"--wait=hv {commands}")
+    assert outcome.status == 0, outcome.err
+    assert net.must("node1", "pyovn why vm1 vm2").startswith("yes") and net.must("node1", "ip netns exec vm1 ping -c 2 -W 1 10.0.2.2")
+
+
+def test_duplicate_ipv6_address_is_refused_although_ipv4_works(net):
+    type_in(net, "lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2' -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.1.3 fd00::3'")
+    assert "both have the address fd00::3" in gate(net, "must vm1 vm3", port("twin", "02:00:00:00:01:09 FD00:0::3", switch="web")).err
+
+
+def test_existing_duplicate_blocks_only_a_further_one(net):
+    type_in(net, port("twin", SAME_IP))
+    assert gate(net, "must vm1 vm2", "ls-add other").status == 0
+    assert gate(net, "must vm1 vm2", port("third", "02:00:00:00:01:09 10.0.1.2", switch="web")).status == 1
+    assert gate(net, "must vm1 vm2", "lsp-del twin").status == 0
+
+
+@pytest.mark.parametrize("option", ["", "--well-behaved"])
+@pytest.mark.parametrize("addresses", [SAME_IP, SAME_MAC])
+@pytest.mark.parametrize("name", ["a-twin", "z-twin"])
+@pytest.mark.parametrize("is_twin_open", [False, True])
+def test_never_line_does_not_hold_if_either_port_may_get_the_packet(net, is_twin_open, name, addresses, option):
+    opened, closed = (name, "vm2") if is_twin_open else ("vm2", name)
+    type_in(net, f"""{port(name, addresses)} -- acl-add db to-lport 1 'outport == "{closed}" && ip' drop""")
+    assert net.sh("node1", f"echo never vm1 {opened} | pyovn check {option} -").status
