@@ -255,7 +255,7 @@ class DatabaseServer:
         wanted = schema_from_json(schema)
         name = database.schema.name
         if wanted.name != name:
-            raise OvsdbError("invalid parameters", f"the schema is of {wanted.name}, the database of {name}")
+            raise OvsdbError("invalid parameters", f"the new schema is for {wanted.name}, but the database is {name}")
         while self._compactions:
             self._compact_some()
         file = self.files[name]

@@ -193,7 +193,7 @@ class _Translator:
                     scope.result = self.assign(scope.result, self.value(result_node))
                 self.emit("jump", label=scope.end)
             case _:
-                raise self.error(f"this statement cannot run in the kernel: {ast.unparse(node).splitlines()[0]}")
+                raise self.error(f"this statement cannot be compiled to eBPF: {ast.unparse(node).splitlines()[0]}")
 
     def loop(self, name: str, count: object, body: list[ast.stmt]) -> None:
         if not isinstance(count, int) or count < 1:
@@ -256,7 +256,7 @@ class _Translator:
                 both = ast.BoolOp(ast.And(), [ast.Compare(left, [first], [middle]), ast.Compare(middle, [second], [right])])
                 self.branch(both, when, label)
             case ast.Compare():
-                raise self.error(f"this comparison cannot run in the kernel: {ast.unparse(node)}")
+                raise self.error(f"this comparison cannot be compiled to eBPF: {ast.unparse(node)}")
             case _:
                 self.compare(ast.NotEq, self.value(node), 0, when, label)
 
@@ -302,7 +302,7 @@ class _Translator:
                 return self.call(function, arguments, {str(each.arg): self.value(each.value) for each in keywords})
             case _ if self.is_truth(node):
                 return self.value(ast.IfExp(node, ast.Constant(1), ast.Constant(0)))
-        raise self.error(f"this expression cannot run in the kernel: {ast.unparse(node)}")
+        raise self.error(f"this expression cannot be compiled to eBPF: {ast.unparse(node)}")
 
     def is_truth(self, node: ast.expr) -> bool:
         """Whether the expression evaluates to a `bool` in CPython; `a or b` on numbers does not."""
@@ -315,7 +315,7 @@ class _Translator:
 
     def arithmetic(self, op: type, left: Any, right: Any) -> Operand:
         if op not in _ARITHMETIC:
-            raise self.error(f"the kernel has no operator {op.__name__}")
+            raise self.error(f"eBPF has no operator {op.__name__}")
         code, python = _ARITHMETIC[op]
         if isinstance(left, int) and isinstance(right, int):
             return python(left, right)
@@ -438,7 +438,7 @@ class _Translator:
             arguments = [self.on_stack(each) for each in arguments]
         operands = [self.operand(each) for each in _bound(function, arguments, keywords).values()]
         if len(operands) > 5:
-            raise self.error("a separate function takes at most five arguments")
+            raise self.error("a BPF subprogram (@separate) takes at most five arguments")
         if function in _ATOMICS:
             return self.compute("atomic", *operands, code=_ATOMICS[function])
         if function in HELPERS:
@@ -448,7 +448,7 @@ class _Translator:
 
     def expand(self, function: Any, arguments: list[Any], keywords: dict[str, Any]) -> Var | Ref | None:
         if not inspect.isfunction(function):
-            raise self.error(f"{function} cannot be called in the kernel")
+            raise self.error(f"{function} cannot be called from an eBPF program")
         body, assignments = _parse(function)
         outer, place, stack = self.scope, self.place, self.stack
         scope = self.scope = _Scope(function, assignments)

@@ -157,16 +157,16 @@ def random32() -> int:
 
 @helper(8)
 def cpu() -> int:
-    """The index of the processor that runs the program."""
+    """The index of the CPU that runs the program."""
     raise NotImplementedError
 
 
 KEEPS_ORDER = platform.machine() == "x86_64"
-"""Whether the processor never reorders loads with loads, or stores with stores. Arm orders only loads with an address dependency."""
+"""Whether the CPU never reorders loads with loads, or stores with stores. Arm orders only loads with an address dependency."""
 
 
 class Atomic(Struct):
-    """A number that several processors update. `fetch_add` and a successful `compare_exchange` are full memory barriers.
+    """A number that several CPUs update. `fetch_add` and a successful `compare_exchange` are full memory barriers.
 
     Under CPython, the methods are not atomic.
     """
@@ -186,7 +186,7 @@ class Atomic(Struct):
         return self.value if KEEPS_ORDER else self.fetch_add(0)
 
     def release(self) -> None:
-        """Change the number from 1 to 0 with release semantics: the processor that changes it next sees all earlier stores."""
+        """Change the number from 1 to 0 with release semantics: the CPU that changes it next sees all earlier stores."""
         if KEEPS_ORDER:
             self.value = 0
         else:
@@ -219,7 +219,7 @@ class Array(Map[Value]):
 
 
 class PerCpu(Array[Value]):
-    """An array with a separate copy for each processor."""
+    """An array with a separate copy for each CPU."""
 
 
 class Hash(Map[Value], Generic[Key, Value]):

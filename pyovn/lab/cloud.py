@@ -205,7 +205,7 @@ class Cloud(LabSite):
         """
         switch = self.switches.get(OUTSIDE) or LabSwitch(OUTSIDE, (parse_subnet(address, strict=False),))
         if parse_address(address.partition("/")[0]) in switch.numbered(1):
-            raise Mistake(f"{switch.numbered(1)[0]} is the address of the machine outside; give router {router} another one")
+            raise Mistake(f"{switch.numbered(1)[0]} is the address of the external machine; give router {router} another one")
         return switch
 
     def _leave(self, router: str, switches: Sequence[LabSwitch], physical: LabSwitch, own: Address) -> None:

@@ -118,7 +118,7 @@ class Network(Cloud):
             return self.nodes[name].uplink
         for device in self.nodes[self.vms[name].host].devices.within(name):
             return device
-        raise Mistake(f"{name} has no device any more")
+        raise Mistake(f"{name} no longer has a network device")
 
     def cable(self, name: str, *settings: str) -> Link:
         """The cable of a node or VM. `settings` such as `loss=5%` or `down` are applied to it first."""

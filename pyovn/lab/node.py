@@ -138,7 +138,7 @@ class Node(Machine):
 
     def _chosen(self, name: str) -> list[LabDaemon[Any]]:
         if name and name not in self.daemons:
-            raise Mistake(f"{name}: not a daemon of {self.name}; there are {', '.join(self.daemons)}")
+            raise Mistake(f"{name}: not a daemon of {self.name}; its daemons are {', '.join(self.daemons)}")
         return [self.daemons[name]] if name else [each for each in (*self.servers, *self.daemons.values()) if each.host is self]
 
     def dial(self, process: LabLoop, remote: Remote, name: str, user: StreamUser) -> LabStream:

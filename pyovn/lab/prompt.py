@@ -35,7 +35,7 @@ class Watched:
 
 
 def _no_files(name: str, data: bytes) -> None:
-    raise Mistake("this prompt writes no files")
+    raise Mistake("this lab session cannot write files")
 
 
 @dataclass(slots=True)
@@ -168,7 +168,7 @@ def on_central_node(command: str) -> Callable[[Prompt, list[str]], Outcome]:
 def show_map(prompt: Prompt, words: list[str]) -> Outcome:
     """Start to serve the network map, and print its URL."""
     if prompt.open_map is None:
-        raise Mistake("this prompt cannot serve the map; `graph` draws the network")
+        raise Mistake("this lab session cannot serve the map; `graph` draws the network")
     prompt.cloud.sync()
     return Outcome(f"{prompt.open_map()}\n")
 

@@ -50,7 +50,7 @@ class FilledPart(Value, frozen=True, gc=False):
     slot: int = -1
 
 
-Said = FilledPart  # The name in earlier releases.
+Said = FilledPart  # An alias for the name that earlier releases used.
 
 
 class _Kind(NamedTuple):

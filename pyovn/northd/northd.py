@@ -241,7 +241,7 @@ class Northd:
         # Write nothing while NB_Global is missing. SB_Global would be deleted otherwise, and with it the southbound server's remotes.
         missing = compilation.operations(wall_ms) if self.nb.rows(nb.NBGlobal) else []
         sent = term.sb.write(missing, now, partial(fail_closed, self.sb))
-        # Do not report that the write of this report to NB_Global was refused, because that line would change the report again.
+        # Leave a refused write of the problem report out of that report, because it would change the report again.
         lines = tuple(line for line in self.left_out if not re.search("external_ids.* in NB_Global", line))
         if lines != self._report.left_out:
             self._set_report(replace(self._report, left_out=lines))

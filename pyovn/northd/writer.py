@@ -194,7 +194,7 @@ class Writer:
         for fault in self._faults:
             fault.is_outdated = not fault.applies_to(offered) or (is_news and now >= fault.since + OLD_FAULT_S)
         if self._refusals:
-            # Until a transaction is accepted, only add faults. This guarantees that the search for them ends.
+            # Until a transaction is accepted, the set of refused rows only grows. This guarantees that the search for them ends.
             return
         self._faults = [fault for fault in self._faults if any(subject in offered for subject in fault.operations)]
         if any(now >= fault.retry_at for fault in self._faults):

@@ -24,10 +24,10 @@ class Arp(NamedTuple):
 def parse(data: bytes) -> Arp:
     """Parse an ARP message; padding is ignored. Raises `Malformed` if it is truncated or not for IPv4 over Ethernet."""
     if len(data) < _HEADER.size:
-        raise Malformed("arp", f"{len(data)} bytes are too short for a message")
+        raise Malformed("arp", f"{len(data)} bytes are too short for an ARP message")
     hardware, protocol, hardware_len, protocol_len, op, sha, spa, tha, tpa = _HEADER.unpack_from(data)
     if (hardware, protocol, hardware_len, protocol_len) != (1, 0x0800, 6, 4):
-        raise Malformed("arp", "not for IPv4 over Ethernet")
+        raise Malformed("arp", "the ARP message is not for IPv4 over Ethernet")
     return Arp(op, *(int.from_bytes(address, "big") for address in (sha, spa, tha, tpa)))
 
 

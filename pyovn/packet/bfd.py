@@ -28,7 +28,7 @@ class Bfd(NamedTuple):
 def parse(data: bytes) -> Bfd:
     """Parse a datagram's payload; `Malformed` for packets that RFC 5880, 6.8.6 discards."""
     if len(data) < _HEADER.size:
-        raise Malformed("bfd", f"{len(data)} bytes are too short for a packet")
+        raise Malformed("bfd", f"{len(data)} bytes are too short for a BFD control packet")
     first, second, multiplier, length, mine, yours, tx, rx, echo = _HEADER.unpack_from(data)
     flags = second & 0x3F
     if first >> 5 != 1 or not _HEADER.size <= length <= len(data):

@@ -52,7 +52,7 @@ class Dhcp4:
 def parse(data: bytes) -> Dhcp4:
     """Parse a DHCP message. Raises `Malformed` if the message or an option is truncated, or the magic cookie is missing."""
     if len(data) < _HEADER.size:
-        raise Malformed("dhcp", f"{len(data)} bytes are too short for a message")
+        raise Malformed("dhcp", f"{len(data)} bytes are too short for a DHCP message")
     op, _, _, hops, xid, secs, flags, ciaddr, yiaddr, siaddr, giaddr, chaddr, sname, file, cookie = _HEADER.unpack_from(data)
     if cookie != COOKIE:
         raise Malformed("dhcp", "the magic cookie is missing")

@@ -45,7 +45,7 @@ class Dns(NamedTuple):
 def parse(data: bytes) -> Dns:
     """Parse a query; `Malformed` unless it has exactly one question of class IN and no answers."""
     if len(data) < _HEADER.size:
-        raise Malformed("dns", f"{len(data)} bytes are too short for a header")
+        raise Malformed("dns", f"{len(data)} bytes are too short for a DNS header")
     ident, flags, questions, answers, authorities, additional = _HEADER.unpack_from(data)
     if flags & RESPONSE or questions != 1 or answers or authorities:
         raise Malformed("dns", f"not a standard query with one question: flags {flags:#x}, {questions} questions, {answers} answers")
@@ -102,7 +102,7 @@ class Reply(NamedTuple):
 def parse_reply(data: bytes) -> Reply:
     """Parse a response. Raises `Malformed` if the message is a query or is truncated."""
     if len(data) < _HEADER.size:
-        raise Malformed("dns", f"{len(data)} bytes are too short for a header")
+        raise Malformed("dns", f"{len(data)} bytes are too short for a DNS header")
     ident, flags, questions, answers, authorities, _ = _HEADER.unpack_from(data)
     if not flags & RESPONSE or questions != 1:
         raise Malformed("dns", f"not a response with one question: flags {flags:#x}, {questions} questions")

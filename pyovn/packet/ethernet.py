@@ -31,7 +31,7 @@ class Ethernet(NamedTuple):
 def parse(frame: bytes) -> Ethernet:
     """Parse a frame; `Malformed` if it is shorter than its header."""
     if len(frame) < 14:
-        raise Malformed("ethernet", f"{len(frame)} bytes are too short for a header")
+        raise Malformed("ethernet", f"{len(frame)} bytes are too short for an Ethernet header")
     dst, src = int.from_bytes(frame[:6], "big"), int.from_bytes(frame[6:12], "big")
     (kind,) = _TYPES.unpack_from(frame, 12)
     if kind != TYPE_VLAN:

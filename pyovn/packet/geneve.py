@@ -37,7 +37,7 @@ class Geneve(NamedTuple):
 def parse(data: bytes) -> Geneve:
     """Parse a datagram's payload; `Malformed` for a wrong length or version."""
     if len(data) < _HEADER.size:
-        raise Malformed("geneve", f"{len(data)} bytes are too short for a header")
+        raise Malformed("geneve", f"{len(data)} bytes are too short for a Geneve header")
     first, flags, protocol, word = _HEADER.unpack_from(data)
     end = _HEADER.size + (first & 0x3F) * 4
     if first >> 6 or end > len(data):

@@ -29,7 +29,7 @@ def echo(kind: int, ident: int, sequence: int, payload: bytes) -> Icmp4:
 def parse(data: bytes) -> Icmp4:
     """Parse a message; `Malformed` if it is truncated or its checksum is wrong."""
     if len(data) < _HEADER.size:
-        raise Malformed("icmp", f"{len(data)} bytes are too short for a message")
+        raise Malformed("icmp", f"{len(data)} bytes are too short for an ICMP message")
     if checksum(data):
         raise Malformed("icmp", "the checksum is wrong")
     kind, code, _, rest = _HEADER.unpack_from(data)

@@ -39,7 +39,7 @@ class Neighbor(NamedTuple):
 def parse(data: bytes) -> Icmp6:
     """Parse a message; `Malformed` if it is truncated. `verify` checks the checksum."""
     if len(data) < _HEADER.size:
-        raise Malformed("icmp6", f"{len(data)} bytes are too short for a message")
+        raise Malformed("icmp6", f"{len(data)} bytes are too short for an ICMPv6 message")
     kind, code, _, rest = _HEADER.unpack_from(data)
     return Icmp6(kind, code, rest, data[_HEADER.size :])
 

@@ -38,7 +38,7 @@ class Igmp(NamedTuple):
 def parse(data: bytes) -> Igmp:
     """Parse a message; `Malformed` if it is truncated or its checksum is wrong."""
     if len(data) < _HEADER.size:
-        raise Malformed("igmp", f"{len(data)} bytes are too short for a message")
+        raise Malformed("igmp", f"{len(data)} bytes are too short for an IGMP message")
     if checksum(data):
         raise Malformed("igmp", "the checksum is wrong")
     kind, time, _, group = _HEADER.unpack_from(data)

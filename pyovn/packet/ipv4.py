@@ -29,7 +29,7 @@ class Ipv4(NamedTuple):
 def parse(data: bytes) -> Ipv4:
     """Parse a packet; bytes after its total length are padding. `Malformed` for a wrong length or checksum."""
     if len(data) < _HEADER.size:
-        raise Malformed("ipv4", f"{len(data)} bytes are too short for a header")
+        raise Malformed("ipv4", f"{len(data)} bytes are too short for an IPv4 header")
     first, tos, total, ident, fragment, ttl, proto, _, src, dst = _HEADER.unpack_from(data)
     header = (first & 15) * 4
     if first >> 4 != 4 or header < _HEADER.size or not header <= total <= len(data):

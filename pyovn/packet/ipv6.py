@@ -29,7 +29,7 @@ class Ipv6(NamedTuple):
 def parse(data: bytes) -> Ipv6:
     """Parse a packet; bytes after its payload are padding. `Malformed` for a wrong length or version."""
     if len(data) < _HEADER.size:
-        raise Malformed("ipv6", f"{len(data)} bytes are too short for a header")
+        raise Malformed("ipv6", f"{len(data)} bytes are too short for an IPv6 header")
     word, length, following, hops, src, dst = _HEADER.unpack_from(data)
     end = _HEADER.size + length
     if word >> 28 != 6 or end > len(data):

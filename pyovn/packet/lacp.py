@@ -51,7 +51,7 @@ def parse(frame: bytes) -> Lacpdu | Marker | None:
     if data and data[0] not in (_LACP, _MARKER):
         return None
     if len(data) < _LENGTH:
-        raise Malformed("lacp", f"{len(data)} bytes are too short for a PDU")
+        raise Malformed("lacp", f"{len(data)} bytes are too short for a LACP PDU")
     if data[0] == _LACP:
         return Lacpdu(_parse_info(data, 2), _parse_info(data, 2 + _INFO.size))
     if data[2:4] not in (_MARKER_INFORMATION, _MARKER_RESPONSE):

@@ -43,7 +43,7 @@ def crc32c(data: bytes) -> int:
 def parse(data: bytes) -> Sctp:
     """Parse an SCTP packet without checking its CRC. Raises `Malformed` if the header is truncated."""
     if len(data) < 12:
-        raise Malformed("SCTP", f"{len(data)} bytes are too short for a header")
+        raise Malformed("SCTP", f"{len(data)} bytes are too short for an SCTP header")
     src, dst, tag, _ = _HEADER.unpack_from(data)
     return Sctp(src, dst, tag, data[12:])
 

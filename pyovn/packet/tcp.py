@@ -30,7 +30,7 @@ class Tcp(NamedTuple):
 def parse(data: bytes) -> Tcp:
     """Parse a segment; `Malformed` if its header does not fit."""
     if len(data) < _HEADER.size:
-        raise Malformed("tcp", f"{len(data)} bytes are too short for a header")
+        raise Malformed("tcp", f"{len(data)} bytes are too short for a TCP header")
     src, dst, seq, ack, word, window, _, urgent = _HEADER.unpack_from(data)
     header = (word >> 12) * 4
     if not _HEADER.size <= header <= len(data):

@@ -24,7 +24,7 @@ class Udp(NamedTuple):
 def parse(data: bytes) -> Udp:
     """Parse a datagram; `Malformed` if its length is wrong."""
     if len(data) < _HEADER.size:
-        raise Malformed("udp", f"{len(data)} bytes are too short for a header")
+        raise Malformed("udp", f"{len(data)} bytes are too short for a UDP header")
     src, dst, length, summed = _HEADER.unpack_from(data)
     if not _HEADER.size <= length <= len(data):
         raise Malformed("udp", f"bad length {length} in a datagram of {len(data)} bytes")

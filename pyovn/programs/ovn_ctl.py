@@ -199,7 +199,7 @@ class Control:
     def run(self, what: str) -> int:
         """Replace this process by a database server."""
         if what not in SERVERS:
-            raise ServiceError(f"run_{what}: there are {', '.join(f'run_{name}' for name in SERVERS)}")
+            raise ServiceError(f"run_{what}: unknown command; the run commands are {', '.join(f'run_{name}' for name in SERVERS)}")
         options = {**self.settings.options, f"db-{SERVERS[what]}-detach": "no"}
         server = ovn.server(SERVERS[what], Settings(options, extra=self.settings.extra))
         own_folders(server, self.ovn)

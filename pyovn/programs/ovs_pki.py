@@ -103,7 +103,7 @@ def command(options: Options) -> None:
         case ():
             raise PkiError("missing command name; use --help for help")
         case _:
-            raise PkiError(f"{' '.join(options.operands)}: not a command with its arguments; use --help for help")
+            raise PkiError(f"{' '.join(options.operands)}: unknown command or wrong number of arguments; use --help for help")
 
 
 def _is_confirmed() -> bool:

@@ -62,7 +62,7 @@ def run(words: Sequence[str]) -> int:
     from pyovn.cli.packages import reach_packages
 
     if words[0] != "why":
-        # Skip this for `pyovn why`, whose whole run usually takes less time than adding site-packages to the import path.
+        # Do not import `site` for `pyovn why`, whose whole run usually takes less time than adding site-packages to the import path.
         reach_packages()
     module, _, function = COMMANDS[words[0]][0].partition(":")
     status: int = getattr(import_module(module), function)(list(words[1:]))

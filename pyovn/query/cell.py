@@ -81,4 +81,4 @@ def invalidate(changed: Cell, spared: Container[Any] = ()) -> list[Cell]:
     return kept
 
 
-stain = invalidate  # The name in earlier releases.
+stain = invalidate  # An alias for the name that earlier releases used.

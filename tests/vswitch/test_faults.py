@@ -1,4 +1,4 @@
-"""Malformed packets must not create megaflows that capture other packets, match fields that they lack, or multiply masks."""
+"""Malformed packets must not create megaflows that also match valid packets, match fields that they lack, or multiply masks."""
 
 from __future__ import annotations
 

@@ -112,5 +112,5 @@ def device_mac(text: str) -> str:
     """An Ethernet address as Linux and OVN print it; `ValueError` if a device cannot have it."""
     mac = parse_mac(text)
     if not mac or mac & _GROUP_BIT:
-        raise ValueError(f"{text!r} is not an Ethernet address for a device")
+        raise ValueError(f"{text!r} is not a valid unicast Ethernet address")
     return format_mac(mac)

@@ -214,7 +214,9 @@ def run(env: Mapping[str, str], data: bytes, host: Host, out: Writer) -> int:
 
 def _carry_out(command: str, request: Request, host: Host, env: Mapping[str, str]) -> Json | None:
     if command not in COMMANDS:
-        raise CniError(errors.INVALID_ENVIRONMENT, f"CNI_COMMAND is invalid: {command!r}; there are {', '.join(COMMANDS)} and VERSION")
+        raise CniError(
+            errors.INVALID_ENVIRONMENT, f"CNI_COMMAND is invalid: {command!r}; the commands are {', '.join(COMMANDS)} and VERSION"
+        )
     carry_out, since = COMMANDS[command]
     versions = VERSIONS[VERSIONS.index(since) :]
     if request.version not in versions:

@@ -102,7 +102,7 @@ def _check_values(top: object) -> None:
     level = [top]
     for _ in range(MAX_DEPTH + 1):
         if any(type(value) is float and value - value != 0 for value in level):
-            raise ValueError("a number is not finite")
+            raise ValueError("a JSON number is not finite")
         if not all(_is_unicode(value) for value in level if type(value) is str):
             raise ValueError("a string is not valid Unicode")
         containers = ((*value, *value.values()) if type(value) is dict else value for value in level if isinstance(value, dict | list))
@@ -187,7 +187,9 @@ class Request:
         config = self._config
         for key, value in config.items():
             if value and key not in (*FIELDS, *OF_THE_RUNTIME) and not key.startswith("cni.dev/"):
-                raise CniError(UNSUPPORTED_FIELD, f'"{key}": {text_of(value)} is not supported; there are {", ".join(FIELDS)}')
+                raise CniError(
+                    UNSUPPORTED_FIELD, f'"{key}": {text_of(value)} is not supported; the supported fields are {", ".join(FIELDS)}'
+                )
         _number(config, "timeout", 1, MAX_TIMEOUT_S)
         arguments = dict(pair.partition("=")[::2] for pair in self._variable("CNI_ARGS", str.isprintable).split(";"))
         runtime = _field(config, "runtimeConfig", dict, {})
@@ -196,7 +198,7 @@ class Request:
         texts = _field(requested, "ips", list, list(filter(None, arguments.get("IP", "").split(","))))
         addresses = sorted((_parsed(ip_interface, text).ip for text in texts[:3]), key=lambda address: address.version)
         if len({address.version for address in addresses}) < len(addresses):
-            raise CniError(INVALID_CONFIG, f"a container has one address of each family, not {text_of(texts)}")
+            raise CniError(INVALID_CONFIG, f"a container can have only one address of each IP version, not {text_of(texts)}")
         dns, domain = _field(config, "dns", dict, {}), _text(config, "domain", "").lower().removesuffix(".")
         if domain and not _is_domain(domain):
             raise CniError(INVALID_CONFIG, f'"domain" is not a DNS name: {domain!r}')
@@ -258,7 +260,7 @@ def _objects(fields: Mapping[str, Any], key: str) -> list[dict[str, Any]]:
 
 def _parsed(parse: Callable[[str], T], value: object) -> T:
     if "%" in str(value):
-        raise CniError(INVALID_CONFIG, f"an address cannot have a zone: {value!r}")
+        raise CniError(INVALID_CONFIG, f"an IPv6 address cannot have a zone index (%): {value!r}")
     try:
         return parse(str(value))
     except ValueError as error:

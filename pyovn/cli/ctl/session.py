@@ -36,7 +36,7 @@ MAX_FORESEEN = 1000
 
 def no_file(name: str) -> str:
     """The default file reader, which refuses every file."""
-    raise CommandError(f"{name}: no files can be read here")
+    raise CommandError(f"{name}: this invocation of the command has no access to files")
 
 
 class Session:

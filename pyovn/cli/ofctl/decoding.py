@@ -66,7 +66,7 @@ def ofp_parse(call: OfctlCall) -> None:
 def encode_hello(call: OfctlCall) -> None:
     """`encode-hello BITMAP`: print the hello for a set of versions."""
     versions = tuple(version for version in range(1, 32) if parse_number(call.words[0]) >> version & 1)
-    require(versions, f"{call.words[0]}: the bitmap has no version")
+    require(versions, f"{call.words[0]}: the version bitmap has no OpenFlow version set")
     data = encode(Hello(versions), max(versions), next(call.xids))
     call.out(digits_of(data) + call.format(data, 0))
 

@@ -30,7 +30,7 @@ def compose_packet(call: OfctlCall) -> None:
     require(not ("bare" in call.options and "pcap" in call.options), "--bare and --pcap are mutually exclusive")
     match, flow = parse_match(call.words[0]), empty_flow()
     for field, (_, mask) in match.items():
-        require(mask == field.full or field.slot in (slot.VLAN_TCI, slot.NW_FRAG), f"{field.name}: a packet's field has no mask")
+        require(mask == field.full or field.slot in (slot.VLAN_TCI, slot.NW_FRAG), f"{field.name}: a field of a packet cannot have a mask")
         require(normalized(match).get(field)[1], f"{call.words[0]}: prerequisites not met for setting {field.name}")
     for at, value, _ in match.terms:
         flow[at] = value
@@ -48,7 +48,7 @@ def _spoiled(frame: bytes) -> bytes:
     """The frame with a wrong IPv4 header checksum, for --bad-csum."""
     flow = empty_flow()
     layers = dissect(frame, flow, 2)
-    require(flow[slot.ETH_TYPE] == ETH_IPV4, "--bad-csum is for the header of IPv4")
+    require(flow[slot.ETH_TYPE] == ETH_IPV4, "--bad-csum applies only to IPv4 packets")
     at = layers.l3 + _IPV4_CHECKSUM
     return frame[:at] + bytes([frame[at] ^ 1]) + frame[at + 1 :]
 

@@ -93,7 +93,7 @@ class SwitchWatcher:
         return ""
 
     def _barrier(self, words: list[str]) -> management.Later:
-        require(not self._passive, "a snoop session takes no requests")
+        require(not self._passive, "requests cannot be sent in a snoop session")
         data = self.client.encode(BarrierRequest())
         self.client.send(data)
         return self._barriers.setdefault(data[4:], management.Later())

@@ -73,7 +73,7 @@ def _connect(call: OfctlCall, *versions: int) -> OpenFlowClient:
 def _levels(text: str) -> tuple[int, int, int]:
     low, _, high = text.partition(",")
     down, up = parse_number(low, 8, "vacancy down value"), parse_number(high, 8, "vacancy up value")
-    require(down <= up <= 100, f"invalid vacancy range {text}: these are two percentages, the lower first")
+    require(down <= up <= 100, f"invalid vacancy range {text}: expected two percentages, the lower one first")
     return down, up, 0
 
 

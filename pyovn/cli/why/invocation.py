@@ -51,7 +51,7 @@ class HostAccess:
 
     def read(self, name: str) -> str:
         """The text of a file, or for `-` of the standard input. Raises `CommandError`."""
-        raise CommandError(f"{name}: no files can be read here")
+        raise CommandError(f"{name}: this invocation of the command has no access to files")
 
     def database(self, schema: ModuleType, name: str) -> Local:
         """The database in a file. Raises `CommandError`."""

@@ -118,7 +118,7 @@ def arrange(held: Mapping[str, int], users: Iterable[User], span: tuple[int, int
     missing = sorted(asked.keys() - zones.keys())
     zones.update(zip(missing, free))
     if missing and missing[-1] not in zones:
-        log.warning("exhausted all ct zones: %s and others have none", next(name for name in missing if name not in zones))
+        log.warning("exhausted all ct zones: %s and others get no conntrack zone", next(name for name in missing if name not in zones))
     return zones
 
 

@@ -71,6 +71,6 @@ class Backlog:
         ((datapath, port), count), total = self._dropped.most_common(1)[0], self._dropped.total()
         names = (name for ref in self._db.find(sb.DatapathBinding, "tunnel_key", datapath) for name in PORTS_BY_KEY(self._db, (ref, port)))
         name = next(names, f"{port} of datapath {datapath}")
-        log.warning("packet-ins arrive faster than they are served: dropped %d, of these %d from logical port %s", total, count, name)
+        log.warning("packet-ins arrive faster than they are processed: dropped %d, of these %d from logical port %s", total, count, name)
         self._dropped.clear()
         self._warn_at = now + WARNING_INTERVAL_S

@@ -92,7 +92,7 @@ def controller(node: Node) -> Iterator[Finding]:
 
 def _refused_rows(node: Node, daemon: str) -> Iterator[Finding]:
     """The finding for the rows that a daemon cannot write. Upstream's daemons have no command that lists them."""
-    # Import late, for the same reason as in `_registration_failure`.
+    # Import here, because the module loads slowly and `pyovn why` on a central node does not need it.
     from pyovn.core.management import LEFT_OUT
 
     with suppress(CannotCheck):
@@ -128,7 +128,7 @@ def _late_hosts(node: Node, names: list[str]) -> Iterator[Finding]:
         return {row["name"]: row["nb_cfg"] for row in node.rows(SOUTHBOUND, "Chassis_Private", "name nb_cfg") if row["name"] in names}
 
     def ahead() -> list[str]:
-        # Read the hosts' numbers first, because `nb_cfg` may rise between the two reads.
+        # Read the hosts' `nb_cfg` values first, because `nb_cfg` may rise between the two reads.
         numbers, current = progress(), _counter(node, SOUTHBOUND, "SB_Global", "nb_cfg")
         return [name for name, reached in numbers.items() if reached > current]
 

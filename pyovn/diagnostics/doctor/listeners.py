@@ -79,7 +79,7 @@ def _certified_names(node: Node) -> set[str]:
     names, folder = set(), f"{node.ovn_directory}/pki/switchca"
     with suppress(CannotCheck):
         names = set(re.findall(r"^V\t.*/CN=([^\s/]+)", node.system.read(f"{folder}/index.txt"), re.M))
-        # The revocation of a host that was invited again ends with the serial numbers of its valid certificates.
+        # Skip lines that end with serial numbers: they belong to a host that was invited again, and list its valid certificates.
         names -= set(re.findall(r"^(\S+) \d+$", node.system.read(f"{folder}/cacert.pem.revoked"), re.M))
     return names
 

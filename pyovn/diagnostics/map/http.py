@@ -117,12 +117,12 @@ def _request(event: h11.Request) -> Request:
     if headers.get("content-length", "0") != "0" or "transfer-encoding" in headers:
         raise BadRequest(400, "a request must not have a body")
     if not event.target.lower().startswith((b"/", b"http://")):
-        raise BadRequest(400, "the address must begin with / or http://")
+        raise BadRequest(400, "the request target must begin with / or http://")
     try:
         parts = urlsplit(event.target.decode("latin-1"))
         query = parse_qs(parts.query, keep_blank_values=True, max_num_fields=10)
     except ValueError:
-        raise BadRequest(400, "the address is not valid") from None
+        raise BadRequest(400, "the request target is not a valid URL") from None
     if parts.scheme:
         # The host in the request target overrides the `Host` field (RFC 9112, section 3.2.2).
         headers["host"] = parts.netloc

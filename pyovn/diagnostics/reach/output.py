@@ -103,7 +103,7 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         if boxes:
             member = symbolic(network.port_number(port.name), context.receiver.port, boxes)
             further, host = packets.copy(boxes), network.host_of(port) if isinstance(member, int) else context.receiver.host
-            # Skip the copies for other hosts, because the localnet port is in the multicast group too and carries them.
+            # Send no tunnel copies to other hosts: the localnet port is in the multicast group too, and delivers the packet there.
             further.boxes = subtract(boxes, (box for _, some in by_localnet(network, further, member, host) for box in some))
             _to_egress(walk, further, member, host)
 

@@ -180,8 +180,8 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
         boxes = (within(asked, switch.ips[packets.ipv6], packets.boxes) if is_request else within(mac, switch.macs, packets.boxes))[0]
         if boxes:
             entering[switch.localnet], outside = boxes, subtract(outside, boxes)
-    # Also pass frames without a known owner to the switches with routers, because routers answer for their NAT and load balancer
-    # addresses too.
+    # Also pass frames whose destination belongs to no known port to the switches with routers, because routers answer for their NAT and
+    # load balancer addresses too.
     if is_request:
         for_routers = [] if not outside or _is_external_next_hop(network, asked, ipv6=packets.ipv6) else outside
     else:

@@ -224,7 +224,7 @@ class _Members(Mapping[str, tuple[str, ...]]):
         return found
 
     def __iter__(self) -> Iterable[str]:  # type: ignore[override]
-        raise NotImplementedError("sets are looked up by name")
+        raise NotImplementedError("address sets and port groups cannot be counted or iterated; look them up by name")
 
     def __len__(self) -> int:
-        raise NotImplementedError("sets are looked up by name")
+        raise NotImplementedError("address sets and port groups cannot be counted or iterated; look them up by name")

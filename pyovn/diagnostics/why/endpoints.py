@@ -89,7 +89,7 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
 def end_of(network: ReadNetwork, port: LogicalPort) -> End:
     """The endpoint for a port."""
     if port.kind in (*PAIRED, "chassisredirect"):
-        # A router port stands for the router itself, so use the router's addresses.
+        # The name of a router port means the router itself, so use the router's addresses.
         own = port if network.datapath(port.datapath).is_router else network.peer(port) or port
         return End(port.name, port.name, None, ips_of(own))
     name, addresses = port.friendly or port.name, ips_of(port) or tuple(map(str, allowed_by(port.security)))

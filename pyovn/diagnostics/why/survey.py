@@ -86,7 +86,7 @@ class Reachability:
 
         It is not cached, because the load balancers can change without affecting these packets.
         """
-        # The first test avoids reading all load balancers in the usual case.
+        # Test the usual source ports first, because `node_ports` reads all load balancers.
         usual = NO_PORT | 1 << CLIENT_PORT
         return [box for box in self._unreliable if box[SOURCE_PORT] & usual or box[SOURCE_PORT] & ~node_ports(self._network)]
 

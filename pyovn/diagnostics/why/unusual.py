@@ -58,7 +58,7 @@ class _Rivals:
             rivals = (other for other in self._arrived if own.doubt or not other.doubt)
             self._known[key] = {box for other in rivals for box in _as_sent_by(own, other) if box[SENDER] & key[1]}
         boxes = [box for box in own.packets.boxes if box not in self._known[key]]
-        # Most rivals have other destinations. Leave them out first, because `subtract` compares every pair of boxes.
+        # Most other arrivals have different destinations. Filter them out first, because `subtract` compares every pair of boxes.
         destinations = reduce(or_, (box[IP_DST] for box in boxes), NOTHING)
         near = [box for box in self._known[key] if box[IP_DST] & destinations] if boxes else []
         return subtract(boxes, standing_for(own.packets, near))

@@ -36,7 +36,7 @@ def dig(call: Call) -> Outcome:
         elif word.upper() != "IN":
             name = word
     if kind not in TYPES:
-        raise ToolError(f"the lab knows the types {', '.join(TYPES)}, not {kind}")
+        raise ToolError(f"the lab supports the record types {', '.join(TYPES)}, not {kind}")
     lookup = _ask(call, name or ".", TYPES[kind], server)
     if flags - {"+answer"}:
         answers = lookup.reply.answers if lookup.reply and flags != {"+noall"} else ()

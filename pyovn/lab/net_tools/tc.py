@@ -20,7 +20,7 @@ def tc(call: Call) -> Outcome:
     """`tc qdisc …`: show or change a device's queueing discipline."""
     words = leading(call.words, "").operands
     if others := {"ingress", "clsact", "parent"}.intersection(words):
-        raise unsupported(f"{min(others)}, only one queue at the root")
+        raise unsupported(f"{min(others)}, because it has only a root qdisc")
     if words[:1] != ["qdisc"]:
         raise ToolError(f'Object "{words[0]}" is unknown here; the lab has qdisc' if words else USAGE)
     command = words[1] if words[1:] else "show"

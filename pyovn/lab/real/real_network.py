@@ -285,4 +285,4 @@ def _queue(cable: Link) -> str:
 
 def _check_shaped(outcome: Outcome) -> None:
     if outcome.status:
-        raise Failed(f"tc: {outcome.err.strip()} Real cables need the kernel's modules ifb, sch_tbf (rate) and sch_netem (loss, delay).")
+        raise Failed(f"tc: {outcome.err.strip()} Link settings need the kernel modules ifb, sch_tbf (rate) and sch_netem (loss, delay).")

@@ -49,7 +49,7 @@ def holds(words: list[str], shell: Interpreter, *, patterns: bool) -> bool:
             return a < b if operator == "<" else a > b
         case [a, operator, b] if operator in _NUMBERS:
             return _NUMBERS[operator](_whole(a), _whole(b))
-    raise ValueError(f"test: {' '.join(words)}: not a condition that the lab knows")
+    raise ValueError(f"test: {' '.join(words)}: the lab does not support this condition")
 
 
 def _file(operator: str, path: str, files: Files) -> bool:

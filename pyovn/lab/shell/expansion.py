@@ -252,7 +252,7 @@ class Expansion:
     def _trimmed(self, value: str, rest: str) -> str:
         """Remove the shortest (`#`, `%`) or longest (`##`, `%%`) matching prefix or suffix."""
         if len(value) > MAX_TRIMMED:
-            raise TooMuch(f"a pattern is tried on more than {MAX_TRIMMED} characters")
+            raise TooMuch(f"a pattern is matched against more than {MAX_TRIMMED} characters")
         longest = rest[1:2] == rest[0]
         pattern = self.pattern(rest[1 + longest :])
         sizes = range(len(value), -1, -1) if longest else range(len(value) + 1)

@@ -75,7 +75,7 @@ def timeout(shell: Interpreter, words: list[str], streams: Streams) -> int:
     """timeout(1): ends a command after a time limit."""
     words = leading(_without_signal(words), "", "k").operands
     if len(words) < 2:
-        raise ValueError("timeout: a time and a command are needed")
+        raise ValueError("timeout: expected a duration and a command")
     before, outer, limit_s = list(shell.jobs.running), shell.jobs.limit_s, interval_s(words[0])
     shell.jobs.limit_s, end = limit_s, shell.now() + limit_s
     try:

@@ -62,7 +62,7 @@ class Redirected:
             streams.stdin = self._files.read(target).splitlines(keepends=True)
             return
         if kind not in WRITES:
-            raise ValueError(f"{kind}{target}: the lab does not know this redirection")
+            raise ValueError(f"{kind}{target}: the lab does not support this redirection")
         existing = {"1": streams.out, "2": streams.err}.get(target) if kind == ">&" else None
         texts = self._file(target, append=">>" in kind) if existing is None else existing
         both = kind in ("&>", "&>>") or (kind == ">&" and existing is None)

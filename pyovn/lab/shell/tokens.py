@@ -57,7 +57,7 @@ def tokens(text: str) -> list[Token]:
                 waiting[-1].here = scanned[-1].text
             at = end
     if waiting:
-        raise Incomplete(f"the here-document that ends with {waiting[0].here} is open")
+        raise Incomplete(f"the here-document that ends with {waiting[0].here} is not terminated")
     return scanned
 
 
@@ -80,7 +80,7 @@ def _read_here(text: str, at: int, waiting: list[Token]) -> int:
                 break
             lines.append(f"{line}\n")
         else:
-            raise Incomplete(f"the here-document that ends with {last} is open")
+            raise Incomplete(f"the here-document that ends with {last} is not terminated")
         token.here = "".join(lines)
     return at
 

@@ -63,7 +63,7 @@ def _power(a: Any, b: Any) -> float:
     try:
         return float(number(a) ** number(b))
     except (OverflowError, ZeroDivisionError, TypeError):
-        raise ValueError("a power is out of range") from None
+        raise ValueError("the result of an exponentiation is out of range") from None
 
 
 COMPARISONS = {

@@ -172,7 +172,7 @@ def seq(words: list[str], given: Input) -> tuple[str, int]:
         case [first, step, last] if step:
             pass
         case _:
-            raise ValueError("one to three numbers are needed")
+            raise ValueError("expected one to three numeric arguments")
     if abs(last - first) // abs(step) > 100_000:
         raise ValueError("more than 100000 numbers")
     width = max(len(str(first)), len(str(last))) if "w" in chosen else 0

@@ -133,7 +133,7 @@ class _Parser:
         character = self.text[self.at]
         self.at += 1
         if character.isdigit():
-            raise ValueError(f"\\{character} within a pattern is not known to the lab")
+            raise ValueError(f"\\{character} within a pattern is not supported in the lab")
         if character in _EDGES:
             return _EDGES[character]
         return _SHORT.get(character) or Some(frozenset(_CONTROL.get(character, character)))

@@ -42,7 +42,7 @@ def forced(db: Engine, router: Router) -> Iterator[Flow]:
     for priority, reason in zip((100, 100), REASONS):
         for network in forced_addresses(db, router.uuid, reason):
             ip = "ip6" if network.is_ipv6 else "ip4"
-            # Replies to the address are translated back.
+            # Undo SNAT for replies to the forced SNAT address.
             yield Flow(UNSNAT, 110, f"{ip} && {ip}.dst == {network.address}", "ct_snat;")
             yield Flow(SNAT, priority, f"flags.force_snat_for_{reason} == 1 && {ip}", f"ct_snat({network.address});")
 

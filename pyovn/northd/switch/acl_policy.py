@@ -46,7 +46,7 @@ The kind is `STATEFUL`, `TIER`, or the UUID of a network function group.
 
 
 def _traits(row: ACL) -> Iterator[Trait]:
-    # Always yield the tier, so that `Policy.has_acls` is true for every switch with an ACL.
+    # Yield the tier of every ACL, so that `Policy.has_acls` is true for every switch with an ACL.
     yield TIER, place_of(row), row.tier
     if row.action == "allow-related":
         yield STATEFUL, 0, 0

@@ -27,7 +27,7 @@ def multicast(db: Engine, traits: Switching) -> Iterator[Flow]:
         # Flood ARP and ND requests only to ports with the address `unknown`. Requests for a router's address match the flows of
         # `router_addresses` instead.
         yield Flow(LOOKUP, 72, "eth.mcast && (arp.op == 1 || nd_ns)", FLOOD_UNKNOWN)
-    # Flood these messages to all ports, because routers need them too.
+    # Flood these multicast messages to all ports, because routers need them too.
     yield Flow(LOOKUP, 72, "eth.mcast && (nd_na || nd_rs || nd_ra)", FLOOD)
     yield Flow(LOOKUP, 71, "eth.mcast && arp", FLOOD)
     # Other broadcasts are not sent to routers.

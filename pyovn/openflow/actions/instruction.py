@@ -60,7 +60,7 @@ def _encode(actions: Actions, version: int) -> bytes:
     applied = tuple(action for action in actions if action not in instructions)
     parts = {INSTRUCTION_ORDER[type(action)]: _encode_one(action, version) for action in instructions}
     if len(parts) < len(instructions):
-        raise OpenFlowError(Fault.OFPBIC_DUP_INST, "the same instruction twice")
+        raise OpenFlowError(Fault.OFPBIC_DUP_INST, "an instruction type appears more than once")
     if applied:
         parts[1] = _apply(applied, version)
     return b"".join(parts[place] for place in sorted(parts))
@@ -113,7 +113,7 @@ def _decode(data: bytes, version: int) -> Actions:
             raise OpenFlowError(Fault.OFPBIC_BAD_LEN, f"bad instruction length {size}, with {len(data) - at} bytes left")
         position, actions = _decode_one(data[at : at + size], kind, version)
         if position in parts:
-            raise OpenFlowError(Fault.OFPBIC_DUP_INST, "the same instruction twice")
+            raise OpenFlowError(Fault.OFPBIC_DUP_INST, "an instruction type appears more than once")
         parts[position] = actions
         at += size
     return tuple(action for position in sorted(parts) for action in parts[position])

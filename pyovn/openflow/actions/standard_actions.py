@@ -233,7 +233,7 @@ def _decode_dec_ttl(data: bytes, version: int) -> Action:
 @decodes_nicira(21)
 def _decode_dec_ttl_controllers(data: bytes, version: int) -> Action:
     if any(data[12:16]):
-        raise OpenFlowError(Fault.NXBRC_MUST_BE_ZERO, "dec_ttl with padding that is not zero")
+        raise OpenFlowError(Fault.NXBRC_MUST_BE_ZERO, "dec_ttl action has nonzero padding")
     count = int.from_bytes(data[10:12], "big")
     ids = data[16 : 16 + 2 * count]
     if len(ids) < 2 * count:

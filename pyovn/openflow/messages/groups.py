@@ -187,7 +187,7 @@ class _SelectionMethod(WirePart):
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         if not data.startswith((_NETRONOME_SELECTION, _FORMER_SELECTION)):
-            raise OpenFlowError(Fault.OFPBPC_BAD_EXPERIMENTER, "unknown property of a group")
+            raise OpenFlowError(Fault.OFPBPC_BAD_EXPERIMENTER, "a group message has an unknown property")
         at = self._head.read(data, len(_NETRONOME_SELECTION), version, members)
         members["selection_fields"] = tuple((field, value & field.full) for field, value, _ in read_entries(data[at:]))
         return len(data)

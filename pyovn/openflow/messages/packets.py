@@ -88,7 +88,7 @@ class SetPacketInFormat(Message, frozen=True):
 
 def _read_in(members: Members, version: int) -> None:
     if "data" not in members:
-        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, "packet-in without a packet")
+        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, "a packet-in message has no packet data")
     if "in_port" in members:
         members["metadata"] = Match.of({"in_port": members["in_port"]})
     if members["total_len"] == len(members["data"]):

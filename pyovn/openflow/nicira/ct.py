@@ -40,7 +40,7 @@ def _encode_ct(action: Ct, version: int) -> bytes:
 def _decode_ct(data: bytes, version: int) -> Action:
     flags, header, zone, table, alg = _CT.unpack_from(data, 10)
     if flags & _FORCE and not flags & _COMMIT:
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, "ct(force) without commit")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, "the force flag of a ct action requires the commit flag")
     source = subfield_of(header, zone) if header else zone
     if isinstance(source, Subfield) and source.bits != 16:
         raise OpenFlowError(Fault.OFPBAC_BAD_SET_LEN, f"a conntrack zone field must have 16 bits, not {source.bits}")
@@ -95,7 +95,7 @@ def _decode_nat(data: bytes, version: int) -> Action:
     if at > len(data) or (present & 3 and present & 12):
         raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"nat range (fields {present:#x}) is truncated or mixes IPv4 and IPv6")
     if any(high in parts and parts.get(low, 1 << 128) > parts[high] for low, high in ((1, 2), (4, 8), (16, 32))):
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, "nat with a range that ends before it begins")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, "the end of the nat range is lower than its start")
     first, last = (format_ipv4(parts[v4]) if v4 in parts else format_ipv6(parts[v6]) if v6 in parts else "" for v4, v6 in ((1, 4), (2, 8)))
     kind = "src" if flags & _SRC else "dst" if flags & _DST else ""
     return Nat(kind, first, last, parts.get(16, 0), parts.get(32, 0), bool(flags & _PERSISTENT), bool(flags & _HASH), bool(flags & _RANDOM))

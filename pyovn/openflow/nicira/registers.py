@@ -223,11 +223,11 @@ def _decode_bundle(data: bytes, version: int) -> Action:
 
 def _index(names: tuple[str, ...], name: str) -> int:
     if name not in names:
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"{name} is none of {', '.join(names)}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"{name} is invalid; the valid values are {', '.join(names)}")
     return names.index(name)
 
 
 def _name(names: tuple[str, ...], number: int) -> str:
     if number >= len(names):
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"number {number} does not stand for any of {', '.join(names)}")
+        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"number {number} is not the code of any of {', '.join(names)}")
     return names[number]

@@ -99,7 +99,7 @@ def _with_range(action: Nat, text: str) -> Nat:
     parse, show = (parse_ipv6, format_ipv6) if is_ipv6 else (parse_ipv4, format_ipv4)
     addresses = [parse(part.strip("[]")) for part in head.split("-", 1)]
     numbers = [parse_number(part, 16) for part in tail.split("-", 1)] if tail else [0]
-    require(addresses[0] <= addresses[-1] and numbers[0] <= numbers[-1], "it ends before it begins")
+    require(addresses[0] <= addresses[-1] and numbers[0] <= numbers[-1], "the end of the range is lower than its start")
     last_address = show(addresses[1]) if addresses[1:] else ""
     return replace(action, address=show(addresses[0]), last_address=last_address, port=numbers[0], last_port=sum(numbers[1:]))
 

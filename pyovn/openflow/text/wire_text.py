@@ -42,7 +42,7 @@ def parse_entries(text: str) -> bytes:
             head = bytes.fromhex(name) if header is None else header.masked if name.endswith("_W") else header.exact
             data += head[:3] + bytes([len(head) - 4 + len(payload)]) + head[4:] + payload
         except ValueError:
-            raise ValueError(f"{part}): not a field's name with hexadecimal digits in parentheses") from None
+            raise ValueError(f"{part}): expected a field name followed by hexadecimal digits in parentheses") from None
     return data
 
 

@@ -101,5 +101,5 @@ def _checked11(asked: dict[str, tuple[int, int]]) -> Match:
         if name in asked and match.get(FIELDS[name])[1] and asked[name][0] & ~FIELDS[name].full:
             raise OpenFlowError(Fault.OFPBMC_BAD_VALUE, f"value {asked[name][0]} is out of range for {name}")
     if meets(match, Need.ICMPV4) and max(match.at(slot.TP_SRC), match.at(slot.TP_DST)) > 0xFF:
-        raise OpenFlowError(Fault.OFPBMC_BAD_FIELD, "ICMP type or code of more than 8 bits")
+        raise OpenFlowError(Fault.OFPBMC_BAD_FIELD, "an ICMP type or code exceeds 8 bits")
     return match

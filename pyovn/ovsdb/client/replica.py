@@ -240,7 +240,7 @@ class Replica:
         so all rows are requested again.
         """
         is_foreseen = isinstance(error, (ProtocolError, OvsdbError))
-        log.warning("%s: cannot follow %s: %s", self.reconnect.remote, self.name, error, exc_info=not is_foreseen)
+        log.warning("%s: cannot monitor %s: %s", self.reconnect.remote, self.name, error, exc_info=not is_foreseen)
         is_disk = isinstance(error, OvsdbError) and error.tag == "I/O error"
         if not is_disk:
             self._last_transaction = NO_TRANSACTION

@@ -275,7 +275,7 @@ def _plain(value: object) -> Any:
         return str(value)
     if isinstance(value, Sequence):
         return list(value)
-    raise TypeError(f"{type(value).__name__} has no JSON")
+    raise TypeError(f"{type(value).__name__} cannot be encoded as JSON")
 
 
 _decode_json = msgspec.json.Decoder().decode
@@ -337,7 +337,7 @@ def _classify(value: Any) -> Message:
             raise ProtocolError("a message with a method cannot have a result or an error")
         return Notify(method, params) if ident is None else Request(method, params, ident)
     if ident is None or ("result" not in value and "error" not in value):
-        raise ProtocolError("neither a request nor a reply")
+        raise ProtocolError("the JSON-RPC message is neither a request nor a reply")
     return Reply(ident, value.get("result"), value.get("error"))
 
 

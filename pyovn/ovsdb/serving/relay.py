@@ -121,7 +121,7 @@ def _row_after(data: TableData, uuid: str, old: Table | None, update: Mapping[st
             return row_from_json(data, (uuid, old), update[event], is_diff=False, version=version)
     if "modify" in update:
         if old is None:
-            raise OvsdbError("ovsdb error", f"row {uuid} of table {data.schema.name} is modified but was not there")
+            raise OvsdbError("ovsdb error", f"row {uuid} of table {data.schema.name} is modified by an update, but does not exist")
         return row_from_json(data, (uuid, old), update["modify"], is_diff=True, version=version)
     return None
 
@@ -139,6 +139,6 @@ def check_replicable(database: str, ours: DatabaseSchema, theirs: DatabaseSchema
         known = {} if table not in ours.tables else ours.tables[table].columns
         if not known or any(name not in known or known[name].type != column.type for name, column in their_table.columns.items()):
             log.warning("%s cannot be replicated", database)
-            raise OvsdbError("ovsdb error", f"table {table} of the active server does not fit")
+            raise OvsdbError("ovsdb error", f"table {table} of the active server does not fit the local schema")
     if is_different:
         log.info("%s can be replicated", database)

@@ -314,7 +314,7 @@ def _steal(server: ServerState, session: Session, request: Request) -> Any:
 def _request_lock(server: ServerState, session: Session, request: Request, *, steal: bool) -> Any:
     name = _lock_name(request)
     if not may_lock(server, session):
-        raise OvsdbError("permission error", f'role "{session.actor.role}" has no locks on a server of other databases')
+        raise OvsdbError("permission error", f'role "{session.actor.role}" may not take locks, because it cannot access all databases here')
     if name in session.locks:
         raise syntax_error(request.params, f'must issue "unlock" before new "{LOCK_WORD[steal]}"')
     session.locks.add(name)

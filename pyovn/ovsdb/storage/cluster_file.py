@@ -69,7 +69,7 @@ def read_header(data: bytes, name: str) -> dict[str, Any]:
     """Decode the first record of a clustered file, which identifies the server and its cluster."""
     for record, _ in records(data, name, magic=CLUSTER_MAGIC):
         return record
-    raise OvsdbError("ovsdb error", f"{name}: the file holds no header")
+    raise OvsdbError("ovsdb error", f"{name}: the file has no header record")
 
 
 def standalone_file(world: World, data: bytes, name: str) -> bytes:

@@ -46,7 +46,7 @@ class ClusterLog:
         all_records = cluster_records(data, name)
         self.header = header = next(all_records, {})
         if not {"server_id", "name"} <= header.keys():
-            raise OvsdbError("ovsdb error", f"{name}: the file holds no header")
+            raise OvsdbError("ovsdb error", f"{name}: the file has no header record")
         self.entries: dict[int, Record] = {}
         self.leaders: dict[int, str] = {}
         self.commit_index: int = header.get("prev_index", 0)

@@ -197,7 +197,7 @@ def read_file(storage: Storage, path: str, *, members: type = object) -> Content
     """Read a file's records. Raises `OvsdbError` if it lacks even the schema. See `log.decode` for `members`."""
     contents = decode(_read(storage, path), path, members=members)
     if not contents.records:
-        raise OvsdbError("ovsdb error", f"{path}: the file holds no schema")
+        raise OvsdbError("ovsdb error", f"{path}: the file has no schema record")
     return contents
 
 
@@ -205,7 +205,7 @@ def read_schema(storage: Storage, path: str) -> DatabaseSchema:
     """Read only the schema of a file, so that damage in later records does not matter."""
     for record, _ in records(_read(storage, path), path):
         return schema_from_json(record)
-    raise OvsdbError("ovsdb error", f"{path}: the file holds no schema")
+    raise OvsdbError("ovsdb error", f"{path}: the file has no schema record")
 
 
 def _read(storage: Storage, path: str) -> bytes:

@@ -136,7 +136,7 @@ class LocalSystem:
             raise CannotCheck(f"cannot send on {device}: {error.strerror}") from None
 
     def peer_mtu(self, device: str) -> int:
-        # Imported here for the same reason as `subprocess`.
+        # Imported here, because `pyovn why` must start quickly and seldom needs this module.
         from pyovn.runtime.linux import links
         from pyovn.runtime.linux.netlink import Netlink, attribute
 

@@ -68,7 +68,7 @@ def invite(settings: Settings, folders: Folders) -> None:
     if replaces_ca:
         warn("Warning: the hosts' CA was missing, so a new one was created. It refuses earlier certificates, so invite all hosts again.")
     if settings.is_on("replace") and (gap := southbound.revocation_gap(authorities)):
-        warn(f"Warning: earlier certificates of {host} will go on working: {gap}.")
+        warn(f"Warning: earlier certificates of {host} remain valid: {gap}.")
     warn(f"Within {seconds} s, run `ovn-ctl join TOKEN` on {host}. It connects to port {port} of {address}, and then to {remote}.")
     say(format_token(Token(host, address, port, fingerprint, secret)))
 

@@ -25,7 +25,7 @@ def remove_host(settings: Settings, folders: Folders) -> None:
     # such a host anyway.
     is_known = chassis or host in {each.name for each in authorities.issued()} or host in authorities.revocations()
     if not is_known and not settings.is_on("force"):
-        raise ServiceError(f"there is no chassis or recorded certificate for {host}; --force revokes the name all the same")
+        raise ServiceError(f"there is no chassis or recorded certificate for {host}; --force revokes the name anyway")
     if not chassis:
         authorities.need_keys()
     name = "".join(chassis) or host

@@ -36,7 +36,7 @@ def is_running() -> bool:
 def need_systemd() -> None:
     """Refuse `--enable` where it cannot work."""
     if not is_running():
-        raise ServiceError("--enable needs systemd, which does not run here")
+        raise ServiceError("--enable needs systemd, which is not running on this machine")
 
 
 def _systemctl(*words: str) -> str:

@@ -54,12 +54,12 @@ def main(words: Sequence[str], pages: Sequence[str] = ()) -> int:
 def _run(options: Options, files: Sequence[str]) -> int:
     for name, values in (("real", ("", "path")), ("example", ("", "toml", "yaml"))):
         if options.last(name, "") not in values:
-            raise OptionError(f"--{name} takes no value but {' or '.join(values[1:])}")
+            raise OptionError(f"--{name} accepts only the value {' or '.join(values[1:])}")
     if "help" in options or "example" in options:
         say(USAGE if "help" in options else written(parse(SMALL)[0], as_yaml=options.last("example", "") == "yaml"))
         return 0
     if files and "command" not in options and not any(file.lower().endswith(SUFFIXES) for file in files):
         return play_pages(files, options)
     if len(files) > 1:
-        raise OptionError("a prompt takes one topology file, and no pages")
+        raise OptionError("the interactive lab accepts one topology file and no tutorial pages")
     return open_prompt("".join(files), options)

@@ -104,7 +104,7 @@ def _agrees(pages: list[Page], options: Options) -> bool:
     commands = [(each.host, each.step.command) for report in reports for each in play(report, sites)]
     hosts = dict.fromkeys(host for report in reports for host in report.hosts)
     if any(report.stopped for report in reports):
-        raise PageError("its commands could not all be listed")
+        raise PageError("the page was stopped before all its commands were listed")
     return not commands or agrees(commands, hosts, uses_own=not options.last("real", ""), also=WARNING)
 
 

@@ -24,7 +24,7 @@ MAX_AGING_S = 3600
 
 def _underlay(switch: Switch) -> Underlay:
     if switch.ofproto.underlay is None:
-        raise CommandRefused("tunnels take the routes and neighbors of this host's kernel: see `ip route` and `ip neigh`")
+        raise CommandRefused("tunnels use the kernel's routing and neighbor tables: see `ip route` and `ip neigh`")
     return switch.ofproto.underlay
 
 
@@ -170,7 +170,7 @@ def source_range(switch: Switch, words: list[str], now: float) -> str:
         return f"Tunnel UDP source port range: {sources[0]}-{sources[-1]}\n"
     ends = sorted(map(whole_number, words))
     if len(ends) != 2 or not 0 < ends[0] <= ends[1] <= 0xFFFF:
-        raise CommandRefused("the range must be two UDP ports")
+        raise CommandRefused("the port range must be given as two UDP port numbers")
     _underlay(switch).sources = range(ends[0], ends[1] + 1)
     return "OK"
 

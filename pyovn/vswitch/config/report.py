@@ -95,7 +95,7 @@ def _differences(store: Store, table: type[Table], uuid: str, wanted: Mapping[st
 
 def _of_bridge(applied: AppliedConfig, state: BridgeState) -> dict[str, Any]:
     chosen = {"datapath_id": f"{state.bridge.datapath_id:016x}"} if state.bridge.datapath_id else {}
-    # Wait with the version until devices are open, because the datapath provider is chosen when the first one opens. As in Open
+    # Report the datapath version only once devices are open, because the datapath provider is chosen when the first one opens. As in Open
     # vSwitch, the version of the kernel module is unknown.
     if not applied.is_opening:
         chosen["datapath_version"] = "<built-in>" if applied.ofproto.datapath.follows_tracker else "<unknown>"

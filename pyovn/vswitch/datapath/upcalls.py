@@ -153,7 +153,7 @@ def execute_with_help(
             case Meter() | CtClear():
                 pass
             case Ct() if execute(packet, actions[at:]):
-                # Stop here, because the following actions need the packet after NAT.
+                # Execute no more actions here, because they need the packet after NAT.
                 return
             case _:
                 execute(packet, (action,))
@@ -162,7 +162,7 @@ def execute_with_help(
 def reshape(packet: Packet, action: Reshape) -> None:
     """Push or pop a VLAN tag or an MPLS label."""
     if action.shape is Shape.PUSH_VLAN:
-        # Raise the limit, so that a tag pushed by the pipeline does not hide the inner headers from later tables.
+        # Raise the VLAN limit, so that a tag pushed by the pipeline does not hide the inner headers from later tables.
         packet.vlan_limit = 2
     _SHAPES[action.shape](packet, action.eth_type)
 

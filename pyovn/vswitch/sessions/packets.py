@@ -25,7 +25,7 @@ STEPS_OF_A_SLICE = 150
 def check_packet(transaction: Transaction, message: of.PacketOut) -> None:
     """Raise `OpenFlowError` if a packet-out refers to a buffer, or to a group or meter that does not exist."""
     if message.buffer_id is not None:
-        raise OpenFlowError(Fault.OFPBRC_BUFFER_UNKNOWN, "the switch buffers no packets")
+        raise OpenFlowError(Fault.OFPBRC_BUFFER_UNKNOWN, "the switch does not buffer packets, so a buffer id is invalid")
     checked_uses(transaction, message.actions)
 
 
@@ -47,7 +47,7 @@ def _packet_out(call: Call, message: of.PacketOut) -> None:
 def _resume(call: Call, message: of.Resume) -> None:
     found = resumed(call.ofproto, message.packet)
     if found is None:
-        raise OpenFlowError(Fault.NXR_STALE, "the paused packet is no longer known")
+        raise OpenFlowError(Fault.NXR_STALE, "the packet cannot be resumed, because its saved pipeline state has expired")
     packet_out(call.ofproto, *found, call.now)
 
 

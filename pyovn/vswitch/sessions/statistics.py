@@ -123,7 +123,7 @@ def _queue_config(call: Call, message: of.QueueConfigRequest) -> Message:
 
 
 def _ipfix_bridge(call: Call, message: object) -> None:
-    raise OpenFlowError(Fault.NXST_NOT_CONFIGURED, "IPFIX of a whole bridge is not supported")
+    raise OpenFlowError(Fault.NXST_NOT_CONFIGURED, "per-bridge IPFIX is not supported")
 
 
 def _ipfix_flow(call: Call, message: object) -> Message:
@@ -133,7 +133,7 @@ def _ipfix_flow(call: Call, message: object) -> Message:
         counters = each.flows, len(each.records), *packets, 0, 0, 0, each.messages, NOT_COUNTED
         entries += [of.IpfixStats(counters, number)] if bridge == call.bridge.name else []
     if not entries:
-        raise OpenFlowError(Fault.NXST_NOT_CONFIGURED, "the bridge has no collector set")
+        raise OpenFlowError(Fault.NXST_NOT_CONFIGURED, "the bridge has no Flow_Sample_Collector_Set")
     return of.IpfixFlowReply(tuple(entries))
 
 

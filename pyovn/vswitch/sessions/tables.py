@@ -41,7 +41,7 @@ def _configure(call: Call, message: of.TableMod) -> None:
     if message.table == TABLES:
         raise OpenFlowError(Fault.OFPTMFC_BAD_TABLE, f"table {TABLES} is reserved for the switch")
     if message.eviction_flags not in (None, EVICTION_FLAGS):
-        raise OpenFlowError(Fault.OFPTMFC_BAD_CONFIG, "the criteria for eviction are fixed")
+        raise OpenFlowError(Fault.OFPTMFC_BAD_CONFIG, "the eviction criteria of a table cannot be changed")
     for number in range(TABLES) if message.table == ALL_TABLES else (message.table,):
         table = table_of(call.bridge, number)
         table.miss = table.miss if message.miss is None else message.miss

@@ -362,7 +362,7 @@ def _pop_mpls(xlate: Xlate, action: act.PopMpls, frame: ActionFrame) -> None:
 def _change_packet_type(xlate: Xlate, action: act.Encap | act.Decap, frame: ActionFrame) -> None:
     xlate.mirrored.clear()
     if not (tags.encap if isinstance(action, act.Encap) else tags.decap)(xlate, action.packet_type):
-        caution(xlate, "not possible for a packet of this type, dropping")
+        caution(xlate, "the action does not apply to this packet type, dropping")
         stop(xlate)
 
 

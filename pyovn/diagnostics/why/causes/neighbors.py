@@ -79,7 +79,7 @@ def closed_port(question: Question, leg: Leg, last: TraceStep) -> Cause:
         fact = f"{port.name} is a gateway port, which accepts packets only on its gateway chassis"
         return Cause(fact, Row("Logical_Router_Port", port.name, "gateway_chassis"))
     direction = "in" if last.stage == Stage.LR_IN_ADMISSION else "out"
-    return found or Cause(f"{place(last.datapath)} lets nothing {direction} by {port and port.name}")
+    return found or Cause(f"{place(last.datapath)} lets no packets {direction} through the port {port and port.name}")
 
 
 def unknown(question: Question, leg: Leg, last: TraceStep) -> Cause:

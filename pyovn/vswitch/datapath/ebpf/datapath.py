@@ -325,7 +325,9 @@ def _masks_for(wanted: int, key: int) -> Iterator[tuple[int, int]]:
 
 def _count_full_table() -> None:
     if not TABLE_FULL.count:
-        log.warning("a table of the eBPF datapath is full, so more packets miss; a higher other_config:flow-limit enlarges it")
+        log.warning(
+            "a table of the eBPF datapath is full, so more packets take the slow path; a higher other_config:flow-limit enlarges it"
+        )
     TABLE_FULL.count += 1
 
 

@@ -96,7 +96,7 @@ class Kernel:
         if "PREEMPT_RT" in platform.version() and RELEASE >= [6, 12]:
             # Refuse such kernels, because two packets could use the program's per-CPU memory at once
             # (CONFIG_PREEMPT_RT_NEEDS_BH_LOCK).
-            raise NetdevError("a real-time kernel may interrupt one packet for another")
+            raise NetdevError("real-time kernels are not supported, because they can preempt the eBPF program")
         with ExitStack() as opened:
             self.upcall_tap = open_tap(UPCALL_TAP_NAME)
             opened.callback(lambda: self.upcall_tap.close())

@@ -1,10 +1,10 @@
 """The connection table: an array with one connection in each *slot*, and a hash index from the tuple of each direction to the slot.
 
-Locking. The index has no lock. Each slot has a lock, which a processor holds while it reads or changes the connection for a packet.
-No processor holds two locks. A processor *owns* a slot after changing the slot's `state` to BUSY under the lock. Only the owner
+Locking. The index has no lock. Each slot has a lock, which a CPU holds while it reads or changes the connection for a packet.
+No CPU holds two locks. A CPU *owns* a slot after changing the slot's `state` to BUSY under the lock. Only the owner
 fills the slot and adds or removes its tuples in the index. The atomic exchange that gives up the slot publishes all the owner's
-writes. A processor retries its action if it meets a busy slot or waits too long for a lock. An expired connection is deleted by any
-processor that meets it or needs its slot or tuple. Because the index is read without a lock, a slot may hold another connection by
+writes. A CPU retries its action if it meets a busy slot or waits too long for a lock. An expired connection is deleted by any
+CPU that meets it or needs its slot or tuple. Because the index is read without a lock, a slot may hold another connection by
 the time it is locked; its tuple is therefore compared again under the lock.
 
 Fairness. A *client* is a source address in a zone. Its *load* is the zone's connection count plus `CLIENT_WEIGHT` times its own
@@ -196,7 +196,7 @@ NO_ROOM, CLAIMED, TAKEN = range(3)
 def claim(ends: Tuple, place: int, now: int) -> int:
     """Add a tuple to the index, unless another connection has it. The caller must own the slot.
 
-    If two processors claim the same tuple at once, at least the second sees the other's entry and withdraws.
+    If two CPUs claim the same tuple at once, at least the second sees the other's entry and withdraws.
     """
     rival = find(ends, place >> 1)
     if rival != NOWHERE and not expire(rival >> 1, now):

@@ -233,7 +233,7 @@ def _evict(packet: Packet, zone: int, client: int) -> int:
 def _commit(packet: Packet, ct: Ct, slot: int, stage: int) -> int:
     connection = CONNECTIONS[slot]
     connection.tuples[ORIGINAL] = packet.wanted
-    # If two processors begin the same connection, only one claim succeeds. The other then finds the winner's connection.
+    # If two CPUs create the same connection, only one claim succeeds. The other then finds the winner's connection.
     outcome = connections.claim(packet.wanted, 2 * slot, packet.now)
     if outcome != connections.CLAIMED:
         connection.state.change(BUSY, FREE)

@@ -17,7 +17,7 @@ MAX_MASKS, MAX_LISTED_MASKS = 1 << 12, 255
 DELETED = 1
 """The index entry of a deleted flow. A search of the bucket skips this value, whereas 0 ends the search."""
 SHARDS = 4
-"""The number of copies of a flow's counters, so that few processors share one."""
+"""The number of copies of a flow's counters, so that few CPUs share one."""
 
 
 class MaskedWord(Struct):

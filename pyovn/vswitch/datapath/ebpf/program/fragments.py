@@ -241,7 +241,7 @@ def _consider(part: _Part, number: int, now: int) -> bool:
     """Whether slot `number` holds the fragment's datagram. If not, record the slot in `part` as a candidate for reuse."""
     datagram = DATAGRAMS[number]
     if datagram.until <= now or (not datagram.waiting and datagram.users.acquire() == datagram.returned):
-        # Prefer the lowest free slot, which is probably still in the processor's cache.
+        # Prefer the lowest free slot, which is probably still in the CPU cache.
         if part.free == NOWHERE:
             part.free = number
     elif datagram.waiting:

@@ -25,7 +25,7 @@ AS_COMMITTED = 1
 
 _ROWS = _COLUMNS = 256
 """A search tries up to `_ROWS` × `_COLUMNS` tuples, enough for any port range. For a second after a failed search, searches try only one
-row, so that a flood does not occupy the processor.
+row, so that a flood does not occupy the CPU.
 """
 _STEP = 1_000_003
 """A prime: steps of this size visit every number of a smaller range."""

@@ -27,7 +27,7 @@ from pyovn.vswitch.datapath.ebpf.program.upcall import EXECUTIONS
 _ROUNDS, _STEPS = 128, 64
 """A packet gets at most `_ROUNDS` × `_STEPS` actions.
 
-The verifier walks every iteration of a loop. With nested loops in two separate functions, it walks only the sum of the two counts.
+The verifier walks every iteration of a loop. With nested loops in two BPF subprograms, it walks only the sum of the two counts.
 """
 _VLAN_ID = 0xFFF
 _PACKET = PerCpu("packet", Packet, 1)

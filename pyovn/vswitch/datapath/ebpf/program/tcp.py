@@ -257,7 +257,7 @@ def _after_ack(tcp: Conversation, segment: Segment, stage: int, direction: int) 
         return _CLOSE_WAIT if stage == _FIN_WAIT else stage
     if not direction:
         return REJECTS
-    # Remember the number: the server still has an old connection with this tuple, and the client will reset it with this number (RFC
+    # Save the ack number: the server still has an old connection with this tuple, and the client will reset it with this number (RFC
     # 9293, 3.5.1).
     if stage == _SYN_SENT:
         tcp.last_acknowledgment = segment.acknowledgment
