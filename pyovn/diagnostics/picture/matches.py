@@ -3,6 +3,7 @@
 Matches that a cloud management system writes often begin alike, with long generated names. In a match that is too long, these names are
 abbreviated first. Then terms are dropped, the most common ones first, except terms that distinguish it from another row. If a single
 term is still too long, the text starts shortly before its first difference.
+Different matches that would then look the same are not shortened.
 """
 
 from __future__ import annotations
@@ -27,7 +28,9 @@ def shortened(matches: Sequence[str]) -> list[str]:
     uses = Counter(names.values())
     rows = [[_LONG_NAME.sub(lambda found: _name(found[0], names, uses), term) for term in _terms(match)] for match in matches]
     texts = [match if len(match) <= WANTED else _without_shared_terms(row, rows) for match, row in zip(matches, rows)]
-    return [_from_difference(text, texts) for text in texts]
+    short = {match: _from_difference(text, texts) for match, text in zip(matches, texts)}
+    counts = Counter(short.values())
+    return [short[match] if counts[short[match]] == 1 else match for match in matches]
 
 
 def _name(name: str, short: dict[str, str], uses: Counter[str]) -> str:

@@ -1,7 +1,7 @@
 """Tests that shortened ACL matches show the part in which they differ."""
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from pyovn.diagnostics.picture.matches import shortened
@@ -36,5 +36,13 @@ TERMS = [f"outport == @{WEB}", f"outport == @{DB}", f"outport == @{WEB[:20]}0{WE
 
 
 @given(st.lists(st.sets(st.sampled_from(TERMS), min_size=1).map(lambda terms: " && ".join(sorted(terms))), unique=True, max_size=6))
+@example(
+    [
+        " && ".join(terms)
+        for first in (["ip4", TERMS[0]], ["(udp || sctp)", "ip4", TERMS[2], TERMS[0]])
+        for terms in ([*first, TERMS[1]], [*first, TERMS[1], "tcp", "tcp.dst == 22"])
+    ]
+    + [f"{TERMS[1]} && tcp && tcp.dst == 22"]
+)
 def test_distinct_acl_matches_stay_distinct_when_shortened(matches):
     assert len(set(shortened(matches))) == len(matches)
