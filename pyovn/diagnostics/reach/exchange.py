@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, tracking
-from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress
+from pyovn.diagnostics.reach.addresses import PRIVATE, UNKNOWN_MAC, PortAddress, macs_in
 from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
@@ -17,7 +17,7 @@ from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.physical import has_disabled_gateway, physical_routers, vm_addresses
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, TARGET, Box, Divided, divide, lowest, members, spread, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at, within
-from pyovn.diagnostics.reach.walk import SetWalk, Step, WalkContext
+from pyovn.diagnostics.reach.walk import MULTICAST_BIT, SetWalk, Step, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
@@ -38,6 +38,14 @@ class Journey(NamedTuple):
     is_request: bool
 
 
+class Stray(NamedTuple):
+    """Packets that have left the network by a port other than their receiver's, as they were sent and as they left."""
+
+    context: WalkContext
+    sent: PacketSet
+    left: PacketSet
+
+
 class Sending(Value, frozen=True):
     """The packets that were sent to one next hop, their walk through the logical flows, and the subsets that arrived."""
 
@@ -53,6 +61,17 @@ class Sending(Value, frozen=True):
         """The journey of all the packets and their copies."""
         steps = [*self.walk.forwarded, *(Step(each.datapath, each.fields, each.boxes) for each in self.walk.lost)] if self.walk else []
         return Journey(self.packets, self.next_hop, steps, is_request)
+
+    def departures(self) -> list[PacketSet]:
+        """The packets that have left the network, without the flooded copies that VMs ignore."""
+        return [last for last in self.walk.delivered if not _is_ignored(self.walk.context, last)] if self.walk else []
+
+    def strays(self) -> Iterator[Stray]:
+        """The packets that have left the network, but have not arrived."""
+        arrived = {box for each in self.arrivals for box in each.boxes}
+        for last in self.departures() if self.is_resolved else ():
+            if self.walk and (boxes := subtract([box for box in last.boxes if box not in arrived], arrived)):
+                yield Stray(self.walk.context, self.packets, last.copy(boxes))
 
 
 def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
@@ -96,6 +115,14 @@ def acknowledgment(context: WalkContext, request: Sending, reply: PacketSet) -> 
     packets = request.packets.copy(boxes)
     packets.connections, packets.choices, packets.fields[slot.TCP_FLAGS] = reply.connections, reply.choices, tracking.ACK
     return _forward(context, packets, request.next_hop, partial(_at_target, context, packets))
+
+
+def routed_in(context: WalkContext, left: PacketSet, localnet: LogicalPort) -> Sending:
+    """Send requests that have left OVN to their receivers through `localnet`, as an external router on that port's VLAN would."""
+    packets = entering(context.network.datapath(localnet.datapath), context.network.port_number(localnet.name), ANY_HOST, left.boxes)
+    packets.fields[: slot.REG0], packets.connections, packets.choices = left.fields[: slot.REG0], left.connections, left.choices
+    packets.fields[slot.ETH_SRC], packets.fields[slot.ETH_DST] = UNKNOWN_MAC, context.receiver.mac
+    return _forward(context, packets, packets.destination, partial(_at_target, context, packets))
 
 
 def understood(request: PacketSet, reply: PacketSet) -> Divided:
@@ -146,6 +173,14 @@ def _is_bystander(context: WalkContext, port: LogicalPort, last: PacketSet) -> b
     if port.kind not in MACHINES or "unknown" not in port.addresses or not network.localnets(port.datapath):
         return False
     return not isinstance(mac, int) or network.fdb(port.datapath).get(mac) != network.port_number(port.name)
+
+
+def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
+    """Whether a VM has received frames for the MAC address of a machine on its physical network."""
+    outport, mac = last.fields[OUTPORT], last.fields[slot.ETH_DST]
+    port = context.network.port_at(outport) if isinstance(outport, int) else None
+    is_unicast = isinstance(mac, int) and not mac >> MULTICAST_BIT & 1
+    return port is not None and is_unicast and _is_bystander(context, port, last) and mac not in macs_in(port.addresses)
 
 
 def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pyovn.diagnostics.reach.exchange import Journey, Sending, acknowledgment, replies, requests, understood
+from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, acknowledgment, replies, requests, understood
 from pyovn.diagnostics.reach.flows import TableId
 from pyovn.diagnostics.reach.forging import Attack
 from pyovn.diagnostics.reach.matches import match_predicate
@@ -31,7 +31,7 @@ class Passage:
         """The packets that arrive and whose replies return."""
         self.at_risk: list[Box] = []
         """The packets that succeed through some load balancer backends or ECMP next hops, but fail through others."""
-        self.strayed: list[tuple[WalkContext, PacketSet]] = []
+        self.strayed: list[Stray] = []
         """Requests and replies that leave the network by a port other than their receiver's."""
         self.arrivals: list[PacketSet] = []
         """The requests as they arrive."""
@@ -46,7 +46,7 @@ class Passage:
     def _reply(self, sending: Sending) -> None:
         self.journeys.append(sending.journey(is_request=True))
         self._note_risk(sending)
-        self._note_strays(self.context, sending)
+        self.strayed += sending.strays()
         self._hops.append((sending.packets.fields[slot.ETH_DST], as_traffic(box for each in sending.arrivals for box in each.boxes)))
         self.arrivals += sending.arrivals
         for arrival in sending.arrivals:
@@ -54,7 +54,7 @@ class Passage:
             for back in () if arrival.is_echo_reply else replies(self.context, arrival):
                 self.journeys.append(back.journey(is_request=False))
                 self._note_risk(back)
-                self._note_strays(self.context.turned(), back)
+                self.strayed += back.strays()
                 answered = answered + [box for reply in back.arrivals for box in self._established(sending, reply)]
             # Exclude packets whose source and destination are equal, because a VM ignores packets from its own address.
             answered = subtract(answered, equal(arrival.source, arrival.destination, arrival.boxes)[0])
@@ -73,12 +73,6 @@ class Passage:
             if last.choices != sending.packets.choices:
                 alike = (each for each in sending.arrivals if each.choices[: len(last.choices)] == last.choices)
                 self.at_risk += subtract(last.boxes, (box for each in alike for box in each.boxes))
-
-    def _note_strays(self, context: WalkContext, sending: Sending) -> None:
-        arrived = {box for each in sending.arrivals for box in each.boxes}
-        for last in sending.walk.delivered if sending.walk and sending.is_resolved else ():
-            if boxes := subtract([box for box in last.boxes if box not in arrived], arrived):
-                self.strayed.append((context, last.copy(boxes)))
 
     def is_answered(self, packet: tuple[int, ...]) -> bool:
         """Whether a packet arrives and its reply returns."""

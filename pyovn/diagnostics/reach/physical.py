@@ -227,6 +227,11 @@ def physical_routers(network: ReadNetwork, switch: str) -> list[PortAddress]:
     return [hop for hop in hops if (hop.ip, hop.ipv6) not in inside and any(address.covers(hop) for _, address in routers)]
 
 
+def has_gateway(port: LogicalPort) -> bool:
+    """Whether a router port belongs to a gateway router, or is a distributed gateway port."""
+    return port.kind == "l3gateway" or PortOptions.chassis_redirect_port in port.options
+
+
 @remembered
 def has_disabled_gateway(network: ReadNetwork, switch: str) -> bool:
     """Whether the default gateway of a logical switch's VMs is a disabled router. A router whose gateway port is on this switch is not

@@ -167,7 +167,8 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
 
     The expectation fails only if a violation is certain. Otherwise it is unclear if the outcome of any packet is unknown.
     """
-    doubts = {part: (unexamined(network, part) if expected.must else []) + undecided(network, part) for part in parts}
+    doubts = {part: unexamined(network, part) if expected.must else [] for part in parts}
+    doubts = {part: found + undecided(network, part, needs_reply=expected.must) for part, found in doubts.items()}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     wrong = {part: subtract(part.missing, unknown[part]) if expected.must else part.arrives for part in parts}
     failing = [part for part in parts if wrong[part]]

@@ -7,7 +7,7 @@ from typing import cast
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.reach.addresses import text_of
-from pyovn.diagnostics.reach.exchange import Journey, Sending, acknowledgment, replies, requests, understood
+from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, acknowledgment, replies, requests, understood
 from pyovn.diagnostics.reach.network import NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.rows import only
@@ -81,6 +81,8 @@ class Leg(Value, frozen=True):
     assumed: tuple[tuple[str, str], ...] = ()
     """Addresses that are assumed to exist, each with the port that leads there."""
     journey: Journey | None = None
+    stray: Stray | None = None
+    """The packet, if it has left by a port other than its receiver's."""
 
 
 def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
@@ -107,7 +109,7 @@ def _best(sendings: Iterator[Sending]) -> Sending:
 
 def _ends(sending: Sending) -> list[PacketSet]:
     """For each backend or route, the copy of the packet that arrived by the shortest path, or else got furthest."""
-    others = [*sending.walk.lost, *sending.walk.delivered] if sending.walk else []
+    others = [*sending.walk.lost, *sending.departures()] if sending.walk else []
     arrivals = sorted(sending.arrivals, key=lambda each: -len(_steps(each)))
     found = {each.choices: each for each in (*sorted(others, key=lambda each: len(_steps(each))), *arrivals)}
     begun = {choices[:length] for choices in found for length in range(len(choices))}
@@ -138,6 +140,7 @@ def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: Packe
         port, text(sent.source), text(sent.destination), text(sending.next_hop), sending.is_resolved, tables_passed(network, last),
         departed, arrived, text(last.source), text(last.destination), bool(understood(request, last)[0]), last.hops > MAX_HOPS,
         tuple((text(address), name) for address, name in last.assumed), _journey(sending, last, is_request=sent is request),
+        Stray(sending.walk.context, sent, last) if departed and not arrived else None,
     )  # fmt: skip
 
 

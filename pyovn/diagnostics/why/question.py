@@ -63,6 +63,8 @@ class Question(Value, frozen=True):
     """Whether the state of hosts, such as bindings and tunnels, is considered in addition to the logical network."""
     interfaces: Sequence[Row] = ()
     """The `Interface` rows of the local Open vSwitch, if there is one. A tunnel's `mtu` is that of its egress device."""
+    needs_reply: bool = True
+    """False for a `never` line, which a request violates even if it gets no reply."""
     entry: LogicalPort | None = None
     """The port by which the first packet enters. None if an external sender has no way in."""
     there: Leg | None = None

@@ -6,32 +6,32 @@ from collections.abc import Iterator
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress, parse_address
+from pyovn.diagnostics.reach.exchange import Stray
 from pyovn.diagnostics.reach.network import OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.output import owned
-from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.passage import Passage
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, is_to_itself, members, subtract, tidy
 from pyovn.diagnostics.reach.traffic import as_traffic
 from pyovn.diagnostics.reach.values import OUTPORT, cases
-from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.why.answer import explain
 from pyovn.diagnostics.why.causes.outside import snat_without_gateway
 from pyovn.diagnostics.why.duplicates import duplicates_on
 from pyovn.diagnostics.why.endpoints import INTERNET, End
 from pyovn.diagnostics.why.entry import balanced, external_addresses
+from pyovn.diagnostics.why.external_router import failing_anyway
 from pyovn.diagnostics.why.question import Question, kind_of
 from pyovn.diagnostics.why.result import Answer
 from pyovn.diagnostics.why.survey import Reachability
 from pyovn.diagnostics.why.unverified import Doubt, unverified_features
 
 
-def undecided(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box], Answer]]:
+def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = True) -> list[tuple[list[Box], Answer]]:
     """The packets whose answer is *unknown* because they or their replies leave by an unexpected port. Each set has an example answer."""
     results = []
     for passage in part.passages:
-        for boxes in (boxes for context, packets in passage.strayed for boxes in _may_return(context, packets)):
+        for boxes in (boxes for stray in passage.strayed for boxes in _may_return(stray, needs_reply=needs_reply)):
             boxes = [box for box in subtract(as_traffic(boxes), part.answered) if not is_to_itself(box)]
-            answer = _explained(network, part, passage, min(boxes)) if boxes else None
+            answer = _explained(network, part, passage, min(boxes), needs_reply=needs_reply) if boxes else None
             if answer and not answer.certain:
                 results.append((boxes, answer))
     return results
@@ -68,24 +68,27 @@ def _doubts(network: ReadNetwork, passage: Passage) -> Iterator[Doubt]:
             yield sentence, subtract(as_traffic(boxes), subtract(as_traffic(boxes), passage.answered))
 
 
-def _may_return(context: WalkContext, packets: PacketSet) -> Iterator[list[Box]]:
+def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:
     """For each output port, the packets that might still be forwarded to their receiver: by the VM behind that port, or by a physical
     network.
     """
+    context, _, packets = stray
     network, receiver = context.network, context.receiver
     for number, boxes in cases(packets.fields[OUTPORT], packets.boxes):
         port = network.port_at(number)
         if port is not None and port.kind in PHYSICAL:
             beside = sum(1 << at for at, member in receiver.members.items() if member.port and network.localnets(member.port.datapath))
-            yield divide(boxes, receiver.dimension, beside)[0]
+            boxes = divide(boxes, receiver.dimension, beside)[0]
+            yield subtract(boxes, failing_anyway(stray._replace(left=packets.copy(boxes)))) if boxes and needs_reply else boxes
         elif port is not None:
             yield owned(context, port, packets.copy(boxes))[1]
 
 
-def _explained(network: ReadNetwork, part: Reachability, passage: Passage, box: Box) -> Answer:
+def _explained(network: ReadNetwork, part: Reachability, passage: Passage, box: Box, *, needs_reply: bool = True) -> Answer:
     sender = next(each for each in members(box[SENDER]) if 1 << each != box[TARGET])
     target = next(iter(members(box[TARGET] & ~(1 << sender))))
-    return explain(Question(network, *part.ends(passage, sender, target), kind_of(box), passage.context.on_hosts))
+    ends = part.ends(passage, sender, target)
+    return explain(Question(network, *ends, kind_of(box), passage.context.on_hosts, needs_reply=needs_reply))
 
 
 def is_stranger(network: ReadNetwork, end: End) -> bool:

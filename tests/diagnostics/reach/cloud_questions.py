@@ -23,7 +23,7 @@ from pyovn.diagnostics.why.question import PacketKind, Question
 from pyovn.diagnostics.why.survey import SurveyTerms, survey
 from pyovn.ovsdb.row import defaults_of, table_schema, tables_of
 from pyovn.packet import slot
-from pyovn.packet.flow import ICMP, TCP, UDP, parse_flow
+from pyovn.packet.flow import ETH_ARP, ICMP, TCP, UDP, parse_flow
 from pyovn.schemas import nb, nb_settings
 from pyovn.schemas.setting import settings_of
 from tests.diagnostics.reach.cloud_options import PHYSICAL_ROUTER_MAC, PROBE_SOURCE, add_options
@@ -45,7 +45,7 @@ def _tag(vlan):
 
 class CloudWires(Wires):
     """Extends `Wires`, which sends and receives the VMs' packets, with the physical router. That router answers for the internet, and
-    has no routes to private addresses.
+    has no routes to private addresses, except to the tenants' VLANs while `routes_vlans` is set.
     """
 
     def __init__(self, lab, cloud):
@@ -53,7 +53,8 @@ class CloudWires(Wires):
         self.machines["internet"] = OUTSIDE
         # A load balancer with affinity drops the first packet of a client while it stores the backend.
         self.attempts = 1 + any("affinity_timeout" in command for command in cloud.commands)
-        self._tag = _tag(cloud.vlan)
+        self._tag, self.routes_vlans = _tag(cloud.vlan), False
+        self.on_vlans = {each.name: each for each in cloud.machines if each.switch in cloud.tenant_vlans}
         self._to_wire = lab.lans["physnet"].plug(("outside", "eth0"), self._from_wire)
         for machine in cloud.announcing:
             self._mac_of(machine, machine.v4)
@@ -68,6 +69,13 @@ class CloudWires(Wires):
     def _from_wire(self, frame):
         if frame[12:].startswith(self._tag) and (self._tag or frame[12:14] != b"\x81\x00"):
             self._heard.append((OUTSIDE, parse_flow(frame[:12] + frame[12 + len(self._tag) :])))
+            if self.routes_vlans and frame[:6] == OUTSIDE.mac.to_bytes(6):
+                self._route(frame[12 + len(self._tag) :], self._heard[-1][1])
+
+    def _route(self, payload, flow):
+        for machine in self.on_vlans.values():
+            if flow[slot.ETH_TYPE] != ETH_ARP and (machine.v4 == flow[slot.NW_DST] or machine.v6 == flow[slot.IPV6_DST]):
+                self._to_wire(machine.mac.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + _tag(self.plan.tenant_vlans[machine.switch]) + payload)
 
     def _inject(self, machine, frame):
         if machine is OUTSIDE:
@@ -161,10 +169,18 @@ def _compare(wires, network, part, question):
     answer, must = explain(Question(network, start, goal, kind)), holds(part.answered, _point(*question))
     target = (goal if start.port else seen_from_outside(network, goal)).addresses[0]
     packet = Packet(int(ip_address(start.addresses[0])), int(ip_address(target)), kind.number, kind.source_port, kind.port)
-    real = any(wires.exchange(wires.machines[start.key], packet, wires.machines.get(goal.key))[1] for _ in range(wires.attempts))
+
+    def is_answered():
+        return any(wires.exchange(wires.machines[start.key], packet, wires.machines.get(goal.key))[1] for _ in range(wires.attempts))
+
+    real = is_answered()
     line = f"{start.key} → {goal.key} ({target}) {kind}: {answer.sentence}"
     if not answer.certain:
         return "wrong yes of must" if must and not real and not answer.reached else "unknown", line
+    if not answer.reached and not real and goal.key in wires.on_vlans:
+        # The databases do not show whether the physical router is on the target's VLAN, so a *no* must be right in both cases.
+        wires.routes_vlans = True
+        real, wires.routes_vlans = is_answered(), False
     if answer.reached != must:
         return f"wrong: must says {must}, packets {real}", line
     if must and holds(part.at_risk, _point(*question)):

@@ -32,6 +32,8 @@ class Cloud(Plan):
     """Floating IPs, VIPs and the addresses of routers."""
     vlan: int = 0
     """The VLAN of the physical router."""
+    tenant_vlans: dict[int, int] = field(default_factory=dict)
+    """The VLAN of each tenant switch that has one."""
     has_ipv6: bool = False
     trunks: dict[str, tuple[str, int]] = field(default_factory=dict)
     """Maps each nested VM to the VM whose device it uses, and to its VLAN tag."""
@@ -154,7 +156,8 @@ def _neutron_tenant(cloud, tenant, is_distributed):
         machines += [cloud.add_machine(switch, 10 + number) for number in range(cloud.random.randint(1, 3))]
         cloud.run(*[f"lr-nat-add {router} snat {PUBLIC}{10 + tenant} 10.0.{switch}.0/24"] * has_snat)
         if has_vlans:
-            cloud.add_localnet(f"s{switch}", 10 + switch)
+            cloud.tenant_vlans[switch] = 10 + switch
+            cloud.add_localnet(f"s{switch}", cloud.tenant_vlans[switch])
             cloud.run(f"set logical_router_port {port} options:reside-on-redirect-chassis={str(not is_distributed).lower()}")
     if has_vlans and is_distributed and cloud.chance():
         cloud.run(f"set logical_router_port {gateway} options:redirect-type=bridged")

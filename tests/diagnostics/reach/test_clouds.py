@@ -17,6 +17,8 @@ def test_reachability_verdicts_agree_with_real_packets_in_random_networks(seed):
 @pytest.mark.parametrize(
     ("seed", "source", "target", "kind"),
     [
+        pytest.param(0, "m3-10", "10.0.2.1", "icmp", id="a VM with unknown addresses ignores the frames for the physical router"),
+        pytest.param(2, "m2-10", "m1-10", "tcp", id="no reply even if the physical router forwards to the VLAN"),
         pytest.param(7, "internet", "203.0.113.104", "tcp", id="VIP of one of several routers on a physical network"),
         pytest.param(18, "m1-10", "internet", "tcp", id="no SNAT after a commit in the same zone"),
         pytest.param(82, "m9-20", "10.0.2.200", "icmp", id="a VM with unknown addresses does not have a VIP"),

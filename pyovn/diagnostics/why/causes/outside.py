@@ -12,6 +12,7 @@ from pyovn.diagnostics.reach.links import distances
 from pyovn.diagnostics.reach.network import PHYSICAL, ReadNetwork, bridge_mappings
 from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.physical import has_gateway
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import OUTPORT, Bits, equal, within
@@ -97,7 +98,7 @@ def untranslated(question: Question, leg: Leg) -> Iterator[Cause]:
 def without_gateway(question: Question, router: str, switch: str, fact: str) -> Cause | None:
     """The cause if a router's port on a switch has no gateway chassis, so that no host applies its NAT rules."""
     ports = [port for port, _ in question.network.routers(switch) if port.datapath == router]
-    if not ports or any(map(_has_gateway, ports)):
+    if not ports or any(map(has_gateway, ports)):
         return None
     networks = {PortOptions.network_name(port.options) for port in question.network.localnets(switch)}
     hosts = sorted((networks.isdisjoint(bridge_mappings(row)), row["name"]) for row in question.southbound.where("Chassis"))
@@ -143,15 +144,11 @@ def snat_without_gateway(network: ReadNetwork, source: Bits, arrival: PacketSet)
     if departed is None or departed.kind not in PHYSICAL or not (boxes := equal(arrival.source, source, arrival.boxes)[0]):
         return
     for port in {port for port, own in network.routers(departed.datapath) if own.mac == arrival.fields[slot.ETH_SRC]}:
-        if not _has_gateway(port):
+        if not has_gateway(port):
             router = network.datapath(port.datapath)
             covered = subnets((parse_address(rule["logical_ip"]) for rule in _sources(network, router.northbound)), ipv6=arrival.ipv6)
             sentence = f"only an external route can bring replies back: {called(router)} has a snat rule, but no gateway chassis"
             yield sentence, within(source, covered.ranges(), boxes)[0]
-
-
-def _has_gateway(port: LogicalPort) -> bool:
-    return port.kind == "l3gateway" or PortOptions.chassis_redirect_port in port.options
 
 
 def private_source(question: Question, leg: Leg) -> Iterator[Cause]:

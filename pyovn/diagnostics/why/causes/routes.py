@@ -16,6 +16,7 @@ from pyovn.diagnostics.why.causes.machines import port_faults
 from pyovn.diagnostics.why.causes.neighbors import no_such_address
 from pyovn.diagnostics.why.causes.route_commands import destination_of, network_of
 from pyovn.diagnostics.why.endpoints import ips_of
+from pyovn.diagnostics.why.external_router import failing_anyway
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
@@ -111,7 +112,8 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
         return found
     where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else port.name
     decided = Row("Logical_Switch_Port", port.name, "addresses")
-    if port.kind in PHYSICAL and receiver is not None and question.network.localnets(receiver.datapath):
+    may_return = port.kind in PHYSICAL and receiver is not None and question.network.localnets(receiver.datapath)
+    if receiver and may_return and not (question.needs_reply and leg.stray and failing_anyway(leg.stray)):
         return Cause(
             f"it leaves by {where}, and the databases do not show whether that leads to the network of {receiver.name}", certain=False
         )

@@ -1,0 +1,52 @@
+"""Tests for packets that leave for an external router, although their receiver is a VM on a VLAN."""
+
+from __future__ import annotations
+
+import pytest
+
+from pyovn.lab import load
+from tests.diagnostics.why.test_across_hosts import TENANTS, change
+
+DROP = """acl-add blue to-lport 1 'outport == "b" && ip' drop"""
+OTHER_ROUTER = "create DHCP_Options cidr=10.0.2.0/24 options:router=10.0.2.254"
+UNKNOWN_ADDRESSES = "lsp-add outside open -- lsp-set-addresses open '02:00:00:00:09:09 172.16.0.99' unknown"
+NO, UNKNOWN = 1, 2
+
+
+@pytest.fixture
+def lab():
+    made = load(TENANTS)
+    change(made, "lsp-add-localnet-port blue vlan outside -- set Logical_Switch_Port vlan tag_request=7")
+    return made
+
+
+@pytest.mark.parametrize(
+    ("commands", "traffic", "status"),
+    [
+        pytest.param("sync", "udp/53", NO, id="SNAT changes the source of the reply"),
+        pytest.param("sync", "icmp", UNKNOWN, id="SNAT ignores an echo reply"),
+        pytest.param("lr-nat-del r2", "udp/53", UNKNOWN, id="no SNAT"),
+        pytest.param(f"lr-nat-del r2 -- {DROP}", "udp/53", NO, id="an ACL drops the request"),
+        pytest.param("lr-nat-del r2 -- lr-nat-del r1", "udp/53", NO, id="no route leads back to the sender"),
+        pytest.param(OTHER_ROUTER, "udp/53", UNKNOWN, id="DHCP names another router"),
+        pytest.param("lrp-set-gateway-chassis r2-blue node2", "udp/53", UNKNOWN, id="the VLAN is a provider network"),
+        pytest.param("set Logical_Switch blue other_config:vlan-passthru=true", "udp/53", UNKNOWN, id="an unverified feature"),
+        pytest.param(UNKNOWN_ADDRESSES, "udp/53", NO, id="a VM ignores a flooded copy"),
+    ],
+)
+def test_answer_is_unknown_only_if_an_external_router_could_make_the_traffic_pass(lab, commands, traffic, status):
+    change(lab, commands)
+    for line in (f"pyovn why --no-preview a b {traffic}", f"echo must a b {traffic} | pyovn check -"):
+        done = lab.sh("node1", line)
+        assert done.status == status, done.out
+
+
+def test_table_lists_as_unknown_only_the_ports_that_the_receiver_allows(lab):
+    change(lab, "lr-nat-del r2 -- acl-add blue to-lport 1 'tcp.dst == 80' drop")
+    output = lab.sh("node1", "pyovn why --from a --to blue tcp/80,81").out
+    assert "unknown  a  → b  tcp/81\n" in output, output
+
+
+@pytest.mark.parametrize("option", ["", "--well-behaved"])
+def test_never_line_is_unclear_although_the_request_would_get_no_reply(lab, option):
+    assert lab.sh("node1", f"echo never a b udp/53 | pyovn check {option} -").status == UNKNOWN
