@@ -10,7 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from pyovn.core.value import Value
-from pyovn.diagnostics.reach.network import MACHINES
+from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
+from pyovn.diagnostics.why.leases import fits_switch, is_equivalent
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import defaults_of, table_schema
 from pyovn.ovsdb.store import Store
@@ -62,6 +63,10 @@ NEEDS = {
     ("NAT", "external_ip"): "external routers must route {new} to this network",
 }
 """Maps (table, column or key) to the requirement that a change of it creates. An empty column name stands for any column."""
+NOT_CUTTING_OFF = "activation-strategy hostname mcast_flood mcast_flood_reports qos_min_rate qos_max_rate qos_burst"
+"""The options of a switch port that cannot block its unicast traffic. `activation-strategy` applies only during a migration, and
+`unverified.py` reports the paths through such a port.
+"""
 OWN_ADDRESSES = ("addresses", "dynamic_addresses", "networks")
 """The address columns. Adding an address is harmless, so only a removal is reported."""
 
@@ -79,9 +84,10 @@ class Dependency(Value, frozen=True):
     """The ports that lose their traffic if the condition does not hold, where they are known."""
 
 
-def dependencies(after: Store, southbound: Store, changes: Sequence[Change]) -> list[Dependency]:
-    """The dependencies of `changes`. `after` is the northbound database with these changes applied."""
-    found = [each for change in _by_name(changes) for each in (*_of_columns(after, southbound, change), *_of_way_out(after, change))]
+def dependencies(after: Store, southbound: Store, network: ReadNetwork, changes: Sequence[Change]) -> list[Dependency]:
+    """The dependencies of `changes`. `after` is the northbound database with these changes applied, and `network` is its network."""
+    found = [each for change in _by_name(changes) for each in _of_columns(after, southbound, network, change)]
+    found += [each for change in _by_name(changes) for each in _of_way_out(after, change)]
     return sorted(set(found), key=lambda each: (each.table, each.row, each.column, each.sentence))
 
 
@@ -95,7 +101,7 @@ def _name(row: Any) -> str:
     return str(next(filter(None, (getattr(row, column, "") for column in ("name", "ip_prefix", "external_ip", "cidr"))), row.uuid[:8]))
 
 
-def _of_columns(after: Store, southbound: Store, change: Change) -> Iterator[Dependency]:
+def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: Change) -> Iterator[Dependency]:
     table, row = change.table.__table__, change.new or change.old
     if table in FOLLOWED and change.new is None:
         return
@@ -116,7 +122,9 @@ def _of_columns(after: Store, southbound: Store, change: Change) -> Iterator[Dep
             yield Dependency(table, _name(row), key, "the removed standby gateway can no longer take over")
             continue
         sentence = need.format(old=_shown(old), new=_shown(new)) if need else f"the effect of {key} is not examined"
-        is_critical = (need or table == PORT) and not _adds_standbys(after, key, old, new)
+        is_critical = (need or table == PORT) and not (
+            _adds_standbys(after, key, old, new) or _keeps_vms_connected(after, network, change, key)
+        )
         yield Dependency(table, _name(row), key, sentence, tuple(sorted(_ports(after, row))) if is_critical else ())
 
 
@@ -140,6 +148,21 @@ def _is_harmless(change: Change, key: str, old: Any, new: Any) -> bool:
     if key in OWN_ADDRESSES:
         return _words(old) - {"unknown", "router", "dynamic"} <= _words(new)
     return change.old is None and key == "mac"
+
+
+def _keeps_vms_connected(after: Store, network: ReadNetwork, change: Change, key: str) -> bool:
+    """Whether a change affects VMs, but neither their addresses and routes nor the delivery of their packets."""
+    if isinstance(change.old, nb.DHCPOptions) and isinstance(change.new, nb.DHCPOptions):
+        return is_equivalent(change.old, change.new)
+    if not isinstance(change.new, nb.LogicalSwitchPort):
+        return False
+    if key not in ("dhcpv4_options", "dhcpv6_options"):
+        return key.removeprefix("options:") in NOT_CUTTING_OFF.split()
+    rows: Mapping[Any, Any] = after.rows(nb.DHCPOptions)
+    old, new = getattr(change.old, key, None), rows.get(getattr(change.new, key))
+    if new is not None and old is None:
+        return fits_switch(network, change.new.name, new)
+    return new is not None and old in rows and is_equivalent(rows[old], new)
 
 
 def _adds_standbys(after: Store, key: str, old: Any, new: Any) -> bool:

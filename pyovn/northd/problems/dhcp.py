@@ -36,6 +36,13 @@ def _fault(name: str, value: str, *, ipv6: bool) -> str:
     return ""
 
 
+def is_served(row: DHCPOptions) -> bool:
+    """Whether a row has all required options, and only valid ones, so that clients get them."""
+    ipv6 = ":" in row.cidr
+    sent = (item for item in row.options.items() if item[0] not in OWN)
+    return all(name in row.options for name in NEEDED[ipv6]) and not any(_fault(name, value, ipv6=ipv6) for name, value in sent)
+
+
 def options(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports unknown options and invalid values. Either makes ovn-controller send no options at all."""
     row = db.get(DHCPOptions, ref)

@@ -69,6 +69,13 @@ def test_harmless_sharing_is_committed(net, commands):
     assert net.must("node1", "pyovn why vm1 vm2").startswith("yes") and net.must("node1", "ip netns exec vm1 ping -c 2 -W 1 10.0.2.2")
 
 
+def test_migrating_port_is_no_duplicate_of_itself(net):
+    type_in(net, "lsp-set-options vm2 requested-chassis=node2,node1")
+    type_in(net, "node1# ovs-vsctl add-port br-int arriving -- set Interface arriving type=internal external_ids:iface-id=vm2")
+    assert net.must("node1", "ovn-sbctl --bare --columns=additional_chassis find Port_Binding logical_port=vm2").strip()
+    assert net.must("node1", "pyovn why vm1 vm2").startswith("yes") and net.must("node1", "echo must vm1 vm2 | pyovn check -")
+
+
 def test_duplicate_ipv6_address_is_refused_although_ipv4_works(net):
     type_in(net, "lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2' -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.1.3 fd00::3'")
     assert "both have the address fd00::3" in gate(net, "must vm1 vm3", port("twin", "02:00:00:00:01:09 FD00:0::3", switch="web")).err

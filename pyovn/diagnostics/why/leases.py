@@ -1,0 +1,52 @@
+"""Decides whether a change of DHCP options leaves the VMs with the addresses and routes that the analysis assumes."""
+
+from __future__ import annotations
+
+import re
+
+from pyovn.diagnostics.reach.addresses import PortAddress, is_within, parse_address
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.physical import physical_routers
+from pyovn.northd.problems.dhcp import is_served
+from pyovn.schemas import nb
+
+_ROUTES = ("classless_static_route", "ms_classless_static_route")
+_OVERRIDES = ("offerip", "ia_addr", "default_ttl", "tcp_ttl", "ethernet_encap")
+"""Rare options that replace the VM's address or change its headers."""
+_ESSENTIAL = ("server_id", "server_mac", "router", "netmask", "mtu", "dhcpv6_stateless", *_ROUTES, *_OVERRIDES)
+"""The options that decide which server renews a lease, and how the VM sends its packets."""
+_LINK_LOCAL = "169.254.0.0/16"
+
+
+def is_equivalent(old: nb.DHCPOptions, new: nb.DHCPOptions) -> bool:
+    """Whether VMs that have a lease from `old` get the same addresses and routes from `new`."""
+    return is_served(new) and old.cidr == new.cidr and all(old.options.get(key) == new.options.get(key) for key in _ESSENTIAL)
+
+
+def fits_switch(network: ReadNetwork, name: str, row: nb.DHCPOptions) -> bool:
+    """Whether DHCP options give a port the subnet and the router that its switch has. Any subnet fits a switch without routers."""
+    port, subnet = network.port(name), parse_address(row.cidr)
+    if port is None or subnet is None or not is_served(row) or not row.options.keys().isdisjoint(_OVERRIDES):
+        return False
+    if subnet.ipv6:
+        # DHCPv6 gives neither a prefix length nor routes.
+        return True
+    own = [address for _, address in network.routers(port.datapath) if not address.ipv6]
+    beside = [each for each in own if each.covers(subnet) and each.mask == subnet.mask]
+    netmask = parse_address(row.options.get("netmask", ""))
+    if netmask and netmask.ip != subnet.mask:
+        return False
+    return not own or (bool(beside) and _leads_to(row, physical_routers(network, port.datapath) or beside))
+
+
+def _leads_to(row: nb.DHCPOptions, routers: list[PortAddress]) -> bool:
+    """Whether DHCP options have a default route, and all routes use these routers, except those to the metadata service."""
+    default = [("0.0.0.0/0", hop) for hop in _words(row, "router")]
+    # A client that gets classless routes ignores `router` (RFC 3442).
+    tables = [list(zip(words[::2], words[1::2])) for key in _ROUTES if (words := _words(row, key))] or [default]
+    hops = {hop for table in (default, *tables) for prefix, hop in table if not is_within(prefix.partition("/")[0], _LINK_LOCAL)}
+    return all("0.0.0.0/0" in dict(table) for table in tables) and hops <= set(map(str, routers))
+
+
+def _words(row: nb.DHCPOptions, key: str) -> list[str]:
+    return re.findall(r"[\d./]+", row.options.get(key, ""))

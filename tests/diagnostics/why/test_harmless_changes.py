@@ -1,0 +1,52 @@
+"""Tests that `ovn-nbctl --check` tells harmless changes of DHCP options and port options from those that may cut off a VM."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.diagnostics.why.small_network import type_in
+from tests.diagnostics.why.test_across_hosts import gate
+
+SERVER = "options:server_id=10.0.1.1 options:server_mac=02:00:00:00:01:01 options:lease_time=3600"
+ROUTED = f"{SERVER} options:router=10.0.1.1"
+ROUTES = """'options:classless_static_route="{{169.254.169.254/32,10.0.1.9, 0.0.0.0/0,{}}}"'""".format
+IPV6 = "lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2'"
+ACTIVATION = "set Logical_Switch_Port vm1 options:activation-strategy=rarp"
+ROW = "DHCP_Options $(ovn-nbctl dhcp-options-list)"
+
+
+def dhcp(options, cidr="10.0.1.0/24", version=4):
+    return f"""-- --id=@d create DHCP_Options 'cidr="{cidr}"' {options} -- set Logical_Switch_Port vm1 dhcpv{version}_options=@d"""
+
+
+CASES = {
+    "first options": ("", dhcp(ROUTED), 0),
+    "first options as Neutron writes them": ("", dhcp(f"{ROUTED} options:mtu=1442 {ROUTES('10.0.1.1')}"), 0),
+    "first DHCPv6 options": (IPV6, dhcp("options:server_id=02:00:00:00:01:01", "fd00::/64", 6), 0),
+    "first options without a router": ("", dhcp(SERVER), 1),
+    "first options with a wrong router": ("", dhcp(f"{SERVER} options:router=10.0.1.9"), 1),
+    "first options with a wrong default route": ("", dhcp(f"{ROUTED} {ROUTES('10.0.1.9')}"), 1),
+    "first options with a wrong prefix length": ("", dhcp(ROUTED, "10.0.0.0/16"), 1),
+    "first options with a netmask": ("", dhcp(f"{ROUTED} options:netmask=255.0.0.0"), 1),
+    "first options with a TTL": ("", dhcp(f"{ROUTED} options:default_ttl=1"), 1),
+    "another DNS server and lease time": (dhcp(ROUTED), f"set {ROW} options:dns_server=10.0.1.3 options:lease_time=600", 0),
+    "an equivalent row": (dhcp(ROUTED), dhcp(f"{ROUTED} options:dns_server=10.0.1.3"), 0),
+    "a row with another router": (dhcp(ROUTED), dhcp(f"{SERVER} options:router=10.0.1.9"), 1),
+    "another router": (dhcp(ROUTED), f"set {ROW} options:router=10.0.1.9", 1),
+    "another MTU": (dhcp(ROUTED), f"set {ROW} options:mtu=9000", 1),
+    "no lease time": (dhcp(ROUTED), f"remove {ROW} options lease_time", 1),
+    "an invalid value": (dhcp(ROUTED), f"set {ROW} options:dns_server=nonsense", 1),
+    "options removed": (dhcp(ROUTED), "clear Logical_Switch_Port vm1 dhcpv4_options", 1),
+    "options deleted": (dhcp(ROUTED), f"destroy {ROW}", 1),
+    "activation strategy": ("lsp-set-options vm1 requested-chassis=node1", ACTIVATION, 0),
+    "activation strategy during a migration": ("lsp-set-options vm1 requested-chassis=node1,node2", ACTIVATION, 1),
+    "host name, multicast and rate": ("", "lsp-set-options vm1 hostname=shop mcast_flood_reports=true qos_min_rate=1000000", 0),
+    "interface version": ("", "lsp-set-options vm1 iface-id-ver=2", 1),
+}
+
+
+@pytest.mark.parametrize(("setup", "commands", "status"), CASES.values(), ids=CASES)
+def test_change_of_a_port_is_refused_only_if_it_may_cut_off_the_vm(net, setup, commands, status):
+    type_in(net, setup)
+    outcome = gate(net, "must vm1 vm2", commands)
+    assert (outcome.status, "UNCLEAR" in outcome.err) == (status, bool(status)), outcome.err
