@@ -193,7 +193,8 @@ class MonitorConditions:
         self._has_host_rows = HOST not in reasons
         self._follow_configuration(is_consistent=self._has_host_rows and lacking.isdisjoint(self._copied))
         if self._nb_cfg is None or not self._has_host_rows:
-            # Hold all changes until the first complete state, after a change of the chassis name, and while all rows are being fetched.
+            # Hold all changes during startup, and whenever rows that this host needs for itself are missing. They are missing for a
+            # while after the chassis name changes, and after the host starts to monitor all rows.
             self._held.hold(changes)
             released = []
         else:

@@ -93,7 +93,7 @@ class PortMirror:
             # Remove the port and mirror left by an earlier run that was killed.
             self._remove()
         if self._get("Mirror", self._name):
-            raise ServiceError(f"{self._port} already has the mirror {self._name}: does another {NAME} run?")
+            raise ServiceError(f"{self._port} already has the mirror {self._name}: is another {NAME} running?")
         if self._get("Port", self.device):
             raise ServiceError(f"{self.device} is already a port; choose another device by --mirror-to")
         with ExitStack() as stack:

@@ -70,7 +70,7 @@ def test_comma_separated_lists_are_parsed(text: str | None, elements: tuple[str,
 
 
 @pytest.mark.parametrize(("text", "value"), [("true", True), ("TRUE", True), ("1", False), (None, False)])
-def test_boolean_settings_are_parsed(text: str | None, value: bool) -> None:
+def test_boolean_setting_is_true_only_for_the_word_true_in_any_case(text: str | None, value: bool) -> None:
     assert is_true(text) is value
 
 

@@ -131,7 +131,7 @@ def _kind(frame: bytes, message: Message, offer: Offer) -> int | None:
 def _build(frame: bytes, message: Message, kind: int, offer: Offer) -> bytes:
     """Build the reply on the client's Ethernet and IP headers; the flow sets the server's addresses and ports."""
     ip, at = message.ip, message.at
-    # A NAK has no options, and a client with an address of its own gets no lease (RFC 2131 4.3.5).
+    # A NAK has none of the configured options, and the reply to a DHCPINFORM has no lease times or netmask (RFC 2131 4.3.5).
     kept_back = {code for code, _ in offer.options} if kind == NAK else OF_A_LEASE if message.kind == INFORM else set()
     given = tuple((code, value) for code, value in offer.options if code not in kept_back)
     by_code = dict(given)

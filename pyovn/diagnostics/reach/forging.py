@@ -207,7 +207,11 @@ def standing_for(packets: PacketSet, boxes: Collection[Box]) -> Collection[Box]:
 
 
 class Attack:
-    """Follows the packets of spoofing senders, each of which is an element of the `SENDER` dimension. Raises `Undecidable`."""
+    """Traces all packets that `spoofers` can send; the keys of `spoofers` are their indexes in the `SENDER` dimension.
+
+    The constructor fills `delivered` and `reflected`. It raises `Undecidable` if that takes more than `max_steps`, or if a flow's mask
+    cannot be analyzed.
+    """
 
     def __init__(
         self, network: ReadNetwork, spoofers: Mapping[int, Spoofer], watch: Watch, packets: list[Box], *, tracing: bool = False,

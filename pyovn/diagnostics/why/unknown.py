@@ -38,7 +38,9 @@ def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = T
 
 
 def unexamined(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box], Answer]]:
-    """The packets whose answer is *unknown* whether or not the logical flows deliver them. Each set has an example answer."""
+    """The packets that get the answer *unknown* regardless of what the logical flows do with them. Returns the packets and an example
+    answer for each reason.
+    """
     results = []
     for sentence, found in doubts_of(network, part).items():
         passage, boxes = found[0]

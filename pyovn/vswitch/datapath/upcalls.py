@@ -153,7 +153,7 @@ def execute_with_help(
             case Meter() | CtClear():
                 pass
             case Ct() if execute(packet, actions[at:]):
-                # Execute no more actions here, because they need the packet after NAT.
+                # The datapath has taken the remaining actions, because they need the packet after NAT.
                 return
             case _:
                 execute(packet, (action,))

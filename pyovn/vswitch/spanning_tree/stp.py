@@ -1,4 +1,7 @@
-"""The Spanning Tree Protocol: the procedures of IEEE 802.1D-1998, 8.6 to 8.8. A timer is its deadline, or `NEVER` while it is stopped."""
+"""The Spanning Tree Protocol: the procedures of IEEE 802.1D-1998, 8.6 to 8.8.
+
+A timer is stored as its deadline, or as `NEVER` while it is stopped.
+"""
 
 from __future__ import annotations
 
