@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.controller.binding.ha import SESSIONS, bfd_operations, leads
-from pyovn.controller.facts import CONDITIONAL, Conditional, Copied, Fact
+from pyovn.controller.binding.ha import AWAITING_FLOWS, SESSIONS, bfd_operations, leads
+from pyovn.controller.binding.ports import NO_PORT
+from pyovn.controller.facts import CONDITIONAL, Conditional, Copied, Fact, Ready
+from pyovn.ovsdb.operation import EVERY, Condition, Insert, Mutate, Mutation, Named, Update
 from pyovn.query import Engine
-from pyovn.schemas import sb
+from pyovn.schemas import sb, vswitch
+from tests.controller.host import Host
 from tests.controller.rows import OURS, chassis, feed, host, tunnel, uuid
 
 GROUP = uuid(0xF0)
@@ -70,7 +73,10 @@ def test_gateway_starts_bfd_only_after_its_router_rows_have_arrived() -> None:
     assert bfd_operations(db) == []
     feed(db, sb.PortBinding, uuid(0xD1), logical_port="cr", type="chassisredirect", datapath=router, ha_chassis_group=GROUP)
     assert bfd_operations(db) == []
+    assert not db.items(AWAITING_FLOWS)
     db.feed([Fact(Copied, router, None, Copied(router))])
+    assert bfd_operations(db) == []
+    db.feed([Fact(Ready, interface, None, Ready(0, NO_PORT)) for interface in db.items(AWAITING_FLOWS)])
     assert len(bfd_operations(db)) == 2
 
 
@@ -93,3 +99,49 @@ def test_sole_member_of_an_ha_chassis_group_runs_no_bfd_sessions() -> None:
     db = peers("down", "down")
     group(db, 20, None, (uuid(0x20),))
     assert bfd_operations(db) == []
+
+
+def returning_gateway(*, monitors_all: bool, is_bound: bool = False) -> Host:
+    """A host that becomes the preferred gateway of a router, while its ovs-vswitchd confirms no flows."""
+    gateway = Host()
+    gateway.configure(Mutate(vswitch.OpenvSwitch, EVERY, [Mutation("external_ids", "insert", {"ovn-monitor-all": str(monitors_all).lower()})]))
+    gateway.run()
+    ours = next(iter(gateway.sb.rows(sb.Chassis)))
+    peer = gateway.network(
+        Insert(sb.Chassis, {"name": "hv2", "encaps": (Named("e"),)}),
+        Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.2", "chassis_name": "hv2"}, uuid_name="e"),
+    ).results[0].uuid
+    gateway.run()
+    gateway.configure(Update(vswitch.Interface, [Condition("type", "==", "geneve")], {"ofport": 7}))
+    gateway.run()
+    gateway.switch.answers = False
+    port = {"logical_port": "cr", "type": "chassisredirect", "datapath": Named("d"), "tunnel_key": 1, "ha_chassis_group": Named("g")}
+    flow = {"logical_datapath": Named("d"), "pipeline": "ingress", "match": "1", "actions": "next;"}
+    gateway.network(
+        Insert(sb.DatapathBinding, {"tunnel_key": 1}, uuid_name="d"),
+        Insert(sb.LogicalFlow, flow),
+        Insert(sb.HAChassis, {"chassis": ours, "priority": 20}, uuid_name="a"),
+        Insert(sb.HAChassis, {"chassis": peer, "priority": 10}, uuid_name="b"),
+        Insert(sb.HAChassisGroup, {"name": "g", "ha_chassis": (Named("a"), Named("b"))}, uuid_name="g"),
+        Insert(sb.PortBinding, {**port, "chassis": ours if is_bound else peer}),
+    )
+    gateway.run(10)
+    return gateway
+
+
+def runs_bfd(gateway: Host) -> bool:
+    return any(row.bfd for row in gateway.ovs.rows(vswitch.Interface).values())
+
+
+@pytest.mark.parametrize("monitors_all", [False, True])
+def test_gateway_starts_bfd_only_after_the_switch_has_confirmed_the_flows_of_its_router(monitors_all: bool) -> None:
+    gateway = returning_gateway(monitors_all=monitors_all)
+    assert not runs_bfd(gateway)
+    gateway.switch.answers = True
+    gateway.network(Update(sb.LogicalFlow, EVERY, {"priority": 1}))
+    gateway.run()
+    assert runs_bfd(gateway)
+
+
+def test_active_gateway_starts_bfd_with_a_new_backup_without_waiting_for_the_switch() -> None:
+    assert runs_bfd(returning_gateway(monitors_all=True, is_bound=True))

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.facts import CONDITIONAL, SWITCH, Conditional, SwitchAway, is_copied
+from pyovn.controller.facts import CONDITIONAL, SWITCH, Conditional, Ready, SwitchAway, is_copied
 from pyovn.controller.host.chassis import chassis_ref
-from pyovn.controller.host.interfaces import TUNNELS_TO, parse_tunnel_id
+from pyovn.controller.host.interfaces import TUNNELS_TO, ofport, parse_tunnel_id
 from pyovn.controller.network import network_option
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
 from pyovn.query import Engine, each, index, query
@@ -63,37 +63,57 @@ class Session(NamedTuple):
     bfd: tuple[tuple[str, str], ...]
 
 
-def _wrong(db: Engine, ref: str) -> Iterator[Session]:
+def _tunnel_interfaces(db: Engine, ref: str) -> Iterator[tuple[vswitch.Interface, str]]:
+    """The interfaces of a tunnel port, each with the Chassis at the other end, or with "" if that row is missing."""
     port = db.get(vswitch.Port, ref)
     found = parse_tunnel_id(PortIds.ovn_chassis_id(port.external_ids)) if port else None
-    if port is None or found is None:
-        return
-    chassis = next(iter(db.find(sb.Chassis, "name", found[0])), None)
-    wanted = bfd_settings(db) if chassis is not None and SESSIONS(db, chassis) else {}
-    for interface in port.interfaces:
-        row = db.get(vswitch.Interface, interface)
-        if row and row.bfd != wanted and (row.bfd or not _is_premature(db, chassis or "")):
-            yield Session(interface, tuple(wanted.items()))
+    if port is not None and found is not None:
+        chassis = next(iter(db.find(sb.Chassis, "name", found[0])), "")
+        yield from ((row, chassis) for row in (db.get(vswitch.Interface, interface) for interface in port.interfaces) if row)
 
 
-def _is_premature(db: Engine, chassis: str) -> bool:
-    """Whether a new BFD session would make `chassis` hand over gateways before this host has the southbound rows to serve any of them.
+def _wrong(db: Engine, ref: str) -> Iterator[Session]:
+    for row, chassis in _tunnel_interfaces(db, ref):
+        wanted = bfd_settings(db) if SESSIONS(db, chassis) else {}
+        if row.bfd != wanted and (row.bfd or db.get(Ready, row.uuid) or not _taken_over(db, chassis)):
+            yield Session(row.uuid, tuple(wanted.items()))
 
-    The session starts as soon as the rows of one group have arrived, so new routers cannot delay it forever.
+
+def _awaiting_flows(db: Engine, ref: str) -> Iterator[str]:
+    for row, chassis in _tunnel_interfaces(db, ref):
+        if not row.bfd and ofport(db, row.uuid) and any(_has_rows(db, group) for group in _taken_over(db, chassis)):
+            yield row.uuid
+
+
+AWAITING_FLOWS = each((vswitch.Port, _awaiting_flows))
+"""The tunnel interfaces whose BFD session starts when ovs-vswitchd has confirmed the flows that are wanted now (the fact `Ready`).
+
+The rows of one HA chassis group are enough, so new routers cannot delay a session forever.
+"""
+
+
+def _taken_over(db: Engine, chassis: str) -> list[str]:
+    """The HA chassis groups for which a new BFD session makes `chassis` turn to this host, which must have the flows by then.
+
+    Empty if this host is already the active gateway of one of them: it then has the flows, and needs the session to stay active.
     """
-    ours = chassis_ref(db)
-    attracting = []
-    for group in SESSIONS(db, chassis) if db.get(Conditional, CONDITIONAL) else ():
-        order = [member.chassis for member in members_of(db, group)]
-        if ours in order and chassis not in order[: order.index(ours)]:
-            attracting.append(group)
-    return bool(attracting) and not any(_has_rows(db, group) for group in attracting)
+    ours, groups = chassis_ref(db), []
+    for group in SESSIONS(db, chassis):
+        order, ports = [member.chassis for member in members_of(db, group)], _ports_of(db, group)
+        if ours in order and chassis not in order[: order.index(ours)] and (ports or db.get(Conditional, CONDITIONAL)):
+            if any(port.chassis == ours and is_copied(db, port.datapath) for port in ports):
+                return []
+            groups.append(group)
+    return groups
+
+
+def _ports_of(db: Engine, group: str) -> list[sb.PortBinding]:
+    return [port for port in (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "ha_chassis_group", group)) if port]
 
 
 def _has_rows(db: Engine, group: str) -> bool:
     """Whether the southbound replica has the rows to serve at least one port of the HA chassis group."""
-    ports = (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "ha_chassis_group", group))
-    return any(port and (port.type not in GATEWAY_TYPES or is_copied(db, port.datapath)) for port in ports)
+    return any(port.type not in GATEWAY_TYPES or is_copied(db, port.datapath) for port in _ports_of(db, group))
 
 
 WRONG = each((vswitch.Port, _wrong))

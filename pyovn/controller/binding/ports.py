@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.binding.ha import GATEWAY_TYPES, leads
+from pyovn.controller.binding.ha import AWAITING_FLOWS, GATEWAY_TYPES, leads
 from pyovn.controller.facts import Postponed, Ready, is_copied
 from pyovn.controller.host.chassis import chassis_ref, hostname
 from pyovn.controller.host.interfaces import interface_of
@@ -264,5 +264,13 @@ def _claimed(db: Engine, ref: str) -> Iterator[Claim]:
         yield Claim(interface, (row.datapath, row.tunnel_key))
 
 
-CLAIMED = each((some(sb.PortBinding, lambda row: bool(row.chassis or row.additional_chassis)), _claimed))
-"""Interfaces of ports that are bound to this chassis."""
+NO_PORT = ("", 0)
+"""The datapath and tunnel key in the `Claim` of a tunnel, which belongs to no logical port."""
+
+
+def _claimed_tunnel(_: Engine, interface: str) -> Iterator[Claim]:
+    yield Claim(interface, NO_PORT)
+
+
+CLAIMED = each((some(sb.PortBinding, lambda row: bool(row.chassis or row.additional_chassis)), _claimed), (AWAITING_FLOWS, _claimed_tunnel))
+"""The interfaces that need a `Ready` fact: those of ports that are bound to this chassis, and tunnels that wait to start BFD."""
