@@ -78,6 +78,17 @@ def test_addresses_of_a_gateway_port_on_another_chassis_are_not_announced() -> N
     check(db, set())
 
 
+@pytest.mark.parametrize(("requested", "announced"), [("hv1,hv2", {(2, MAC, IP)}), ("hv2,hv1", set())], ids=["source", "target"])
+def test_only_the_main_chassis_announces_the_floating_ip_of_a_migrating_vm(
+    requested: str, announced: set[tuple[int, int, int | None]]
+) -> None:
+    db = physical()
+    nat = ('00:00:20:20:12:13 172.24.4.1 is_chassis_resident("vm")',)
+    feed(db, sb.PortBinding, PATCH, logical_port="sw-r", type="patch", datapath=SWITCH, tunnel_key=2, nat_addresses=nat)
+    machine(db, **{"requested-chassis": requested})
+    check(db, announced)
+
+
 def test_nothing_is_announced_without_a_localnet_port() -> None:
     db = physical()
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_type="system", ports=())
