@@ -123,14 +123,20 @@ def probed_backend(found: Balancer, probe: Probe) -> Probed:
     return Probed(probe.logical_port, probe.backend.address, int(probe.backend.port), found.protocol)
 
 
-@query
-def status(db: Engine, probed: Probed) -> str | None:
-    """The result of the last probe; None if there is none yet."""
+def monitor_of(db: Engine, probed: Probed) -> sb.ServiceMonitor | None:
+    """The Service_Monitor row of a health check, if it exists yet."""
     for ref in db.find(sb.ServiceMonitor, "logical_port", probed.logical_port):
         row = db.get(sb.ServiceMonitor, ref)
         if row is not None and (row.ip, row.port, row.protocol) == probed[1:]:
-            return row.status
+            return row
     return None
+
+
+@query
+def status(db: Engine, probed: Probed) -> str | None:
+    """The result of the last probe; None if there is none yet."""
+    row = monitor_of(db, probed)
+    return row.status if row else None
 
 
 def available(db: Engine, found: Balancer, vip: Vip) -> str:

@@ -104,13 +104,19 @@ def test_sole_member_of_an_ha_chassis_group_runs_no_bfd_sessions() -> None:
 def returning_gateway(*, monitors_all: bool, is_bound: bool = False) -> Host:
     """A host that becomes the preferred gateway of a router, while its ovs-vswitchd confirms no flows."""
     gateway = Host()
-    gateway.configure(Mutate(vswitch.OpenvSwitch, EVERY, [Mutation("external_ids", "insert", {"ovn-monitor-all": str(monitors_all).lower()})]))
+    gateway.configure(
+        Mutate(vswitch.OpenvSwitch, EVERY, [Mutation("external_ids", "insert", {"ovn-monitor-all": str(monitors_all).lower()})])
+    )
     gateway.run()
     ours = next(iter(gateway.sb.rows(sb.Chassis)))
-    peer = gateway.network(
-        Insert(sb.Chassis, {"name": "hv2", "encaps": (Named("e"),)}),
-        Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.2", "chassis_name": "hv2"}, uuid_name="e"),
-    ).results[0].uuid
+    peer = (
+        gateway.network(
+            Insert(sb.Chassis, {"name": "hv2", "encaps": (Named("e"),)}),
+            Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.2", "chassis_name": "hv2"}, uuid_name="e"),
+        )
+        .results[0]
+        .uuid
+    )
     gateway.run()
     gateway.configure(Update(vswitch.Interface, [Condition("type", "==", "geneve")], {"ofport": 7}))
     gateway.run()

@@ -48,6 +48,24 @@ def test_backends_that_do_not_answer_get_no_connections() -> None:
     assert states(net) == {"10.0.0.1": "offline", "10.0.0.2": "offline"}
 
 
+def test_backend_goes_offline_when_the_chassis_of_its_dead_host_is_deleted() -> None:
+    net = two_hosts()
+    net.must("node1", "ovn-nbctl lb-add lb0 10.9.9.9:80 10.0.0.2:80 -- ls-lb-add net0 lb0")
+    net.must("node1", "ovn-nbctl set load_balancer lb0 ip_port_mappings:10.0.0.2=p2:10.0.0.100")
+    check = "create Load_Balancer_Health_Check vip='\"10.9.9.9:80\"'"
+    net.must("node1", f"ovn-nbctl --id=@hc {check} -- add Load_Balancer lb0 health_check @hc")
+    net.must("node2", "ip netns exec vm2 python3 -m http.server 80 &")
+    net.world.run(6)
+    net.stop("node2", "ovn-controller")
+    assert states(net) == {"10.0.0.2": "online"}
+    net.must("node1", "ovn-sbctl chassis-del node2")
+    net.world.run(1)
+    assert states(net) == {"10.0.0.2": "offline"}
+    net.start("node2", "ovn-controller")
+    net.world.run(6)
+    assert states(net) == {"10.0.0.2": "online"}
+
+
 def test_bfd_route_is_used_only_while_its_next_hop_answers() -> None:
     """The next hops are ports of gateway routers, so that ovn-controller runs both ends of each BFD session."""
     net = two_hosts()

@@ -75,7 +75,7 @@ def _tunnel_interfaces(db: Engine, ref: str) -> Iterator[tuple[vswitch.Interface
 def _wrong(db: Engine, ref: str) -> Iterator[Session]:
     for row, chassis in _tunnel_interfaces(db, ref):
         wanted = bfd_settings(db) if SESSIONS(db, chassis) else {}
-        if row.bfd != wanted and (row.bfd or db.get(Ready, row.uuid) or not _taken_over(db, chassis)):
+        if row.bfd != wanted and (row.bfd or db.get(Ready, row.uuid) is not None or not _taken_over(db, chassis)):
             yield Session(row.uuid, tuple(wanted.items()))
 
 
@@ -100,7 +100,7 @@ def _taken_over(db: Engine, chassis: str) -> list[str]:
     ours, groups = chassis_ref(db), []
     for group in SESSIONS(db, chassis):
         order, ports = [member.chassis for member in members_of(db, group)], _ports_of(db, group)
-        if ours in order and chassis not in order[: order.index(ours)] and (ports or db.get(Conditional, CONDITIONAL)):
+        if ours in order and chassis not in order[: order.index(ours)] and (ports or db.get(Conditional, CONDITIONAL) is not None):
             if any(port.chassis == ours and is_copied(db, port.datapath) for port in ports):
                 return []
             groups.append(group)

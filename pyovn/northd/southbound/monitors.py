@@ -12,11 +12,11 @@ from pyovn.northd.backend_health import (
     check_of,
     is_probed,
     monitor_mac,
+    monitor_of,
     monitored_mac,
     probed,
     probed_backend,
     prober,
-    status,
 )
 from pyovn.northd.function_health import probe_addresses, probed_function
 from pyovn.northd.load_balancers import balancer
@@ -77,14 +77,17 @@ def function_monitor(db: Engine, ref: str) -> Iterator[Wanted]:
 
 def _where(db: Engine, probed: Probed, *ports: str) -> dict[str, Any]:
     """The Service_Monitor columns that depend on the ports' bindings: `chassis_name`, and `status`, which changes from online to offline if
-    a port is down.
+    a port is down or the probed port has lost its chassis. A port stays `up` when the Chassis row of its dead host is deleted.
     """
     columns: dict[str, Any] = {}
+    monitor = monitor_of(db, probed)
     for ref in (ref for port in ports for ref in db.find(sb.PortBinding, "logical_port", port)):
         row = db.get(sb.PortBinding, ref)
         chassis = db.get(sb.Chassis, row.chassis) if row and row.chassis else None
         if chassis is not None:
             columns.setdefault("chassis_name", chassis.name)
-        if row is not None and not row.up and status(db, probed) == ONLINE:
-            columns["status"] = "offline"
+        if row and monitor and monitor.status == ONLINE:
+            has_lost_chassis = row.logical_port == probed.logical_port and chassis is None and bool(monitor.chassis_name)
+            if has_lost_chassis or not row.up:
+                columns["status"] = "offline"
     return columns
