@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.diagnostics.why.small_network import rows_of, type_in
+from tests.diagnostics.why.small_network import in_lab, rows_of, type_in
 from tests.diagnostics.why.test_across_hosts import gate
 
 PORT = "Logical_Switch_Port"
@@ -69,7 +69,8 @@ def test_harmless_sharing_is_committed(net, commands):
     assert net.must("node1", "pyovn why vm1 vm2").startswith("yes") and net.must("node1", "ip netns exec vm1 ping -c 2 -W 1 10.0.2.2")
 
 
-def test_migrating_port_is_no_duplicate_of_itself(net):
+def test_migrating_port_is_no_duplicate_of_itself():
+    net = in_lab()
     type_in(net, "lsp-set-options vm2 requested-chassis=node2,node1")
     type_in(net, "node1# ovs-vsctl add-port br-int arriving -- set Interface arriving type=internal external_ids:iface-id=vm2")
     assert net.must("node1", "ovn-sbctl --bare --columns=additional_chassis find Port_Binding logical_port=vm2").strip()
