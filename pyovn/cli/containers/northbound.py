@@ -11,7 +11,7 @@ concurrently on different hosts.
 
 from __future__ import annotations
 
-from ipaddress import IPv4Interface, IPv4Network, IPv6Interface, IPv6Network, ip_interface
+from ipaddress import IPv4Interface, IPv4Network, IPv6Interface, IPv6Network, ip_interface, ip_network
 
 from pyovn.cli import operations as ops
 from pyovn.cli.containers import dns
@@ -227,6 +227,20 @@ def addresses_of(database: Database, port: str, *where: list[object]) -> set[str
     """The Ethernet and IP addresses of a port; none if there is no such port that meets the conditions."""
     rows = database.rows(PORTS, "addresses", named(port), *where)
     return {word for row in rows for text in elements(row["addresses"]) for word in split_words(text)}
+
+
+def blocked_addresses(database: Database, port: str, mac: str, addresses: Collection[str]) -> list[str]:
+    """The addresses from which port security does not let a port send: its Ethernet address, or else some of its IP addresses."""
+    rows = database.rows(PORTS, "port_security", named(port))
+    entries = [split_words(text.lower()) for row in rows for text in elements(row["port_security"])]
+    allowed = [[each for word in entry if (each := _interface(word))] for entry in entries if mac in entry]
+    if entries and not allowed:
+        return [mac]
+    if not entries or [] in allowed:
+        return []
+    # An address with a prefix length allows its whole subnet only if its host part is zero.
+    subnets = [each.network if each.ip == each.network.network_address else ip_network(each.ip) for entry in allowed for each in entry]
+    return sorted(address for address in addresses if not any(is_in(address, subnet) for subnet in subnets))
 
 
 def delete_port(database: Database, port: str) -> None:

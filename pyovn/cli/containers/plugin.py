@@ -89,7 +89,7 @@ class Plugin:
         with wiring.undoing(attachment):
             lease = wiring.attach(attachment, request.namespace, switch, wishes, mtu)
             routes = [route for route in routes if _add_route(container, attachment.interface, route)]
-            bridge.await_flows(self._local, attachment.device, request.timeout_s)
+            wiring.await_flows(attachment)
             peer = here.link(attachment.device)
             if peer is None:
                 raise CniError(errors.IO_FAILURE, f"the container's {attachment.interface} is gone")
@@ -144,18 +144,20 @@ class Plugin:
             if any(northbound.is_in(route.gateway, subnet) for subnet in subnets):
                 yield f"{name} lacks the route to {route.destination}"
         gateways = {str(entry["gateway"]) for entry in result["ips"] if entry.get("interface") == index and entry.get("gateway")}
-        yield from self._outages(attachment, {link.mac, *(address.partition("/")[0] for address in addresses)}, gateways)
+        yield from self._outages(attachment, link.mac, {address.partition("/")[0] for address in addresses}, gateways)
 
-    def _outages(self, attachment: Attachment, addresses: set[str], gateways: set[str]) -> Iterator[str]:
+    def _outages(self, attachment: Attachment, mac: str, addresses: set[str], gateways: set[str]) -> Iterator[str]:
         """Describe the faults outside the container. `ovn-installed` stays set when a daemon dies, so the daemons are queried directly."""
         yield from (f"{daemon} {NO_ANSWER}" for daemon in ("ovs-vswitchd", "ovn-controller") if self._host.ask(daemon, "version") is None)
         wiring = self._wiring()
         port, device = attachment.port(wiring.chassis.name), attachment.device
-        if lacking := addresses - northbound.addresses_of(self._northbound, port):
+        if lacking := {mac, *addresses} - northbound.addresses_of(self._northbound, port):
             yield f"there is no logical port {port} with {' '.join(sorted(lacking))}"
             return
         if northbound.addresses_of(self._northbound, port, ["enabled", "==", False]):
             yield f"logical port {port} is disabled"
+        if blocked := northbound.blocked_addresses(self._northbound, port, mac, addresses):
+            yield f"the port security of logical port {port} does not allow {' '.join(blocked)}"
         if not self._local.rows("Interface", "name", named(device), having({"iface-id": port, **bridge.INSTALLED})):
             yield f"ovn-controller has not installed the flows for {device}"
         switch = northbound.switch_of(self._northbound, port)
@@ -170,7 +172,9 @@ class Plugin:
         if (state := self._host.ask("ovn-controller", "connection-status")) != "connected":
             raise CniError(errors.NOT_AVAILABLE, f"ovn-controller {'has no southbound database' if state else NO_ANSWER}")
         try:
-            bridge.check_joined(bridge.read_chassis(self._local))
+            wiring = self._wiring()
+            bridge.check_joined(wiring.chassis)
+            wiring.check_registered()
             switch = northbound.find_switch(self._northbound, wishes.switch)
             is_full = northbound.is_full(self._northbound, switch)
         except CniError as error:

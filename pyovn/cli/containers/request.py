@@ -150,7 +150,10 @@ class Request:
     def northbound(self) -> tuple[str, dict[str, str]]:
         """The remotes of the northbound database, and the options for TLS."""
         tls = {option: _text(self._config, key, "") for key, option in TLS.items() if key in self._config}
-        return _text(self._config, "northbound", default_nb_db(self._env)), tls
+        remotes = _text(self._config, "northbound", default_nb_db(self._env))
+        if not any(remote.startswith(("tcp:", "ssl:", "unix:")) for remote in remotes.replace(",", " ").split()):
+            raise CniError(INVALID_CONFIG, f'"northbound" must be a remote such as tcp:IP:PORT, ssl:IP:PORT or unix:FILE, not {remotes!r}')
+        return remotes, tls
 
     @property
     def timeout_s(self) -> int:

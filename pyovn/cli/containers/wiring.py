@@ -156,8 +156,9 @@ class Wiring:
             except ConditionUnmet:
                 causes = f"ovn-controller or ovn-northd is not running, or another machine has the chassis name {self.chassis.name}"
                 raise CniError(errors.TRY_AGAIN_LATER, f"logical port {attachment.port(self.chassis.name)} is still up: {causes}") from None
-            if reason := self._registration_failure():
-                raise CniError(errors.TRY_AGAIN_LATER, reason)
+        # A host that has changed its chassis name still has its devices, whose logical ports may now be those of another machine.
+        if uuids or self._host.namespace().link(attachment.device):
+            self.check_registered()
         self.detach(attachment)
 
     def detach(self, attachment: Attachment) -> None:
@@ -176,6 +177,19 @@ class Wiring:
             return []
         name = named(attachment.port(self.chassis.name))
         return [row["_uuid"] for row in self._northbound.rows(northbound.PORTS, "_uuid", name)]
+
+    def check_registered(self) -> None:
+        """Raise `CniError` with the reason if ovn-controller cannot register this host's chassis."""
+        if reason := self._registration_failure():
+            raise CniError(errors.TRY_AGAIN_LATER, reason)
+
+    def await_flows(self, attachment: Attachment) -> None:
+        """Wait until the flows of an attachment are installed."""
+        try:
+            bridge.await_flows(self._local, attachment.device, self._timeout_s)
+        except CniError:
+            self.check_registered()
+            raise
 
     def _registration_failure(self) -> str:
         """The reason that ovn-controller gives for failing to register this host's chassis; empty if it gives none."""

@@ -186,6 +186,7 @@ MISTAKES = [
     ({}, {"routes": [{"dst": "10.0.0.0/8", "table": 5}]}, 2, "table"),
     ({}, {"routes": [{"dst": "10.0.0.0/8", "gw": "192.0.2.1"}]}, 5, ""),
     ({}, {"prevResult": {"ips": 5}}, 7, "ips"),
+    ({}, {"northbound": "127.0.0.1:6641"}, 7, '"northbound" must be a remote such as'),
     ({}, {"northbound": "tcp:127.0.0.1:1"}, 11, "tcp:127.0.0.1:1"),
 ]
 
@@ -247,6 +248,7 @@ DAMAGES = [
     ("ovs-appctl -t ovs-vswitchd exit --cleanup; sleep 1", "ovs-vswitchd does not run"),
     ("ovn-appctl -t ovn-controller exit --restart; sleep 1", "ovn-controller does not run"),
     ("ovn-nbctl lsp-set-enabled {port} disabled", "is disabled"),
+    (f"ovn-nbctl lsp-set-port-security {{port}} {MAC}", "port security"),
     ("ovn-nbctl lr-del r0", "the gateway 10.5.0.1 is no longer"),
 ]
 
@@ -258,3 +260,13 @@ def test_cni_check_names_the_broken_part_of_an_attachment(host, line, words):
     host.sh(line.format(port=port, device=device))
     answer = cni(host, "CHECK", prevResult=result)
     assert answer["code"] == 102 and words in answer["msg"]
+
+
+def test_cni_check_accepts_any_port_security_that_allows_the_addresses(host):
+    result = cni(host, "ADD")
+    port, mac = remains(host)[0], result["interfaces"][1]["mac"]
+    blocked = {"": "", mac.upper(): "", f"'{mac} 10.5.0.0/24' '{mac} fd05::/64' {MAC}": "", f"'{mac} 10.5.0.9/24 fd05::/64'": "10.5.0.2"}
+    for entries, address in blocked.items():
+        host.sh(f"ovn-nbctl --wait=hv lsp-set-port-security {port} {entries}")
+        assert cni(host, "CHECK", prevResult=result).get("msg", "").rpartition(" ")[2] == address
+        assert reaches(host, "a", "10.5.0.1") == (not address)

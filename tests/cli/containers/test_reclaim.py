@@ -159,3 +159,17 @@ def test_add_reclaims_names_whose_ports_have_new_uuids_after_a_restore(host):
     vanish(host, "a")
     cni(host, "ADD", "b")
     assert host.sh("ovn-nbctl list DNS") == ""
+
+
+def test_host_that_changes_to_a_name_in_use_says_so_and_leaves_the_gateway_of_the_other_host():
+    original, second = network(2)
+    cni(original, "ADD", "a", hostGateway=True)
+    cni(second, "ADD", "a", hostGateway=True, **remote(second))
+    name = original.sh("ovs-vsctl get open . external_ids:system-id").strip()
+    second.sh(f"ovs-vsctl set open . external_ids:system-id={name}; sleep 20")
+    list_ports = "ovn-nbctl --bare --columns=_uuid list Logical_Switch_Port"
+    before = original.sh(list_ports)
+    for command, fields, code in (("STATUS", {}, 50), ("ADD", {}, 11), ("ADD", {"hostGateway": True}, 11)):
+        answer = cni(second, command, "b", timeout=2, **fields, **remote(second))
+        assert answer.get("code") == code and "another machine uses the chassis name" in answer["msg"], (command, fields)
+    assert original.sh(list_ports) == before
