@@ -161,7 +161,23 @@ def central_daemons(node: Node) -> Iterator[Finding]:
         evidence = f"NB_Global.sb_cfg is {counter('sb_cfg')}, and nb_cfg is {wanted}"
         yield Finding("ovn-northd has not compiled the latest changes", evidence, "ovn-ctl restart_northd")
     if node.expects_northd:
+        yield from _northd_connections(node)
         yield from _refused_rows(node, "ovn-northd")
+
+
+def _northd_connections(node: Node) -> Iterator[Finding]:
+    def is_disconnected(short: str) -> bool:
+        with suppress(CannotCheck):
+            return node.system.ask("ovn-northd", f"{short}-connection-status").strip() == "not connected"
+        return False
+
+    for short, name in (("nb", "northbound"), ("sb", "southbound")):
+        if is_disconnected(short):
+            node.system.sleep(SETTLING_S)
+            if is_disconnected(short):
+                evidence = f"its {short}-connection-status is `not connected`, and its log has the reason"
+                fix = f"ovn-ctl restart_northd --ovn-northd-{short}-db=REMOTES  # with its other options; for a cluster, list all members"
+                yield Finding(f"ovn-northd is not connected to the {name} database", evidence, fix)
 
 
 def local_northd(node: Node) -> Finding | None:
@@ -174,18 +190,30 @@ def local_northd(node: Node) -> Finding | None:
     return Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume") if "paused" in status else None
 
 
-def certificate_ends(node: Node) -> Iterator[tuple[str, str, int]]:
-    """The certificate files of the local daemons and of their CA, each with its expiry date as text and as a Unix time."""
+def certificate_files(node: Node) -> list[str]:
+    """The certificate files of the local daemons and of their CA."""
     users = [("ovn-controller", SWITCH)] * node.is_host + [("ovnnb_db", NORTHBOUND), ("ovnsb_db", SOUTHBOUND)] * node.has_northbound_server
     files = (path for daemon, database in users for option, path in node.tls_files(daemon, database).items() if option != "private-key")
-    for path in sorted(set(files) - {"none"}):
-        end = node.system.run("openssl", "x509", "-noout", "-enddate", "-in", path).strip().partition("=")[2]
-        yield path, end, calendar.timegm(datetime.strptime(end, "%b %d %H:%M:%S %Y GMT").timetuple())
+    return sorted(set(files) - {"none"})
+
+
+def certificate_end(node: Node, path: str) -> tuple[str, int]:
+    """A certificate's expiry date, as text and as a Unix time."""
+    end = node.system.run("openssl", "x509", "-noout", "-enddate", "-in", path).strip().partition("=")[2]
+    return end, calendar.timegm(datetime.strptime(end, "%b %d %H:%M:%S %Y GMT").timetuple())
 
 
 def certificates(node: Node) -> Iterator[Finding]:
-    """Check that no certificate expires soon."""
-    for path, end, end_s in certificate_ends(node):
+    """Check that each certificate file has a certificate that does not expire soon."""
+    for path in certificate_files(node):
+        try:
+            end, end_s = certificate_end(node, path)
+        except CannotCheck:
+            if _failure(partial(node.system.read, path)) or "CERTIFICATE-----" in node.system.read(path).partition("-----END")[2]:
+                raise
+            fix = command("cp", "BACKUP", path) + "  # an invited host can instead join again, after `ovn-ctl invite --replace`"
+            yield Finding(f"{path} contains no certificate", "the file is empty, truncated or not in PEM format", fix)
+            continue
         days = (end_s - node.system.now()) / DAY_S
         if days * DAY_S < EXPIRY_WARNING_S:
             problem = f"the certificate {path} " + (f"expires in {int(days)} days" if days > 0 else "has expired")

@@ -55,7 +55,7 @@ def bindings(node: Node) -> Iterator[Finding]:
         if only(interface["error"]):
             continue
         if row is None:
-            yield _unknown_port(node, port, interface["name"])
+            yield _unknown_port(node, port, interface)
         elif not row["type"] and (finding := _unbound(node, row, interface)):
             yield finding
     yield from _unnamed_devices(node)
@@ -78,11 +78,18 @@ def _unbound_ports(node: Node) -> list[Row]:
     return [row for row in node.bindings("chassis", [["set", []]]) if not row["type"]]
 
 
-def _unknown_port(node: Node, port: str, device: str) -> Finding:
-    unbound = [row["logical_port"] for row in _unbound_ports(node)]
-    meant = [*nearest(port, unbound, 0.6), "PORT"][0]
+def _unknown_port(node: Node, port: str, interface: Row) -> Finding:
+    device = interface["name"]
+    container, network = (interface["external_ids"].get(key) for key in ("cni-container", "cni-network"))
+    if container and network:
+        fix = command("podman", "restart", container) + "  # or restart it with its own runtime; the CNI plugin then creates a port"
+    elif container:
+        fix = command("ip", "link", "del", device) + "  # this is a host gateway; the CNI plugin creates it again for the next container"
+    else:
+        unbound = [row["logical_port"] for row in _unbound_ports(node)]
+        fix = _set_id(device, "iface-id", [*nearest(port, unbound, 0.6), "PORT"][0])
     evidence = "no such port is in the southbound database; if it is in the northbound database, check ovn-northd"
-    return Finding(f"the iface-id {port} of {device} names no logical port", evidence, _set_id(device, "iface-id", meant))
+    return Finding(f"the iface-id {port} of {device} names no logical port", evidence, fix)
 
 
 def _unbound(node: Node, row: Row, interface: Row) -> Finding | None:

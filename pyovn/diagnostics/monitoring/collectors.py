@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, LEFT_OUT
-from pyovn.diagnostics.doctor.daemons import certificate_ends
+from pyovn.diagnostics.doctor.daemons import certificate_end, certificate_files
 from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
 from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.doctor.system import CannotCheck
@@ -70,7 +70,7 @@ def databases(node: Node) -> Iterator[Metric]:
 
 def certificates(node: Node) -> Iterator[Metric]:
     """The expiry time of each certificate."""
-    samples = [({"file": path}, end_s) for path, _, end_s in certificate_ends(node)]
+    samples = [({"file": path}, certificate_end(node, path)[1]) for path in certificate_files(node)]
     yield Metric("ovn_certificate_expiry_timestamp_seconds", "gauge", "When the certificate expires.", samples)
 
 

@@ -7,11 +7,13 @@ import sys
 from collections.abc import Sequence
 from functools import partial
 from importlib.resources import files
+from ipaddress import ip_address
 
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.metrics import LOOPBACK, NAME, OF_THE_NODE, OPTIONS, PORT, USAGE
 from pyovn.cli.options import Options, parse_options
 from pyovn.core.management import Later
+from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
 from pyovn.core.remote import RemoteError, format_address
 from pyovn.core.tls_settings import TlsSettings
@@ -72,8 +74,12 @@ def _serve(options: Options) -> None:
     network = Network(loop, "", Tls(TlsSettings()))
     service = Service(network, Exporter(partial(_collect_in_fork, loop, options), options.all("name")))
     address, port = options.last("listen", LOOPBACK), options.last("port", PORT)
-    if address.count(":") == 1 or "]:" in address:
-        raise OptionError(f"--listen={address}: give only an IP address here, and the port with --port")
+    try:
+        ip_address(address or LOOPBACK)
+    except ValueError:
+        raise OptionError(f"--listen={address}: give only an IP address here, and the port with --port") from None
+    if whole_number(port, -1) not in range(65536):
+        raise OptionError("--port must be a number from 0 to 65535")
     try:
         listener = listen_on(network, f"ptcp:{port}:{f'[{address}]' if ':' in address else address}", service.accept)
     except RemoteError as error:

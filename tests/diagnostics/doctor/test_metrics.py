@@ -136,3 +136,16 @@ def test_controller_ready_metric_follows_the_chassis_status_reply(system, reply,
     metrics = values(system)
     assert metrics.get("ovn_controller_ready") == value
     assert metrics["ovn_controller_connected"] == metrics['ovn_collector_success{collector="controller"}'] == 1
+
+
+@pytest.mark.parametrize(
+    ("option", "reason"),
+    [
+        ("--port=many", "--port must be a number from 0 to 65535"),
+        ("--port=70000", "--port must be a number from 0 to 65535"),
+        ("--listen=host1", "--listen=host1: give only an IP address here, and the port with --port"),
+    ],
+)
+def test_invalid_address_or_port_gets_an_error_that_names_the_option(option, reason, capsys):
+    assert main([option]) == 1
+    assert capsys.readouterr().err == f"pyovn metrics: {reason}\n"

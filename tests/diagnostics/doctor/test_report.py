@@ -7,7 +7,7 @@ import pytest
 
 from pyovn.cli import doctor
 from pyovn.cli.why.servers import fetch_through
-from pyovn.diagnostics.doctor.daemons import SETTLING_S, certificates, local_northd
+from pyovn.diagnostics.doctor.daemons import SETTLING_S, central_daemons, certificates, local_northd
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, NoAnswer
 from tests.diagnostics.why.small_network import in_lab
@@ -47,6 +47,9 @@ class LabSystem:
         if done.status:
             raise CannotCheck(f"{daemon} is not running")
         return done.out
+
+    def read(self, path):
+        return self.run("text of", path)
 
     def close(self):
         pass
@@ -166,6 +169,33 @@ def test_doctor_reports_exactly_the_injected_fault_and_its_suggested_fix_works(s
     lab.wait(1)
     assert [(problem in fault["problem"], fault["fix"]) for fault in found] == [(True, fix)], found
     assert run(system)[0] == 0
+
+
+@pytest.mark.parametrize(("text", "is_fault"), [("", True), ("-----BEGIN CERTIFICATE-----\nMII", True), (CannotCheck("denied"), False)])
+def test_empty_or_truncated_certificate_file_is_a_fault(system, text, is_fault):
+    system.arguments = ["ovn-controller", "--certificate=/host.pem"]
+    system.replies |= {"openssl x509 -noout -enddate -in /host.pem": CannotCheck("openssl: it failed"), "text of /host.pem": text}
+    status, printed = run(system)
+    assert (status, "fault: /host.pem contains no certificate" in printed) == (1 if is_fault else 2, is_fault)
+    assert ("not checked: certificates: openssl: it failed" in printed) != is_fault
+
+
+@pytest.mark.parametrize(("later", "count"), [("connected\n", 0), ("not connected\n", 1)])
+def test_northd_that_stays_disconnected_is_a_fault(system, later, count):
+    system.replies |= {"status": "Status: standby\n", "nb-connection-status": "connected\n"}
+    system.replies["sb-connection-status"] = ["not connected\n", later]
+    system.files = ["/var/run/ovn/ovnnb_db.sock"]
+    found = [finding.problem for finding in central_daemons(Node(system, {}, {"sb": "tcp:192.168.0.1:6642"}))]
+    assert found == ["ovn-northd is not connected to the southbound database"] * count
+
+
+def test_fix_for_a_container_without_a_logical_port_is_to_restart_it(system, lab):
+    ids = "external_ids:iface-id=gone external_ids:cni-container=9195c9cb903b external_ids:cni-network=net0"
+    lab.must("node2", f"ovs-vsctl add-port br-int cni0 -- set interface cni0 type=internal {ids}")
+    try:
+        assert "fix:      podman restart 9195c9cb903b  # " in run(system)[1]
+    finally:
+        lab.must("node2", "ovs-vsctl del-port cni0")
 
 
 def test_fix_is_restart_for_a_hung_northd_and_start_for_a_dead_one(system):
