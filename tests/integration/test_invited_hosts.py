@@ -89,3 +89,14 @@ def test_host_invited_by_one_cluster_member_can_use_all_members(cluster):
         eventually(lambda write=write: "permission error" in run(cluster, FIRST, write))
     run(cluster, "central2", "ovn-ctl stop_ovsdb")
     run(cluster, "central3", f"{nbctl} ls-add net0 -- lsp-add net0 vm1; {nbctl} wait-until Logical_Switch_Port vm1 up=true")
+
+
+def test_invitation_for_a_cluster_warns_if_only_one_member_can_use_the_listener(cluster):
+    invite = f"ovn-ctl invite compute1 --db-sb-port=6652 --invite-remote={remotes('ssl', 6652)} 2>&1"
+    warning = "does not listen for hosts at ssl:192.0.2.1:6652, ssl:192.0.2.3:6652."
+    assert warning in run(cluster, "central2", f"{invite} --db-sb-addr=192.0.2.2")
+    sbctl = "ovn-sbctl --no-leader-only"
+    listener = run(cluster, "central2", f"{sbctl} --bare --columns=_uuid find Connection role=ovn-controller").strip()
+    run(cluster, "central2", f"""{sbctl} set Connection {listener} 'target="pssl:6652"'; ip route del default""")
+    printed = run(cluster, "central2", invite)
+    assert "does not listen" not in printed and "port 6649 of 192.0.2.2" in printed

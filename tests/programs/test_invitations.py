@@ -210,6 +210,21 @@ def test_invitation_for_another_port_or_address_adds_a_listener(central, tmp_pat
         assert "choose another" in central.refusal("invite", "host4", "--db-sb-addr=127.0.0.1", f"--db-sb-port={other.getsockname()[1]}")
 
 
+def test_invitation_that_cannot_use_its_port_changes_nothing(tmp_path):
+    with running_central(tmp_path) as central, socket.create_server(("127.0.0.1", 0)) as other:
+        for port, reason in ((other.getsockname()[1], "already in use"), (central.ports[0], "must differ")):
+            assert reason in central.refusal("invite", "host1", *central.options, f"--invite-port={port}")
+            assert central.sbctl("get-connection") == central.sbctl("get-ssl") == ""
+            assert not list(tmp_path.rglob("*.pem"))
+
+
+def test_invitation_warns_of_a_remote_on_this_node_at_which_the_database_does_not_listen(central):
+    right, wrong, relay = f"ssl:127.0.0.1:{central.ports[0]}", "ssl:127.0.0.1:1", "ssl:127.0.0.2:1"
+    done = central.ctl("invite", "host1", *central.options, f"--invite-remote={right},{wrong},{relay}")
+    (warning,) = (line for line in done.stderr.splitlines() if line.startswith("Warning"))
+    assert f"does not listen for hosts at {wrong}." in warning and right.replace("ssl:127.0.0.1", "pssl") in warning
+
+
 def test_invited_host_connects_to_a_replaced_central_node_that_follows_the_guide(central, tmp_path):
     membership = redeem(central.invite("host1"), tmp_path)
     central.must("stop_ovsdb")

@@ -95,12 +95,22 @@ def _end_server(file: Path) -> None:
                 service.has_ended(pid, service.KILL_S)
 
 
+def _file_of(invitations: Invitations, end: tuple[str, int]) -> Path:
+    return invitations.folder / f"server-{end[0]}-{end[1]}"
+
+
+def check_available(invitations: Invitations, end: tuple[str, int]) -> None:
+    """Raise `ServiceError` unless an invitation server listens at the address and port `end`, or can do so."""
+    if not _is_served(_file_of(invitations, end)):
+        listen(*end).close()
+
+
 def start(invitations: Invitations, end: tuple[str, int], record: Record, logs: str, *, is_resumed: bool = False) -> None:
     """Start an invitation server at the address and port `end`, unless one of this release already runs there. The caller must hold the
     CAs' lock.
     """
     invitations.folder.mkdir(mode=0o700, exist_ok=True)
-    file = invitations.folder / f"server-{end[0]}-{end[1]}"
+    file = _file_of(invitations, end)
     if _is_served(file):
         if file.stat().st_size:
             return

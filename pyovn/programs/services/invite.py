@@ -12,6 +12,7 @@ from ipaddress import ip_address
 
 from pyovn.cli.services.settings import Folders, Settings
 from pyovn.core.tls_settings import format_time
+from pyovn.packet.address_list import parse_ip
 from pyovn.programs.services import invitation_server
 from pyovn.programs.services.authorities import CENTRAL, HOSTS, Authorities
 from pyovn.programs.services.commands import ServiceError, say, warn
@@ -20,7 +21,7 @@ from pyovn.programs.services.invitation_server import Record
 from pyovn.programs.services.open_invitations import Invitation, Invitations
 from pyovn.programs.services.plain_text import ovn_listener_warnings, switch_listener_warnings
 from pyovn.programs.services.southbound import ROLE, Southbound, bound_address, bracketed, number_of
-from pyovn.programs.services.tunnel_endpoint import ANY_OTHER_HOSTS, check_options, source_address
+from pyovn.programs.services.tunnel_endpoint import ANY_OTHER_HOSTS, check_options, hosts_in, is_own, source_address
 from pyovn.runtime import pki
 from pyovn.runtime.certificates import read_certificate
 from pyovn.runtime.io.folders import make_folders
@@ -48,9 +49,12 @@ def invite(settings: Settings, folders: Folders) -> None:
     with authorities.locked():
         names = _names(host, hostnames, authorities, may_replace=settings.is_on("replace"))
         listeners = southbound.tls_listeners(ROLE)
-        address = given or address_for_hosts(listeners)
+        address = given or address_for_hosts(listeners, settings["invite-remote"])
         listening_port = southbound.listening_port(listeners, address)
         sb_port = listening_port or southbound.free_port(address)
+        if port == sb_port:
+            raise ServiceError(f"the ports of the database (--db-sb-port) and of invitations (--invite-port) must differ; both are {port}")
+        invitation_server.check_available(invitations, (address, port))
         replaces_ca = authorities.ca_cert(CENTRAL).exists() and not authorities.ca_cert(HOSTS).exists()
         key, certificate = southbound.enable_tls(authorities)
         if read_certificate(certificate).ends < time.time():
@@ -63,6 +67,12 @@ def invite(settings: Settings, folders: Folders) -> None:
         fingerprint = fingerprint_of(ssl.PEM_cert_to_DER_cert(pki.openssl("x509", "-in", certificate)))
     for target in southbound.tls_listeners(""):
         warn(f"Warning: {target} has no RBAC role, so a host that connects there can write every row.")
+    if unserved := southbound.unserved(remote, address):
+        warn(
+            f"Warning: the southbound database does not listen for hosts at {', '.join(unserved)}. Unless relays or proxies do, "
+            f"{host} cannot connect there. The database listens at {', '.join(southbound.tls_listeners(ROLE))}; "
+            'see "Invitations for a cluster" in the guide to TLS.'
+        )
     for line in (*ovn_listener_warnings(settings), *switch_listener_warnings(settings)):
         warn(line)
     if replaces_ca:
@@ -97,15 +107,17 @@ def given_address(settings: Settings) -> str:
     return "" if given.is_unspecified else str(given)
 
 
-def address_for_hosts(listeners: list[str]) -> str:
+def address_for_hosts(listeners: list[str], remotes: str = "") -> str:
     """The address at which hosts reach the central node: the address that the first TLS listener is bound to, or else the source
-    address of the default route.
+    address of the default route, or else this node's address in `remotes`.
     """
     if listeners and not ip_address(bound := bound_address(listeners[0])).is_unspecified:
         return bound
     try:
         return source_address(ANY_OTHER_HOSTS[0])
     except ServiceError:
+        if own := [host for host in hosts_in(remotes, "ssl") if parse_ip(host) is not None and is_own(host)]:
+            return own[0]
         raise ServiceError("give the address at which hosts reach this node with --db-sb-addr=IP") from None
 
 

@@ -6,6 +6,7 @@ import json
 import os
 import socket
 import time
+from contextlib import suppress
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
@@ -14,6 +15,7 @@ from pyovn.cli.services import ovn
 from pyovn.cli.services.settings import Settings
 from pyovn.core.management import REVOCATION_FILE
 from pyovn.core.number import whole_number
+from pyovn.core.remote import RemoteError, parse_remote
 from pyovn.programs.services import commands, invitation_server, service
 from pyovn.programs.services.authorities import CENTRAL, HOSTS, Authorities
 from pyovn.programs.services.commands import ServiceError
@@ -43,6 +45,13 @@ def bound_address(target: str) -> str:
         return str(ip_address(target.split(":", 2)[2].strip("[]")))
     except (IndexError, ValueError):
         return "0.0.0.0"
+
+
+def _ports_at(address: str, listeners: list[str]) -> list[int]:
+    """The ports on which `listeners` accept connections to `address`."""
+    accepting = (address, "::") if ":" in address else (address, "::", "0.0.0.0")
+    ports = (whole_number(target.split(":")[1]) for target in listeners if bound_address(target) in accepting)
+    return [port for port in ports if port > 0]
 
 
 class Database:
@@ -81,9 +90,25 @@ class Southbound(Database):
         does.
         """
         wanted = number_of(self.settings, "db-sb-port", 65535) if "db-sb-port" in self.settings.given else 0
-        accepting = (address, "::") if ":" in address else (address, "::", "0.0.0.0")
-        ports = (whole_number(target.split(":")[1]) for target in listeners if bound_address(target) in accepting)
-        return next((port for port in ports if port > 0 and wanted in (0, port)), 0)
+        return next((port for port in _ports_at(address, listeners) if wanted in (0, port)), 0)
+
+    def unserved(self, remotes: str, address: str) -> list[str]:
+        """The TLS remotes among `remotes` that should lead to this database, but that none of its listeners accepts. A cluster's members
+        share the listeners, so there any remote should. Otherwise only one with this node's `address` should; others may be relays.
+        """
+        listeners, unserved = [*self.tls_listeners(ROLE), *self.tls_listeners("")], []
+        for text in remotes.replace(",", " ").split():
+            with suppress(RemoteError):
+                remote = parse_remote(text)
+                is_served = remote.scheme != "ssl" or remote.port in _ports_at(remote.host, listeners)
+                if not is_served and (remote.host == address or self._is_clustered()):
+                    unserved.append(text)
+        return unserved
+
+    def _is_clustered(self) -> bool:
+        query = ["_Server", {"op": "select", "table": "Database", "where": [["model", "==", "clustered"]], "columns": ["name"]}]
+        words = f"--timeout={TIMEOUT_S:.0f}", "query", f"unix:{self.settings['db-sb-sock']}", json.dumps(query)
+        return {"name": self.schema} in json.loads(commands.run("ovsdb-client", *words))[0]["rows"]
 
     def free_port(self, address: str) -> int:
         """A port on which the server can listen for hosts."""

@@ -31,11 +31,12 @@ def check_options(remotes: str, addresses: str, types: str) -> None:
 def check_own(addresses: str) -> None:
     """Refuse tunnel endpoints that are not addresses of this host, because it could not send from them."""
     for address in _listed(addresses):
-        if not _is_own(address):
+        if not is_own(address):
             raise ServiceError(f"this host is unusable: the tunnel endpoint {address} is not one of its addresses")
 
 
-def _is_own(address: str) -> bool:
+def is_own(address: str) -> bool:
+    """Whether an IP address is one of this host's."""
     if is_loopback(address):
         return True
     try:
@@ -81,7 +82,7 @@ def choose_endpoint(remotes: str, stored_remotes: str = "", stored_endpoint: str
     southbound database. If the database is on this machine, it is the source address of the default route or, without one, the loopback
     address.
     """
-    if stored_endpoint not in ("", LOOPBACK) and (remotes == stored_remotes or all(map(_is_own, _listed(stored_endpoint)))):
+    if stored_endpoint not in ("", LOOPBACK) and (remotes == stored_remotes or all(map(is_own, _listed(stored_endpoint)))):
         return stored_endpoint
     for host in hosts_in(remotes, "tcp", "ssl"):
         if not is_loopback(address := source_address(host)):
