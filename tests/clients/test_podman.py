@@ -46,6 +46,8 @@ def set_up(machine):
 
 
 def set_up_podman(machine):
+    # Without a name server, podman gives containers public ones.
+    machine.sh("[ -s /etc/resolv.conf ] || echo nameserver 198.51.100.1 >/etc/resolv.conf")
     machine.sh(f"{WITHIN_A_CONTAINER}{BUSYBOX}")
     follow(machine, "Select podman's CNI back end")
     machine.sh("tar -C rootfs -c . | podman import --change ENV=PATH=/bin - busybox")
