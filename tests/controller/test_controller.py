@@ -523,10 +523,12 @@ def test_backup_gateway_fails_over_and_back() -> None:
         ),
     )
     host.run()
+    other = next(iter(host.ovs.find(vswitch.Port, "name", "ovn-hv3-0")))
+    host.configure(Update(vswitch.Interface, by_uuid(other.interfaces[0]), {"ofport": 8}))
+    host.run()
     tunnels = [row for row in host.ovs.rows(vswitch.Interface).values() if row.type == "geneve"]
     assert [row.bfd for row in tunnels] == [{"check_tnl_key": "true", "enable": "true"}] * 2
-    other = next(iter(host.ovs.find(vswitch.Port, "name", "ovn-hv3-0")))
-    host.configure(Update(vswitch.Interface, by_uuid(other.interfaces[0]), {"ofport": 8, "bfd_status": {"state": "up"}}))
+    host.configure(Update(vswitch.Interface, by_uuid(other.interfaces[0]), {"bfd_status": {"state": "up"}}))
     bfd(host, "up")
     host.run(3)
     assert gateway(host).chassis is None
