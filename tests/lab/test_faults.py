@@ -149,7 +149,7 @@ def test_stopped_host_refuses_commands_and_works_again_after_a_start(ends: Ends)
     net.world.run(10)
     assert net.sh("node2", "ovs-vsctl show").status == 0
     assert server.ping("10.0.1.1").received == 1
-    with pytest.raises(ValueError, match="httpd: not a daemon of node2; there are ovs-vswitchd"):
+    with pytest.raises(ValueError, match="httpd: not a daemon of node2; its daemons are ovs-vswitchd"):
         net.nodes["node2"].stop("httpd")
 
 
