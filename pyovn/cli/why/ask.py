@@ -28,6 +28,7 @@ For groups, or for several kinds of traffic, print a table of the traffic that p
 SRC and DST
   vm1, 10.0.0.2       a logical switch port, the name of its VM, or an address
   vm1@10.0.0.9        a port with an address of your choice
+  address:10.0.0.2    a VIP or NAT address, even if a VM has it too
   internet            a public address behind a physical network
   web, switch:web     all VMs of a switch
   web, @web           all VMs of a port group

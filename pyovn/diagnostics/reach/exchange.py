@@ -11,20 +11,36 @@ from pyovn.core.value import Value
 from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, tracking
 from pyovn.diagnostics.reach.addresses import PRIVATE, UNKNOWN_MAC, PortAddress, macs_in
 from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
-from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL
+from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
 from pyovn.diagnostics.reach.packets import PacketSet, entering
+from pyovn.diagnostics.reach.parties import Party, PartyMember
 from pyovn.diagnostics.reach.physical import has_disabled_gateway, physical_routers, vm_addresses
-from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, TARGET, Box, Divided, divide, lowest, members, spread, subtract, tidy
+from pyovn.diagnostics.reach.space import (
+    PORT,
+    PROTOCOL,
+    SENDER,
+    SOURCE_PORT,
+    TARGET,
+    Box,
+    Divided,
+    divide,
+    lowest,
+    members,
+    spread,
+    subtract,
+    tidy,
+)
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at, within
 from pyovn.diagnostics.reach.walk import MULTICAST_BIT, SetWalk, Step, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP, UDP
 
 EFFECTS = (assignments, lookups, neighbors, output, tracking)
 """Importing these modules registers the implementations of the actions."""
 TTL = 64
+_BROADCAST, _DHCP_SERVER, _DHCP_CLIENT = 0xFFFFFFFF, 67, 68
 _VARYING = {slot.NW_PROTO: BitSource(PROTOCOL, 8), slot.TP_SRC: BitSource(SOURCE_PORT, 16), slot.TP_DST: BitSource(PORT, 16)}
 _SYN, _SYN_ACK = (bits_of(Tabulated(PROTOCOL, 12, dict.fromkeys(range(256), 0) | {TCP: flags})) for flags in (0x02, 0x12))
 
@@ -125,6 +141,22 @@ def routed_in(context: WalkContext, left: PacketSet, localnet: LogicalPort) -> S
     return _forward(context, packets, packets.destination, partial(_at_target, context, packets))
 
 
+def unanswered_dhcp(network: ReadNetwork, clients: Sequence[PartyMember]) -> list[PartyMember]:
+    """The VMs whose DHCP discovery gets no reply from OVN. All must be on the same switch, and have the address 0.0.0.0."""
+    sender = Party(network, SENDER, dict(enumerate(clients, 1)))
+    everybody = Party(network, TARGET, {0: PartyMember(None, PortAddress(_BROADCAST, False, -1))})
+    assert clients[0].port is not None
+    boxes = [(sender.everybody, everybody.everybody, 1 << UDP, 1 << _DHCP_CLIENT, 1 << _DHCP_SERVER)]
+    packets = entering(network.datapath(clients[0].port.datapath), sender.port, sender.host, boxes)
+    fields = packets.fields
+    fields[slot.ETH_DST], fields[slot.NW_DST], fields[slot.NW_PROTO] = (1 << 48) - 1, _BROADCAST, UDP
+    fields[slot.TP_SRC], fields[slot.TP_DST] = _DHCP_CLIENT, _DHCP_SERVER
+    walk = SetWalk(WalkContext(network, sender, everybody), [_with_headers(packets, sender.mac, 0, ipv6=False)])
+    offers = (last for last in walk.delivered if last.fields[slot.TP_DST] == _DHCP_CLIENT)
+    answered = spread([box for last in offers for box in equal(last.fields[OUTPORT], sender.port, last.boxes)[0]], SENDER)
+    return [client for element, client in sender.members.items() if not answered >> element & 1]
+
+
 def understood(request: PacketSet, reply: PacketSet) -> Divided:
     """Divide packets by whether they are replies from the address and port to which the request was sent."""
     return same_ends(turned(ends_of(request.fields)), ends_of(reply.fields), reply.boxes)
@@ -164,6 +196,10 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
     elif port and port.kind in PHYSICAL:
         # Exclude packets for a VM's address: a load balancer or NAT rule chose the VM, but a route or policy has sent them outside.
         anywhere = within(last.destination, vm_addresses(context.network, last.ipv6), anywhere)[1]
+    elif port and port.kind in MACHINES and last.destination != sent.destination:
+        # Exclude packets for another VM's address, which arrive here if this port has the VIP and has answered the ARP request for it.
+        own, others = output.owned(context, port, last.copy(anywhere))
+        anywhere = own + (within(last.destination, vm_addresses(context.network, last.ipv6), others)[1] if others else [])
     return equal(outport, target.port, boxes)[0] + anywhere
 
 

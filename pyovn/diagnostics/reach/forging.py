@@ -51,6 +51,8 @@ class Spoofer(NamedTuple):
     macs: RangeSet
     destinations: RangeSet
     """The possible destination IP addresses."""
+    source_macs: RangeSet = headers.UNICAST
+    """The source MAC addresses to try, unless `sources` is None."""
 
 
 class Watch(NamedTuple):
@@ -260,7 +262,7 @@ class Attack:
                 ETH_DST: spoofer.macs - self._bystanders(datapath),
                 IP_DST: spoofer.destinations,
             }
-            sources = {} if spoofer.sources is None else {IP_SRC: spoofer.sources, ETH_SRC: headers.UNICAST}
+            sources = {} if spoofer.sources is None else {IP_SRC: spoofer.sources, ETH_SRC: spoofer.source_macs}
             sent = PacketSet(self.network.datapath(datapath), self.fields_of(spoofer), headers.restricted(packets, allowed | sources))
             if is_outward and spoofer.member.port and self.network.host_of(spoofer.member.port) == ANY_HOST:
                 sent.fields[HOST] = ANY_HOST

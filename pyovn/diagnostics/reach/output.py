@@ -13,7 +13,7 @@ from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, PAIRED
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.physical import by_localnet, distribute, host_pairs, loses_inport
 from pyovn.diagnostics.reach.space import Box, Divided, subtract, tidy
-from pyovn.diagnostics.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, same_host, within, write
+from pyovn.diagnostics.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, same_host, within, write
 from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, effect
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.actions import balance, flow
@@ -210,7 +210,22 @@ def _leave(walk: SetWalk, packets: PacketSet) -> None:
     elif port is None or (peer := network.peer(port)) is None:
         walk.lost.append(packets)
     else:
-        _enter(walk, packets, peer)
+        for each in _placed(walk, packets, peer):
+            _enter(walk, each, peer)
+
+
+def _placed(walk: SetWalk, packets: PacketSet, peer: LogicalPort) -> list[PacketSet]:
+    """The packets that go to a router port, with those from unbound ports moved to its gateway chassis if the switch has no localnet
+    port. No other host could route them, and ovn-kubernetes puts all pods of such a switch there.
+    """
+    network, name = walk.network, PortOptions.chassis_redirect_port(peer.options)
+    unbound, others = having(packets.fields[HOST], NO_HOST, -1, packets.boxes) if name else ([], packets.boxes)
+    gateway = network.port(name) if unbound and not network.localnets(packets.datapath.uuid) else None
+    if gateway is None:
+        return [packets]
+    moved = packets.copy(unbound)
+    moved.fields[HOST] = network.host_of(gateway)
+    return [moved, packets.copy(others)] if others else [moved]
 
 
 def _to_physical(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:

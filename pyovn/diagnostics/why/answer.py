@@ -16,7 +16,7 @@ from pyovn.diagnostics.why.causes.ordered import causes
 from pyovn.diagnostics.why.causes.owners import owner_of
 from pyovn.diagnostics.why.depends import depends
 from pyovn.diagnostics.why.endpoints import INTERNET, End, check_sender, find_end, member_of, plain_address, unknown_name
-from pyovn.diagnostics.why.entry import aliases, entry_of, is_inside_address, seen_from_outside
+from pyovn.diagnostics.why.entry import aliases, as_target, entry_of, is_inside_address, seen_from_outside
 from pyovn.diagnostics.why.notes import doubts, notes
 from pyovn.diagnostics.why.packet_trace import packet_traces
 from pyovn.diagnostics.why.path import hops
@@ -40,7 +40,7 @@ def answer(northbound: Fetch, southbound: Fetch, source: str, destination: str, 
         raise unknown_name(network, destination if start else source)
     if not is_one_kind(asked):
         raise Unclear(f"{traffic}: a port is required, for example tcp/443")
-    return decide(Question(network, start, goal, kind_of(asked[0]), on_hosts))
+    return decide(Question(network, start, as_target(network, destination, goal, start), kind_of(asked[0]), on_hosts))
 
 
 def traffic_of(words: Sequence[str]) -> tuple[Box, ...]:

@@ -16,6 +16,7 @@ from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import defaults_of, table_schema
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb
+from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 
 PORT, ROUTER_PORT, ROUTE, POLICY = "Logical_Switch_Port", "Logical_Router_Port", "Logical_Router_Static_Route", "Logical_Router_Policy"
@@ -156,6 +157,8 @@ def _keeps_vms_connected(after: Store, network: ReadNetwork, change: Change, key
         return is_equivalent(change.old, change.new)
     if not isinstance(change.new, nb.LogicalSwitchPort):
         return False
+    if key == "options:requested-chassis":
+        return _stays_on_host(network, change.new)
     if key not in ("dhcpv4_options", "dhcpv6_options"):
         return key.removeprefix("options:") in NOT_CUTTING_OFF.split()
     rows: Mapping[Any, Any] = after.rows(nb.DHCPOptions)
@@ -163,6 +166,13 @@ def _keeps_vms_connected(after: Store, network: ReadNetwork, change: Change, key
     if new is not None and old is None:
         return fits_switch(network, change.new.name, new)
     return new is not None and old in rows and is_equivalent(rows[old], new)
+
+
+def _stays_on_host(network: ReadNetwork, row: nb.LogicalSwitchPort) -> bool:
+    """Whether the first host in `requested-chassis` is the one on which the port is bound, as at the start of a live migration."""
+    port, first = network.port(row.name), SwitchPortOptions.requested_chassis(row.options).partition(",")[0]
+    chassis = network.chassis(network.host_of(port)) if port and first else None
+    return chassis is not None and first in (chassis["name"], chassis["hostname"])
 
 
 def _adds_standbys(after: Store, key: str, old: Any, new: Any) -> bool:

@@ -25,6 +25,8 @@ from pyovn.diagnostics.why.result import Unclear
 from pyovn.diagnostics.why.words import machine_names, nearest, some_of
 
 LINK_LOCAL = PortAddress(0xA9FE0000, False, 0xFFFF0000)
+ADDRESS = "address:"
+"""The prefix for an address that stands for no port, even if a port has it."""
 
 
 class End(NamedTuple):
@@ -60,7 +62,7 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
 
     Raises `Unclear` if the result is ambiguous.
     """
-    port, address = network.port(text), plain_address(text)
+    port, address = network.port(text), plain_address(text.removeprefix(ADDRESS))
     name, _, own = text.rpartition("@")
     if text == INTERNET.key:
         return INTERNET
@@ -73,6 +75,8 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     if name and plain_address(own):
         end = find_end(network, name)
         return end and end.at(plain_address(own))._replace(name=end.name)
+    if address and text.startswith(ADDRESS):
+        return End(address, address, None, (address,))
     ports = owners(network, address) if address else ports_called(network, text)
     if len(ports) > 1 and address and asker and asker.port:
         far = distances(network, asker.port.datapath)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
 from pyovn.diagnostics.reach.balancers import vips_of, without_port
-from pyovn.diagnostics.reach.links import links
+from pyovn.diagnostics.reach.links import distances, links
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports
-from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
-from pyovn.diagnostics.why.endpoints import INTERNET, End, plain_address
+from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list, datapath_of
+from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, plain_address
+from pyovn.diagnostics.why.result import Unclear
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.schemas.sb_settings import DatapathIds
 
@@ -39,6 +40,35 @@ def external_addresses(network: ReadNetwork) -> dict[str, list[str]]:
         for uuid in rules.keys() & routers.get(DatapathIds.logical_router(row["external_ids"]), ()):
             by_address.setdefault(plain_address(rules[uuid]["external_ip"]), []).append(row["_uuid"])
     return by_address
+
+
+def as_target(network: ReadNetwork, text: str, end: End, asker: End | None) -> End:
+    """The meaning of `text` as a destination, if it names `end` as a source.
+
+    A VM's address can also be a VIP or a floating IP, for example in another tenant's network. The one nearer to `asker` is chosen.
+    Raises `Unclear` if there is no such VM to measure from.
+    """
+    address = plain_address(text)
+    translating = _translating(network, address) if address and end.port else []
+    if end.port is None or not translating:
+        return end
+    if asker is None or asker.port is None:
+        fact = f"{text} is the address of {end.key}, and also a VIP or NAT address"
+        raise Unclear(f"{fact}; name one of these: {end.key}, {ADDRESS}{address}")
+    far = distances(network, asker.port.datapath)
+    to_vm, *to_others = (far.get(datapath, len(far)) for datapath in (end.port.datapath, *translating))
+    return end if to_vm < min(to_others) else End(address, address, None, (address,))
+
+
+def _translating(network: ReadNetwork, address: str) -> list[str]:
+    """The datapaths whose load balancers or NAT rules translate a destination address."""
+    found = list(external_addresses(network).get(address, ()))
+    if balancers := _balancers_by_address(network).get(address):
+        columns = "load_balancer", "load_balancer_group"
+        rows = (row for table in ("Logical_Switch", "Logical_Router") for row in network.northbound.where(table, columns=" ".join(columns)))
+        users = {row["_uuid"] for row in rows if any(balancers.intersection(as_list(row[column])) for column in columns)}
+        found += [row["_uuid"] for row in network.southbound.where("Datapath_Binding") if datapath_of(row).northbound in users]
+    return found
 
 
 def _router_port_for(network: ReadNetwork, address: PortAddress) -> list[str]:

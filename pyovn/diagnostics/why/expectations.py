@@ -103,7 +103,8 @@ def check(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_beha
 
 def groups_of(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
     """The senders and the targets of an expectation. Raises `Unclear`."""
-    return [find_group(network, text, not expected.must) for text in (expected.source, expected.destination)]
+    wide = not expected.must
+    return [find_group(network, expected.source, wide), find_group(network, expected.destination, wide, True)]
 
 
 @remembered

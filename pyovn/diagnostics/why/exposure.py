@@ -16,11 +16,11 @@ from pyovn.diagnostics.reach.output import owned
 from pyovn.diagnostics.reach.outside import PUBLIC, routed_to, subnets
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import PartyMember
-from pyovn.diagnostics.reach.ranges import RangeSet
+from pyovn.diagnostics.reach.ranges import RangeSet, exactly
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, Box, divide, members, spread, tidy
 from pyovn.diagnostics.reach.traffic import ANY_PORT, OTHERS, PROTOCOLS, is_ping
 from pyovn.diagnostics.reach.values import OUTPORT, is_chosen, number_at, within
-from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
 from pyovn.diagnostics.why.groups import EndSet
 from pyovn.diagnostics.why.watched import addresses_of, children, is_whole, ports_of, span_of, watch_of
@@ -135,7 +135,15 @@ def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms
         destinations = routed_to(network, port.datapath, ipv6) if is_far else ANY_ADDRESS[ipv6]
         sources = ANY_ADDRESS[ipv6] if end == INTERNET and not terms.well_behaved else span
         usual = own or PortAddress(span.nearest(on_link[-1] - 2 if on_link else 1), ipv6, -1)
-        yield Spoofer(PartyMember(port, usual), sources, UNICAST if is_far else ANY_MAC, destinations)
+        yield Spoofer(
+            PartyMember(port, usual), sources, UNICAST if is_far else ANY_MAC, destinations, _source_macs(network) if is_far else UNICAST
+        )
+
+
+def _source_macs(network: ReadNetwork) -> RangeSet:
+    """The MAC addresses that an external router may have. That of OVN's health checks, which bypasses all ACLs, is not among them."""
+    rows = network.southbound.where("Address_Set", "name", "svc_monitor_mac")
+    return UNICAST - exactly({mac_in((text,)) for row in rows for text in as_list(row["addresses"])} - {UNKNOWN_MAC})
 
 
 def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:

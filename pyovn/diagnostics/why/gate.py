@@ -9,18 +9,21 @@ from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, subnets
 from pyovn.diagnostics.reach.ranges import Undecidable
 from pyovn.diagnostics.reach.space import Box, is_to_itself, subtract
-from pyovn.diagnostics.trace.network import as_list
+from pyovn.diagnostics.trace.network import as_list, datapath_of
 from pyovn.diagnostics.why.dependencies import Dependency
+from pyovn.diagnostics.why.dhcp import without_lease
 from pyovn.diagnostics.why.endpoints import plain_address
 from pyovn.diagnostics.why.expectations import OK, UNCLEAR, CheckResult, Expectation, check, groups_of
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import EndSet, ends_in
-from pyovn.diagnostics.why.preview import Preview, hiding
+from pyovn.diagnostics.why.listing import explained
+from pyovn.diagnostics.why.preview import VIP_SETS, Preview, hiding
 from pyovn.diagnostics.why.result import Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.why.unknown import doubts_of
 from pyovn.diagnostics.why.unusual import only_in
-from pyovn.schemas import nb
+from pyovn.northd.router.vip_addresses import set_name
+from pyovn.schemas import nb, sb
 
 WITH_UPSTREAM = (
     "it would fail with upstream's ovn-northd; if the network runs pyovn's, repeat the command on the machine where that is active"
@@ -34,6 +37,9 @@ class Gate:
         self._before, self._after = preview.networks()
         self._upstream = preview.upstream_networks()
         is_claiming = any(each.new and each.table in (nb.NAT, nb.LogicalRouterPort) for each in preview.northbound)
+        is_claiming = is_claiming or any(
+            isinstance(each.new, sb.AddressSet) and each.new.name.startswith(VIP_SETS) for each in preview.southbound
+        )
         self._shared = _newly_shared(self._before, self._after) if is_claiming else set()
         self._well_behaved = well_behaved
         self._routed = [each for each in needs if each.column == "external_ip" and not _is_on_link(self._after, each.row)]
@@ -98,6 +104,22 @@ class Gate:
             if named.intersection(need.ports) or not _passes(network, expected) or _assumed(_parts(network, expected)) - hops:
                 yield _depending(need)
         yield from (f"it would pass only by IPv{6 if ipv6 else 4}" for ipv6 in (False, True) if _is_left_with(after, before, ipv6=ipv6))
+        yield from (f"{name} would get no DHCP reply" for name in self._losing_leases(named | {each.name for each in served}))
+        yield from self._faults_of_hosts(expected)
+
+    def _losing_leases(self, names: set[str]) -> list[str]:
+        """Those of these ports whose DHCP discovery gets no reply after the change, unless it got none before either."""
+        after = without_lease(self._after, filter(None, map(self._after.port, names)))
+        return sorted(after - without_lease(self._before, filter(None, map(self._before.port, after))))
+
+    def _faults_of_hosts(self, expected: Expectation) -> Iterator[str]:
+        """The reasons why traffic that passes now would be lost on the hosts as they are, for example at an unbound port."""
+        for part in (each for each in _parts(self._after, expected, on_hosts=True) if each.missing):
+            passing = [box for each in _parts(self._before, expected, on_hosts=True) for box in each.reliable]
+            if lost := [box for box in subtract(part.missing, subtract(part.missing, passing)) if not is_to_itself(box)]:
+                example = explained(self._after, part, min(lost), on_hosts=True)
+                reason = example.notes[0] if example.reached and example.notes else example.sentence
+                yield f"it would fail on the hosts as they are now: {reason}"
 
 
 def _passes(network: ReadNetwork, expected: Expectation) -> bool:
@@ -143,13 +165,18 @@ def _newly_shared(before: ReadNetwork, after: ReadNetwork) -> set[str]:
 
 
 def _owners(network: ReadNetwork) -> dict[str, set[str]]:
-    """The routers that have each address, in a NAT rule or on a port."""
+    """The routers that have each address, in a NAT rule, on a port, or as a VIP for which they answer ARP or ND."""
     northbound, owners = network.northbound, dict[str, set[str]]()
     texts = {row["_uuid"]: [row["external_ip"]] for row in northbound.where("NAT")}
     texts |= {row["_uuid"]: as_list(row["networks"]) for row in northbound.where("Logical_Router_Port", columns="networks")}
     for router in northbound.where("Logical_Router", columns="nat ports"):
         for text in (text for column in ("nat", "ports") for uuid in as_list(router[column]) for text in texts[uuid]):
             owners.setdefault(plain_address(text.partition("/")[0]), set()).add(router["_uuid"])
+    routers = (each for each in map(datapath_of, network.southbound.where("Datapath_Binding")) if each.is_router)
+    by_set = {set_name(router.key, ipv6=ipv6): router.northbound for router in routers for ipv6 in (False, True)}
+    for row in network.southbound.among("Address_Set", "name", list(by_set)):
+        for text in as_list(row["addresses"]):
+            owners.setdefault(plain_address(text), set()).add(by_set[row["name"]])
     return owners
 
 
@@ -161,9 +188,9 @@ def _ends(network: ReadNetwork, expected: Expectation) -> list[EndSet]:
         return []
 
 
-def _parts(network: ReadNetwork, expected: Expectation) -> list[Reachability]:
+def _parts(network: ReadNetwork, expected: Expectation, *, on_hosts: bool = False) -> list[Reachability]:
     try:
         senders, targets = groups_of(network, expected)
-        return survey(network, senders, targets, SurveyTerms(expected.traffic, False))
+        return survey(network, senders, targets, SurveyTerms(expected.traffic, on_hosts))
     except Unclear:
         return []

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import re
-
 from pyovn.diagnostics.reach.addresses import PortAddress, is_within, parse_address
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.physical import physical_routers
+from pyovn.diagnostics.why.dhcp import ROUTES, default_routes, routing_tables
 from pyovn.northd.problems.dhcp import is_served
 from pyovn.schemas import nb
 
-_ROUTES = ("classless_static_route", "ms_classless_static_route")
 _OVERRIDES = ("offerip", "ia_addr", "default_ttl", "tcp_ttl", "ethernet_encap")
 """Rare options that replace the VM's address or change its headers."""
-_ESSENTIAL = ("server_id", "server_mac", "router", "netmask", "mtu", "dhcpv6_stateless", *_ROUTES, *_OVERRIDES)
+_ESSENTIAL = ("server_id", "server_mac", "router", "netmask", "mtu", "dhcpv6_stateless", *ROUTES, *_OVERRIDES)
 """The options that decide which server renews a lease, and how the VM sends its packets."""
 _LINK_LOCAL = "169.254.0.0/16"
 
@@ -41,12 +39,6 @@ def fits_switch(network: ReadNetwork, name: str, row: nb.DHCPOptions) -> bool:
 
 def _leads_to(row: nb.DHCPOptions, routers: list[PortAddress]) -> bool:
     """Whether DHCP options have a default route, and all routes use these routers, except those to the metadata service."""
-    default = [("0.0.0.0/0", hop) for hop in _words(row, "router")]
-    # A client that gets classless routes ignores `router` (RFC 3442).
-    tables = [list(zip(words[::2], words[1::2])) for key in _ROUTES if (words := _words(row, key))] or [default]
+    default, tables = default_routes(row.options), routing_tables(row.options)
     hops = {hop for table in (default, *tables) for prefix, hop in table if not is_within(prefix.partition("/")[0], _LINK_LOCAL)}
     return all("0.0.0.0/0" in dict(table) for table in tables) and hops <= set(map(str, routers))
-
-
-def _words(row: nb.DHCPOptions, key: str) -> list[str]:
-    return re.findall(r"[\d./]+", row.options.get(key, ""))

@@ -79,7 +79,7 @@ class TrafficTable(Value, frozen=True):
 
 def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyTerms) -> TrafficTable:
     """Follow all packets from one group to another. Raises `Unclear`."""
-    parts = survey(network, find_group(network, source), find_group(network, destination), terms)
+    parts = survey(network, find_group(network, source), find_group(network, destination, False, True), terms)
     doubts = {part: unexamined(network, part) + undecided(network, part) for part in parts}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     passes = lines(network, parts, lambda part: subtract(part.reliable, unknown[part]))

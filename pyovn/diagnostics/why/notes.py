@@ -11,6 +11,7 @@ from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.trace.network import LogicalPort, Row
 from pyovn.diagnostics.why.causes.hosts import own_tunnel, tunnels
+from pyovn.diagnostics.why.dhcp import without_lease
 from pyovn.diagnostics.why.endpoints import INTERNET
 from pyovn.diagnostics.why.path import host_name
 from pyovn.diagnostics.why.question import Question
@@ -31,6 +32,8 @@ def notes(question: Question) -> Iterator[str]:
         yield f"{end.name} has no IP address in the databases, so {end.addresses[0]} is assumed; give its address as {end.key}@ADDRESS"
     if question.start.port is None and question.entry is not None and question.start.key != INTERNET.key:
         yield f"{question.start.name} is not a VM of this network, so its packets are assumed to enter through {question.entry.name}"
+    for name in sorted(without_lease(question.network, filter(None, (question.start.port, question.goal.port)))):
+        yield f"{name} gets no DHCP reply, so its VM is assumed to have a static address; check its ACLs and `pyovn problems`"
     yield from _narrow_gateways(question)
     if question.on_hosts:
         yield from _narrow_tunnels(question)

@@ -27,6 +27,8 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
 
 _TARGETS = re.compile(r"(?:arp\.tpa|nd\.target) == (\{[^}]*\}|[^\s)]+)")
+VIP_SETS = "_rtr_lb_"
+"""The prefix of the address sets in which routers keep their VIPs."""
 _ONLY_PYOVN = "only pyovn's ovn-northd makes some of the changed flows; with upstream's, the effect may differ"
 
 
@@ -121,8 +123,7 @@ def _answered(row: Table | None) -> set[str]:
     """The addresses for which a southbound row makes OVN answer or divert ARP and ND requests."""
     if isinstance(row, sb.LogicalFlow):
         return {plain_address(word) for text in _TARGETS.findall(row.match) for word in re.split("[{}, ]+", text)}
-    # Routers keep their VIPs in address sets.
-    return set(map(plain_address, row.addresses)) if isinstance(row, sb.AddressSet) and row.name.startswith("_rtr_lb_") else set()
+    return set(map(plain_address, row.addresses)) if isinstance(row, sb.AddressSet) and row.name.startswith(VIP_SETS) else set()
 
 
 def hiding(fetch: Fetch, uuids: Collection[str]) -> Fetch:

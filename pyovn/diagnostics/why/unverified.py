@@ -18,6 +18,7 @@ from pyovn.diagnostics.reach.space import Box, subtract
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, equal, within
 from pyovn.diagnostics.reach.walk import ROUTING, Step
 from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.why.dhcp import doubtful_routers
 from pyovn.diagnostics.why.entry import balanced
 from pyovn.diagnostics.why.words import called
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
@@ -33,7 +34,7 @@ _ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distribu
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
     of_requests = (_committing_routers, _bridged_hairpin, _ambiguous_vip) if journey.is_request else ()
-    for find in (_ports, _actions, _learned_routes, *of_requests, _replaced_macs, _switches):
+    for find in (_ports, _actions, _learned_routes, *of_requests, _replaced_macs, _switches, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
 

@@ -40,6 +40,10 @@ CASES = {
     "options deleted": (dhcp(ROUTED), f"destroy {ROW}", 1),
     "activation strategy": ("lsp-set-options vm1 requested-chassis=node1", ACTIVATION, 0),
     "activation strategy during a migration": ("lsp-set-options vm1 requested-chassis=node1,node2", ACTIVATION, 1),
+    "start of a migration": ("lsp-set-options vm1 requested-chassis=node1", "lsp-set-options vm1 requested-chassis=node1,node2", 0),
+    "migration in reverse order": ("lsp-set-options vm1 requested-chassis=node1", "lsp-set-options vm1 requested-chassis=node2,node1", 1),
+    "its own host requested": ("", "lsp-set-options vm1 requested-chassis=node1", 0),
+    "another host requested": ("", "lsp-set-options vm1 requested-chassis=node2", 1),
     "host name, multicast and rate": ("", "lsp-set-options vm1 hostname=shop mcast_flood_reports=true qos_min_rate=1000000", 0),
     "interface version": ("", "lsp-set-options vm1 iface-id-ver=2", 1),
 }

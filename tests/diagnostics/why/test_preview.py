@@ -177,7 +177,7 @@ EXPECTED = "must web db tcp/5432\\nmust vm1 internet\\nnever internet any\\nneve
     [
         ("acl-add db to-lport 9 'tcp.dst == 22' drop", ""),
         ("acl-add db to-lport 9 'udp.dst == 53' drop", ""),
-        ("lsp-set-options vm2 requested-chassis=node2", "1  UNCLEAR"),
+        ("lsp-set-options vm2 requested-chassis=node1", "1  UNCLEAR"),
         ("acl-add db to-lport 9 tcp drop", "1  FAILED"),
         ("lrp-set-gateway-chassis r1-outside node2 99", "2  UNCLEAR"),
         ("--may-exist lr-route-add r1 0.0.0.0/0 172.16.0.99", "a machine with the address 172.16.0.99"),

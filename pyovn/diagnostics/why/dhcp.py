@@ -1,0 +1,87 @@
+"""Finds VMs that get no reply from DHCP, or a router that the analysis does not assume."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping
+
+from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, mac_in, parse_address
+from pyovn.diagnostics.reach.exchange import Journey, unanswered_dhcp
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, ReadNetwork
+from pyovn.diagnostics.reach.outside import subnets
+from pyovn.diagnostics.reach.parties import PartyMember
+from pyovn.diagnostics.reach.ranges import RangeSet
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.reach.space import Box
+from pyovn.diagnostics.reach.values import INPORT, equal, within
+from pyovn.diagnostics.trace.network import LogicalPort, Row
+
+ROUTES = ("classless_static_route", "ms_classless_static_route")
+
+
+def default_routes(options: Mapping[str, str]) -> list[tuple[str, str]]:
+    """The routes of the option `router`, as prefixes and next hops."""
+    return [("0.0.0.0/0", hop) for hop in _words(options, "router")]
+
+
+def routing_tables(options: Mapping[str, str]) -> list[list[tuple[str, str]]]:
+    """The prefixes and next hops that a client may install. One that gets classless routes ignores `router` (RFC 3442)."""
+    return [list(zip(words[::2], words[1::2])) for key in ROUTES if (words := _words(options, key))] or [default_routes(options)]
+
+
+def _words(options: Mapping[str, str], key: str) -> list[str]:
+    return re.findall(r"[\d./]+", options.get(key, ""))
+
+
+def _clients(network: ReadNetwork, ports: Iterable[LogicalPort]) -> Iterator[tuple[LogicalPort, Row]]:
+    """The VM ports that have DHCPv4 options, each with its `DHCP_Options` row."""
+    by_name = {port.name: port for port in ports if port.kind == ""}
+    for row in network.northbound.among("Logical_Switch_Port", "name", list(by_name)):
+        if (uuid := only(row["dhcpv4_options"])) and (options := network.northbound.row("DHCP_Options", uuid)):
+            yield by_name[row["name"]], options
+
+
+def without_lease(network: ReadNetwork, ports: Iterable[LogicalPort]) -> set[str]:
+    """The names of the ports that have DHCPv4 options, but get no reply to a DHCP discovery, for example because of an ACL."""
+    by_switch: dict[str, list[PartyMember]] = {}
+    for port, _ in _clients(network, ports):
+        by_switch.setdefault(port.datapath, []).append(PartyMember(port, PortAddress(0, False, -1, mac_in(port.addresses))))
+    return {each.port.name for clients in by_switch.values() for each in unanswered_dhcp(network, clients) if each.port}
+
+
+def doubtful_routers(network: ReadNetwork, journey: Journey) -> Iterator[tuple[str, list[Box]]]:
+    """The packets that a VM sends to the default router from its DHCP options, if that is another VM or does not exist."""
+    sent, number = journey.sent, journey.sent.fields[INPORT]
+    if sent.ipv6 or journey.next_hop is None:
+        return
+    for own, direct, sentence in _doubtful_routers(network, sent.datapath.uuid, number if isinstance(number, int) else None):
+        yield sentence, within(sent.destination, direct.ranges(), equal(number, own, sent.boxes)[0])[1]
+
+
+@remembered
+def _doubtful_routers(network: ReadNetwork, switch: str, number: int | None) -> list[tuple[int, RangeSet, str]]:
+    """For a port with a doubtful default router: its number, the destinations that do not need that router, and a sentence. Without a
+    number, for each such port of the switch.
+    """
+    if number is None and not network.northbound.where("DHCP_Options", columns=""):
+        return []
+    found = []
+    for port, row in _clients(network, network.ports(switch) if number is None else filter(None, [network.port_at(number)])):
+        routes = dict(reversed(routing_tables(row["options"])[0]))
+        router = routes.pop("0.0.0.0/0", "")
+        if fault := _fault_of_router(network, port.datapath, router):
+            direct = subnets(map(parse_address, (row["cidr"], *routes)), ipv6=False)
+            found.append((network.port_number(port.name), direct, f"DHCP gives {port.name} the router {router}, {fault}"))
+    return found
+
+
+@remembered
+def _fault_of_router(network: ReadNetwork, switch: str, router: str) -> str:
+    """A clause that says why an address is neither that of an OVN router on a switch nor an external one; otherwise empty."""
+    if parse_address(router) is None or any(str(own) == router for _, own in network.routers(switch)):
+        return ""
+    ports = network.ports(switch)
+    for port in (each for each in ports if router in map(str, addresses_in(each.addresses))):
+        return f"which is the address of {port.name}" if port.kind in MACHINES else ""
+    return "" if any(port.kind in OUTWARD for port in ports) else "which no port of its switch has"

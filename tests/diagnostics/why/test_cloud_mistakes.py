@@ -1,0 +1,128 @@
+"""Tests that the answers follow real packets after mistakes that are typical of clouds, and that `ovn-nbctl --check` refuses them."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.diagnostics.why.small_network import type_in
+from tests.diagnostics.why.test_across_hosts import gate
+from tests.diagnostics.why.test_harmless_changes import ROUTED, ROUTES, SERVER, dhcp
+from tests.diagnostics.why.test_shared_addresses import port
+
+BALANCER = "lb-add shop 10.0.1.100:80 10.0.2.2:80 -- ls-lb-add web shop"
+NEIGHBOR_AT_VIP = port("twin", "02:00:00:00:01:09 10.0.1.100", switch="web")
+TENANT_AT_VIP = f"ls-add tenant -- {port('twin', '02:00:00:00:09:09 10.0.1.100', switch='tenant')}"
+ROUTED_BALANCER = f"{BALANCER} -- lr-lb-add r1 shop"
+PROVIDER_VM = port("public", "02:00:00:00:03:09 172.16.0.9", switch="outside")
+
+
+def connects(net, address):
+    return net.sh("node1", f"ip netns exec vm1 nc -z -w 2 {address} 80").status == 0
+
+
+def check(net, line):
+    return net.sh("node1", f"echo {line} | pyovn check -")
+
+
+def test_vip_is_not_mistaken_for_another_tenants_vm(net):
+    type_in(net, f"{ROUTED_BALANCER} -- {TENANT_AT_VIP}")
+    assert connects(net, "10.0.1.100") and net.must("node1", "pyovn why vm1 10.0.1.100 tcp/80").startswith("yes")
+    for word, status in (("must", 0), ("never", 1)):
+        ambiguous = check(net, f"{word} vm1 10.0.1.100 tcp/80")
+        assert ambiguous.status == 2 and "twin" in ambiguous.out and "address:10.0.1.100" in ambiguous.out
+        assert check(net, f"{word} vm1 address:10.0.1.100 tcp/80").status == status
+
+
+def test_vm_is_not_mistaken_for_another_tenants_vip(net):
+    type_in(net, "ls-add tenant -- lb-add shop 10.0.2.2:80 10.0.2.3:80 -- ls-lb-add tenant shop")
+    assert net.must("node1", "pyovn why vm1 10.0.2.2 tcp/80").startswith("yes: vm1 reaches 10.0.2.2")
+    assert check(net, "must 10.0.2.2 vm1").status == 0
+
+
+@pytest.mark.parametrize("target", ["10.0.1.100", "address:10.0.1.100"])
+def test_check_refuses_a_port_that_takes_a_vip(net, target):
+    type_in(net, ROUTED_BALANCER)
+    assert connects(net, "10.0.1.100")
+    assert gate(net, f"must vm1 {target} tcp/80", NEIGHBOR_AT_VIP).status == 1
+    type_in(net, NEIGHBOR_AT_VIP)
+    assert not connects(net, "10.0.1.100") and net.sh("node1", f"pyovn why --no-hosts vm1 {target} tcp/80").status != 0
+
+
+def test_only_a_neighbor_outside_can_forge_the_mac_address_of_health_checks(net):
+    type_in(net, f"{PROVIDER_VM} -- acl-add outside to-lport 1000 'outport == \"public\" && ip' drop")
+    assert check(net, "never internet public").status == 0
+    forged = check(net, "never physical public")
+    assert forged.status == 1 and "from the MAC address" in forged.out
+
+
+def test_check_refuses_a_port_that_takes_the_gateway_of_a_provider_network(net):
+    options = dhcp(f"{SERVER} options:router=198.51.100.1", "198.51.100.0/24").replace("vm1", "public")
+    network = "ls-add vlan -- lsp-add-localnet-port vlan vlan-physical physnet1 -- set Logical_Switch_Port vlan-physical tag_request=7"
+    type_in(net, f"{network} -- {port('public', '02:00:00:00:04:09 198.51.100.9', switch='vlan')} {options}")
+    assert net.must("node1", "pyovn why --no-hosts internet public").startswith("yes")
+    thief = port("thief", "02:00:00:00:04:01 198.51.100.1", switch="vlan")
+    refused = gate(net, "must internet public", thief)
+    assert refused.status == 1 and "thief" in refused.err
+    type_in(net, thief)
+    answer = net.sh("node1", "pyovn why --no-hosts internet public")
+    assert answer.status == 2 and "thief" in answer.out
+
+
+@pytest.mark.parametrize("options", [f"{SERVER} options:router=10.0.1.9", f"{ROUTED} {ROUTES('10.0.1.9')}"], ids=["router", "route"])
+def test_routed_traffic_is_unknown_if_dhcp_names_a_missing_router(net, options):
+    type_in(net, dhcp(options))
+    for pair in ("vm1 vm2", "vm2 vm1"):
+        answer = net.sh("node1", f"pyovn why {pair}")
+        assert answer.status == 2 and "10.0.1.9" in answer.out
+    assert check(net, "must web db").status == 2
+    assert check(net, "must vm1 vm3").status == check(net, "must vm3 vm2").status == 0
+
+
+@pytest.mark.parametrize("line", ["must vm1 vm2", "must web vm2", "must vm2 10.0.9.9 tcp/80"])
+def test_check_refuses_an_acl_that_drops_dhcp_requests(net, line):
+    type_in(net, f"{dhcp(ROUTED)} -- lb-add shop 10.0.9.9:80 10.0.1.2:80 -- ls-lb-add db shop")
+    assert gate(net, line, "acl-add web from-lport 1000 'udp.dst == 53' drop").status == 0
+    refused = gate(net, line, "acl-add web from-lport 1000 udp drop")
+    assert refused.status == 1 and "vm1 would get no DHCP reply" in refused.err
+    assert gate(net, "must vm3 vm2", "acl-add web from-lport 1000 udp drop").status == 0
+    assert "vm1 gets no DHCP reply" in net.must("node1", "pyovn why vm1 vm2")
+
+
+def test_check_refuses_a_floating_ip_on_a_host_without_the_physical_network(net):
+    floating, key = "lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2 vm2 02:00:00:00:03:09", "ovn-bridge-mappings"
+    type_in(net, f"node2# ovs-vsctl remove Open_vSwitch . external_ids {key}")
+    try:
+        refused = gate(net, "must vm2 internet", floating)
+    finally:
+        type_in(net, f"node2# ovs-vsctl set Open_vSwitch . external_ids:{key}=physnet1:br-ex")
+    assert refused.status == 1 and "node2 maps no bridge" in refused.err
+    assert gate(net, "must vm2 internet", floating).status == 0
+
+
+def test_check_refuses_an_unbound_backend_but_not_an_unbound_member_of_a_group(net):
+    type_in(net, ROUTED_BALANCER)
+    assert gate(net, "must vm1 db", port("new", "02:00:00:00:02:09 10.0.2.9")).status == 0
+    refused = gate(net, "must vm1 10.0.1.100 tcp/80", "--may-exist lb-add shop 10.0.1.100:80 10.0.2.9:80")
+    assert refused.status == 1 and "new is not bound" in refused.err
+
+
+def test_unbound_port_is_taken_to_be_on_the_gateway_chassis_of_its_switch(net):
+    new = port("new", "02:00:00:00:02:09 10.0.2.9")
+    type_in(net, "lrp-set-gateway-chassis r1-db node2\nacl-add web to-lport 1000 'ip4.src == 10.0.2.2 && tcp' drop")
+    assert gate(net, "never db vm1 tcp/80", f"--well-behaved {new}").status == 1
+    committed = gate(net, "must vm1 db", f"--wait=hv {new}")
+    assert committed.status == 0, committed.err
+    assert net.must("node1", "pyovn why --no-hosts new vm1").startswith("yes")
+    assert net.sh("node1", "pyovn why new vm1").out.startswith("no: new is not bound")
+
+
+@pytest.mark.parametrize(("responder", "status"), [("reachable", 1), ("none", 0)])
+def test_check_refuses_a_vip_that_is_another_routers_address(net, responder, status):
+    switch = "ls-add uplink -- lsp-add-localnet-port uplink uplink-physical physnet1 -- lsp-add-router-port uplink uplink-r2 r2-uplink"
+    type_in(
+        net, f"lr-add r2 -- set Logical_Router r2 options:chassis=node2 -- lrp-add r2 r2-uplink 02:00:00:00:05:01 172.16.0.2/24 -- {switch}"
+    )
+    balancer = f"lb-add shop 172.16.0.1:443 10.0.2.2:80 -- set Load_Balancer shop options:neighbor_responder={responder}"
+    outcome = gate(net, "must vm1 internet", f"{balancer} -- lr-lb-add r2 shop")
+    assert outcome.status == status, outcome.err
+    assert gate(net, "must vm1 internet", "lb-add own 172.16.0.1:444 10.0.2.2:80 -- lr-lb-add r1 own").status == 0
