@@ -52,6 +52,8 @@ class Journey(NamedTuple):
     next_hop: Bits | None
     steps: list[Step]
     is_request: bool
+    contested: list[Box]
+    """The packets for which it is undefined whether a router undoes their DNAT."""
 
 
 class Stray(NamedTuple):
@@ -76,7 +78,7 @@ class Sending(Value, frozen=True):
     def journey(self, *, is_request: bool) -> Journey:
         """The journey of all the packets and their copies."""
         steps = [*self.walk.forwarded, *(Step(each.datapath, each.fields, each.boxes) for each in self.walk.lost)] if self.walk else []
-        return Journey(self.packets, self.next_hop, steps, is_request)
+        return Journey(self.packets, self.next_hop, steps, is_request, self.walk.contested if self.walk else [])
 
     def departures(self) -> list[PacketSet]:
         """The packets that have left the network, without the flooded copies that VMs ignore."""

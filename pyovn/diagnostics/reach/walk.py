@@ -117,6 +117,8 @@ class SetWalk:
         """The packets that were dropped, rejected, or sent to ovn-controller."""
         self.forwarded: list[Step] = []
         """The packets at each flow that `is_forwarding`, in the order of their paths."""
+        self.contested: list[Box] = []
+        """The packets for which it is undefined whether a router undoes their DNAT."""
         self._waiting: dict[tuple[int, int, str], list[PacketSet]] = {}
         self._order: list[tuple[int, int, str]] = []
         self.network.pause()
@@ -169,8 +171,19 @@ class SetWalk:
         """Divide packets among the flows of their table."""
         table = self.network.tables.table((packets.datapath.uuid, (_WORDS[packets.pipeline], packets.table)))
         name_of, groups = self.network.port_number.names.__getitem__, partial(groups_of, self.network, packets)
-        if left := self._try_all(table.candidates(packets.fields, packets.boxes, name_of, groups), packets):
+        flows = table.candidates(packets.fields, packets.boxes, name_of, groups)
+        if packets.pipeline is Pipeline.EGRESS and packets.datapath.is_router:
+            self._note_contested(flows, packets)
+        if left := self._try_all(flows, packets):
             self.lost.append(self._matched({"_uuid": table.any_uuid()}, packets, left))
+
+    def _note_contested(self, flows: list[Row], packets: PacketSet) -> None:
+        """Record the packets that match two flows of the same priority, of which only one undoes DNAT."""
+        undoing = [flow for flow in flows if flow["actions"].startswith("ct_dnat")]
+        for rival in (flow for flow in flows if not flow["actions"].startswith("ct_dnat")) if undoing else ():
+            equals = [flow for flow in undoing if flow["priority"] == rival["priority"]]
+            if equals and (boxes := self._split(rival, packets, packets.boxes)[0]):
+                self.contested += (box for flow in equals for box in self._split(flow, packets, boxes)[0])
 
     def _try_all(self, flows: list[Row], packets: PacketSet) -> list[Box]:
         """Apply to each packet the first flow that it matches. Returns the packets that match no flow."""

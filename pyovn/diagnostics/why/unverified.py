@@ -34,7 +34,7 @@ _ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distribu
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
     of_requests = (_committing_routers, _bridged_hairpin, _ambiguous_vip) if journey.is_request else ()
-    for find in (_ports, _actions, _learned_routes, *of_requests, _replaced_macs, _switches, doubtful_routers):
+    for find in (_ports, _actions, _learned_routes, *of_requests, _replaced_macs, _switches, _contested, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
 
@@ -87,6 +87,12 @@ def _learned_routes(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
         for step, row in ((step, row) for step, rows in zip(steps, flows) for row in rows):
             if route := network.southbound.hinted("Learned_Route", FlowIds.stage_hint(row["external_ids"])):
                 yield f"the path depends on a learned route to {route['ip_prefix']}, which is not analyzed", step.boxes
+
+
+def _contested(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report conflicting flows for replies, as for a backend of two load balancers of which only one has `skip_snat`."""
+    fact = "two load balancers or NAT rules of a router disagree on translating the sender's address back"
+    yield f"{fact}, and it is undefined which applies; compare their options, such as skip_snat", journey.contested
 
 
 def _switches(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:

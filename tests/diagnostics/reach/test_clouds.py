@@ -43,6 +43,7 @@ def test_reachability_verdict_agrees_with_real_packets_in_a_known_hard_case(seed
         pytest.param(150, "m3-10", "203.0.113.105", id="a policy sends a backend's packets outside"),
         pytest.param(154, "m1-10", "10.0.1.200", id="several hosts answer for a VIP on a VLAN"),
         pytest.param(174, "m9-20", "m3-11", id="ct-commit-all with a distributed floating IP"),
+        pytest.param(174, "m9-20", "203.0.113.106", id="load balancers with and without skip_snat share a backend"),
         pytest.param(188, "m2-42", "203.0.113.105", id="bridged redirection to a distributed floating IP of the same router"),
     ],
 )

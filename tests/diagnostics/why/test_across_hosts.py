@@ -110,6 +110,17 @@ def assert_unclear(lab, question, reason):
     assert done.status == 2 and reason in done.out, done.out
 
 
+@pytest.mark.parametrize("backends", ["10.0.2.2:80", "10.0.2.1:80,10.0.2.2:80", "10.0.2.2:80,10.0.2.9:80"])
+def test_verdict_is_unknown_if_load_balancers_disagree_on_the_replies_of_a_shared_backend(lab, backends):
+    change(lab, "lb-add forward 172.16.0.23:80 10.0.2.2:80 -- lr-lb-add r2 forward")
+    change(lab, f"lb-add other 172.16.0.24:80 {backends} -- lr-lb-add r2 other")
+    assert lab.sh("node1", "pyovn why a 172.16.0.23 tcp/80").status == 0
+    change(lab, "set Load_Balancer other options:skip_snat=true")
+    assert lab.sh("node1", "pyovn why --no-preview a 172.16.0.23 tcp/80").status == 2
+    assert_unclear(lab, "a 172.16.0.23 tcp/80", "disagree")
+    assert lab.sh("node1", "pyovn why b internet tcp/80").status == 0
+
+
 def test_only_the_pairs_whose_path_uses_an_unverified_feature_are_unclear(lab):
     change(lab, "lsp-add red d -- lsp-set-addresses d '02:00:00:00:00:09 10.0.1.9' -- lsp-set-options d ethtype=802.1ad")
     assert lab.sh("node1", "echo must a c | pyovn check --no-hosts -").status == 0
