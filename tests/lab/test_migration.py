@@ -7,6 +7,7 @@ import pytest
 from pyovn.lab.guest import Guest
 from pyovn.lab.network import Network
 from pyovn.packet import arp, ethernet
+from tests.lab.provider import add_gateway_host, provider_network, settle
 
 MAC, IP = "02:00:00:00:00:01", "10.0.0.1"
 
@@ -96,3 +97,62 @@ def test_vm_migration_loses_no_packet(strategy: str, physical: bool) -> None:
     net.must("node1", "ovn-nbctl lsp-set-options p1 requested-chassis=node2")
     assert ping(net, 20) == "20 packets transmitted, 20 received, 0% packet loss, time 190ms"
     assert row(net, "chassis", "additional_chassis") == [chassis(net, "node2")]
+
+
+FLOATING_IP = "192.0.2.21"
+
+
+def migration_with_floating_ip() -> tuple[Network, Guest]:
+    """A VM with a distributed floating IP has begun to migrate from node1 to node2. Also returns the VM on node1."""
+    net = provider_network()
+    add_gateway_host(net)
+    net.must("node1", "ovn-nbctl lrp-del-gateway-chassis r1-up node1 -- lrp-set-gateway-chassis r1-up node3")
+    net.must("node1", "ovn-nbctl lsp-set-options up-r1 router-port=r1-up nat-addresses=router")
+    net.must("node1", "ovn-nbctl lsp-add net p5 -- lsp-set-addresses p5 '02:00:00:00:00:05 10.0.0.5'")
+    net.must("node1", f"ovn-nbctl lr-nat-add r1 dnat_and_snat {FLOATING_IP} 10.0.0.5 p5 02:00:00:00:02:05")
+    net.must("node1", "ovn-nbctl --wait=hv lsp-set-options p5 requested-chassis=node1,node2 activation-strategy=rarp")
+    guests = []
+    for node, name in (("node1", "source"), ("node2", "target")):
+        guests.append(net.guest(node, name, "02:00:00:00:00:05", "10.0.0.5/24", port="p5"))
+        net.must(node, f"ip netns exec {name} ip route add default via 10.0.0.254")
+    net.wait(20)  # Until the first series of gratuitous ARPs has ended.
+    return net, guests[0]
+
+
+def floating_ip_answers(net: Network) -> bool:
+    settle(net)
+    return " 3 received" in net.sh("out", f"ping -c 3 -i 0.1 -W 1 {FLOATING_IP}").out
+
+
+def test_floating_ip_follows_the_vm_before_requested_chassis_changes() -> None:
+    net, source = migration_with_floating_ip()
+    assert floating_ip_answers(net)
+    source.up = False
+    speak(net, "node2", "target")
+    assert floating_ip_answers(net)
+    net.must("node1", "ovs-vsctl del-port source")
+    assert floating_ip_answers(net)
+    net.must("node1", "ovn-nbctl lsp-set-options p5 requested-chassis=node2")
+    assert floating_ip_answers(net)
+
+
+def test_floating_ip_returns_to_the_source_when_an_activated_migration_is_aborted() -> None:
+    net, source = migration_with_floating_ip()
+    source.up = False
+    speak(net, "node2", "target")
+    assert floating_ip_answers(net)
+    source.up = True
+    net.sh("node1", "ip netns exec source ip route add default via 10.0.0.254")
+    net.must("node2", "ovs-vsctl del-port target")
+    net.must("node1", "ovn-nbctl lsp-set-options p5 requested-chassis=node1")
+    assert floating_ip_answers(net)
+
+
+def test_activations_of_earlier_migrations_do_not_move_the_floating_ip() -> None:
+    net, _ = migration_with_floating_ip()
+    speak(net, "node2", "target")
+    net.must("node1", "ovn-nbctl --wait=hv lsp-set-options p5 requested-chassis=node2,node1 activation-strategy=rarp")
+    speak(net, "node1", "source")
+    net.must("node1", "ovn-nbctl --wait=hv lsp-set-options p5 requested-chassis=node1,node2 activation-strategy=rarp")
+    net.must("node2", "ip netns exec target ip route del default")
+    assert floating_ip_answers(net)

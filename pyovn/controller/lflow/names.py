@@ -5,8 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
+from pyovn.controller.binding.additional import is_active
 from pyovn.controller.binding.local_datapaths import datapath_key, port_ref
-from pyovn.controller.binding.ports import is_main, is_seed
+from pyovn.controller.binding.ports import is_seed
 from pyovn.controller.lflow.address_sets import SET_NAMES, address_set
 from pyovn.logical.parser import NO_SCOPE, Scope
 from pyovn.logical.placeholders import StandIn
@@ -63,9 +64,9 @@ def port_key(db: Engine, datapath: str, name: str) -> int | None:
 
 @query
 def is_resident(db: Engine, name: str) -> bool:
-    """Whether the port is bound to this host. During a migration, it is resident on the main chassis only."""
+    """Whether the port is bound to this host. During a migration, it is resident only on the host where its VM runs."""
     ref = port_ref(db, name)
-    return ref is not None and is_main(db, ref)
+    return ref is not None and is_active(db, ref)
 
 
 ELSEWHERE = ("", "l2gateway", "l3gateway", "external", "mirror")

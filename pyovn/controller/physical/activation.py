@@ -9,9 +9,8 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator
 
-from pyovn.controller.binding.additional import is_shared
+from pyovn.controller.binding.additional import is_activated, is_shared
 from pyovn.controller.binding.ports import is_here, is_main
-from pyovn.controller.facts import Activated
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import listed
 from pyovn.controller.physical.ports import VIF, Plug, PortKeys, enter, plug_of, port_keys
@@ -30,8 +29,6 @@ log = logging.getLogger("physical")
 
 STRATEGIES = ("rarp", "garp", "na")
 ARP, RARP, IPV6, ICMPV6, NEIGHBOR_ADVERTISEMENT = 0x0806, 0x8035, 0x86DD, 58, 136
-NOTED = PortOptions.additional_chassis_activated
-"""The option of a Port_Binding that lists the additional chassis on which the VM is active."""
 TELL = Controller(userdata=Opcode.ACTIVATION_STRATEGY.to_bytes(4, "big") + bytes(4))
 
 
@@ -47,10 +44,9 @@ def strategies(row: sb.PortBinding) -> tuple[str, ...]:
 def is_silent(db: Engine, ref: str) -> bool:
     """Whether this host is an additional chassis of the port, and the migrating VM has not yet sent an activation packet here."""
     row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
-    chassis = db.get(sb.Chassis, ours) if ours else None
-    if row is None or chassis is None or row.type != VIF or not is_here(db, ref) or is_main(db, ref):
+    if row is None or ours is None or row.type != VIF or not is_here(db, ref) or is_main(db, ref):
         return False
-    return db.get(Activated, ref) is None and chassis.name not in listed(row.options.get(NOTED))
+    return not is_activated(db, row, ours)
 
 
 def activation_rules(db: Engine, ref: str) -> Iterator[Rule]:

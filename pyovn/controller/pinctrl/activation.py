@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.controller.binding.additional import NOTED
 from pyovn.controller.binding.ports import is_here, is_main
 from pyovn.controller.facts import Activated, Fact
 from pyovn.controller.host.chassis import set_keys
 from pyovn.controller.host.settings import chassis_name, listed
-from pyovn.controller.physical.activation import NOTED
 from pyovn.controller.pinctrl.learning import port_by_key
 from pyovn.controller.pinctrl.request import INPORT, METADATA, Request
 from pyovn.ovsdb.operation import Operation

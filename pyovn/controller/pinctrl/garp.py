@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
+from pyovn.controller.binding.additional import is_active
 from pyovn.controller.binding.ha import is_alive, members_of
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local, peer_of, port_ref
 from pyovn.controller.binding.ports import is_here, is_main
@@ -125,16 +126,14 @@ def _machine(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresses]]
 
 
 def _translated(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresses]]:
-    """The external addresses of NAT rules that reside on this host, because it is the main chassis of the gateway or of the
-    rule's logical port.
-    """
+    """The external addresses of NAT rules that reside on this host, because the gateway or the rule's logical port is active here."""
     if row.type != PATCH and not (row.type == L3GATEWAY and is_here(db, row.uuid)):
         return
     for text in row.nat_addresses:
         named = RESIDENT.search(text)
         resident = port_ref(db, named[1]) if named else row.uuid
         addresses = parse_addresses(RESIDENT.sub("", text))
-        at_home = resident is not None and (row.type == L3GATEWAY if named is None else is_main(db, resident))
+        at_home = resident is not None and (row.type == L3GATEWAY if named is None else is_active(db, resident))
         if addresses and resident and at_home:
             yield resident, addresses
 
