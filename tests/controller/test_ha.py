@@ -151,3 +151,16 @@ def test_gateway_starts_bfd_only_after_the_switch_has_confirmed_the_flows_of_its
 
 def test_active_gateway_starts_bfd_with_a_new_backup_without_waiting_for_the_switch() -> None:
     assert runs_bfd(returning_gateway(monitors_all=True, is_bound=True))
+
+
+def test_returning_gateway_waits_for_its_flows_although_it_is_active_for_a_router_without_a_standby() -> None:
+    db, router, other_group, compute = peers("down", "down"), uuid(0xD0), uuid(0xE0), uuid(0x20)
+    group(db, 20, 10, (compute,))
+    feed(db, sb.PortBinding, uuid(0xD1), type="chassisredirect", datapath=router, ha_chassis_group=GROUP, chassis=uuid(0x10))
+    feed_member(db, 0xE1, OURS, 20)
+    feed(db, sb.HAChassis, uuid(0xE2), chassis=None, priority=10)
+    feed(db, sb.HAChassisGroup, other_group, name="other", ha_chassis=(uuid(0xE1), uuid(0xE2)), ref_chassis=(compute,))
+    feed(db, sb.PortBinding, uuid(0xE3), type="chassisredirect", datapath=uuid(0xE4), ha_chassis_group=other_group, chassis=OURS)
+    assert bfd_operations(db) == []
+    db.feed([Fact(Ready, interface, None, Ready(0, NO_PORT)) for interface in db.items(AWAITING_FLOWS)])
+    assert len(bfd_operations(db)) == 2

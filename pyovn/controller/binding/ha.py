@@ -95,16 +95,18 @@ The rows of one HA chassis group are enough, so new routers cannot delay a sessi
 def _taken_over(db: Engine, chassis: str) -> list[str]:
     """The HA chassis groups for which a new BFD session makes `chassis` turn to this host, which must have the flows by then.
 
-    Empty if this host is already the active gateway of one of them: it then has the flows, and needs the session to stay active.
+    Empty if this host is already the active gateway of all of them: waiting then helps nobody, and it needs the session to stay active.
     """
     ours, groups = chassis_ref(db), []
     for group in SESSIONS(db, chassis):
         order, ports = [member.chassis for member in members_of(db, group)], _ports_of(db, group)
         if ours in order and chassis not in order[: order.index(ours)] and (ports or db.get(Conditional, CONDITIONAL) is not None):
-            if any(port.chassis == ours and is_copied(db, port.datapath) for port in ports):
-                return []
             groups.append(group)
-    return groups
+    return [] if all(_is_bound_here(db, group) for group in groups) else groups
+
+
+def _is_bound_here(db: Engine, group: str) -> bool:
+    return any(port.chassis == chassis_ref(db) and is_copied(db, port.datapath) for port in _ports_of(db, group))
 
 
 def _ports_of(db: Engine, group: str) -> list[sb.PortBinding]:
