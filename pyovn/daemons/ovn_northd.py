@@ -10,6 +10,7 @@ from pyovn.cli.options import Option
 from pyovn.core.failure import LeftOut
 from pyovn.core.management import CommandError, Later
 from pyovn.core.paths import default_nb_db, default_sb_db
+from pyovn.daemons.expiry import ExpiryWatch
 from pyovn.daemons.process import DaemonProcess
 from pyovn.daemons.standby import follow_lock, offer_left_out, offer_standby
 from pyovn.logical.version import INTERNAL_VERSION
@@ -117,6 +118,7 @@ def setup(process: DaemonProcess) -> Northd:
     southbound = process.options.last("ovnsb-db", default_sb_db(process.env))
     replicas = process.replica(nb, northbound, leader_only=True), process.replica(sb, southbound, leader_only=True, lock=LOCK)
     machine = drive(process, *replicas, replicas[1].want_lock)
+    process.loop.add(ExpiryWatch(process))
     offer_why(process, machine, (northbound, southbound))
     offer_previews(process, machine, southbound)
     return machine

@@ -131,3 +131,14 @@ def test_revocations_stay_in_force_while_the_ca_directory_is_missing(tmp_path):
     assert "revoked" in tls.refusal(client)
     directory.rename(tmp_path / "switchca.old")
     assert "revoked" in tls.refusal(client)
+
+
+def test_status_of_northd_reports_its_expiring_certificate(central, tmp_path):
+    key, certificate = str(tmp_path / "key.pem"), str(tmp_path / "northd.pem")
+    pki.openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=northd", "-days", "3", "-keyout", key, "-out", certificate)
+    files = f"--ovn-northd-ssl-key={key}", f"--ovn-northd-ssl-cert={certificate}", f"--ovn-northd-ssl-ca-cert={certificate}"
+    central.must("start_northd", "--ovn-manage-ovsdb=no", *files)
+    try:
+        assert f"{certificate} expires at" in central.ctl("status_northd", "--ovn-manage-ovsdb=no").stdout
+    finally:
+        central.must("stop_northd", "--ovn-manage-ovsdb=no")

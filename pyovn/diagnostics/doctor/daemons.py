@@ -193,7 +193,8 @@ def local_northd(node: Node) -> Finding | None:
 def certificate_files(node: Node) -> list[str]:
     """The certificate files of the local daemons and of their CA."""
     users = [("ovn-controller", SWITCH)] * node.is_host + [("ovnnb_db", NORTHBOUND), ("ovnsb_db", SOUTHBOUND)] * node.has_northbound_server
-    files = (path for daemon, database in users for option, path in node.tls_files(daemon, database).items() if option != "private-key")
+    settings = [*(node.tls_files(daemon, database) for daemon, database in users), node.tls_options("ovn-northd")]
+    files = (path for each in settings for option, path in each.items() if option != "private-key")
     return sorted(set(files) - {"none"})
 
 

@@ -130,11 +130,15 @@ class Node:
         """The TLS files in a database's table SSL, and those on a daemon's command line, which take precedence."""
         rows = self.rows(database, "SSL", " ".join(TLS_OPTIONS.values())) if database != SWITCH or self.has_switch else []
         files = {option: row[column] for row in rows for option, column in TLS_OPTIONS.items() if row[column]}
+        return files | self.tls_options(daemon)
+
+    def tls_options(self, daemon: str) -> dict[str, str]:
+        """The TLS files on a daemon's command line; empty if it does not run."""
         try:
             options = (word.removeprefix("--").partition("=") for word in self.system.command_line(daemon))
-            return files | {name: value for name, _, value in options if name in TLS_OPTIONS and not value.startswith("db:")}
+            return {name: value for name, _, value in options if name in TLS_OPTIONS and not value.startswith("db:")}
         except CannotCheck:
-            return files
+            return {}
 
     # Cached state of the local Open vSwitch
 

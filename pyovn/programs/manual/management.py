@@ -253,7 +253,7 @@ _OWN = "Commands of this daemon"
 
 COMMANDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
     "ovsdb-server": {_OWN: _DATABASES | _CERTIFICATES | _REVOCATION},
-    "ovn-northd": {_OWN: _STANDBY | _SOUTHBOUND | _WRITER | _NORTHD | _STOPWATCHES},
+    "ovn-northd": {_OWN: _STANDBY | _SOUTHBOUND | _WRITER | _NORTHD | _CERTIFICATES | _STOPWATCHES},
     "ovn-central": {"Databases": _DATABASES, "Compilation": _STANDBY | _SOUTHBOUND | _WRITER | _NORTHD | _STOPWATCHES},
     "ovn-controller": {_OWN: _CONTROLLER | _WRITER | _CERTIFICATES | _STOPWATCHES},
     "ovn-controller-vtep": {_OWN: {"vtep-connection-status": "Print whether the VTEP's database is connected."} | _SOUTHBOUND | _WRITER},

@@ -301,3 +301,10 @@ def test_uplink_must_carry_the_vlan_of_each_local_vm(system, lab, vlan, settings
     finally:
         lab.must("node2", "ovs-vsctl clear Port eth1 tag trunks vlan_mode")
         lab.must("node1", "ovn-nbctl --wait=hv lsp-del ln")
+
+
+def test_certificate_of_northd_is_checked(system):
+    system.command_line = lambda name: ["--private-key=/key.pem", "--certificate=/northd.pem"] * (name == "ovn-northd")
+    system.replies["openssl x509 -noout -enddate -in /northd.pem"] = "notAfter=Jan 11 00:00:00 2027 GMT\n"
+    (finding,) = certificates(Node(system, {}, {}))
+    assert finding.problem.startswith("the certificate /northd.pem expires in")
