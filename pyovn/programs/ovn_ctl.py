@@ -83,7 +83,7 @@ Options:
   --invite-port=PORT                  invite, renew-central, renew-host: the port for getting certificates (default: 6649)
   --replace                           invite: allow a name that is in use; using the token revokes its earlier certificates
   --force                             remove-host: revoke a name that has neither a chassis nor a recorded certificate
-  --invite-remote=REMOTES             invite: the southbound servers that the host will use (default: this one)
+  --invite-remote=REMOTES             invite: the southbound servers that the host will use (default: this one, or its cluster)
   --rotate[=SIZE[,FILES]]             begin a new log at this size, and keep this many old ones (default: 10M,5)
   --no-monitor                        do not restart a daemon that crashes
   --ovn-user=USER[:GROUP]             run the daemons as this user, who becomes the owner of their files

@@ -13,7 +13,13 @@ RUN_WHOLE = {
     "docs/guides/troubleshooting.md": "tests/docs/test_examples.py",
 }
 """For each page that one test file runs completely, that file. For other pages, the tests name the headings whose blocks they run."""
-BY_HEADING = ("tests/docs/test_examples.py", "tests/clients/*.py", "tests/integration/readers.py", "tests/integration/test_g*.py")
+BY_HEADING = (
+    "tests/docs/test_examples.py",
+    "tests/clients/*.py",
+    "tests/integration/readers.py",
+    "tests/integration/test_g*.py",
+    "tests/integration/test_invited_hosts.py",
+)
 WITH_COMMANDS = [str(page.relative_to(ROOT)) for page in PAGES if page.parent in (ROOT, ROOT / "docs/tutorials", ROOT / "docs/guides")]
 
 

@@ -6,6 +6,7 @@ from contextlib import closing
 import pytest
 
 from pyovn.lab.real.real_network import RealNetwork
+from tests.docs.pages import blocks
 from tests.integration.needs import OVSDB_SERVER, need
 from tests.integration.test_clusters_page import SLOW_ELECTIONS
 from tests.integration.test_getting_started import FIRST, SECOND, run
@@ -55,6 +56,14 @@ def options(member):
     return f"--cluster-server={OVSDB_SERVER} " + " ".join(f"--db-{database}-{option}" for database in ("nb", "sb") for option in each)
 
 
+def copy(cluster, member, files):
+    """Copy files in /etc/ovn from central2, which has the CAs, to another member."""
+    for file in files:
+        path = f"$OVN_SYSCONFDIR/ovn/{file}"
+        text = shlex.quote(run(cluster, "central2", f"cat {path}"))
+        run(cluster, member, f"mkdir -p $(dirname {path}); printf %s {text} >{path}")
+
+
 @pytest.fixture
 def cluster():
     """Three central nodes as docs/guides/clusters.md starts them, with ovn-northd on the last, and a machine with nothing running."""
@@ -78,9 +87,7 @@ def test_host_invited_by_one_cluster_member_can_use_all_members(cluster):
     invite = f"ovn-ctl invite compute1 --db-sb-port=6652 --invite-remote={remotes('ssl', 6652)}"
     token = run(cluster, "central2", f"{invite} 2>/dev/null").strip()
     for name in ("central1", "central3"):
-        for file in COPIED:
-            text = shlex.quote(run(cluster, "central2", f"cat $OVN_SYSCONFDIR/ovn/{file}"))
-            run(cluster, name, f"mkdir -p $OVN_SYSCONFDIR/ovn/pki/switchca; printf %s {text} >$OVN_SYSCONFDIR/ovn/{file}")
+        copy(cluster, name, COPIED)
         run(cluster, name, f"ovn-ctl restart_sb_ovsdb {options(name)}")
     run(cluster, FIRST, f"ovn-ctl join {token} {VM.format(1)}")
     files = "-p $OVN_SYSCONFDIR/ovn/host-privkey.pem -c $OVN_SYSCONFDIR/ovn/host-cert.pem -C $OVN_SYSCONFDIR/ovn/central-cacert.pem"
@@ -100,3 +107,29 @@ def test_invitation_for_a_cluster_warns_if_only_one_member_can_use_the_listener(
     run(cluster, "central2", f"""{sbctl} set Connection {listener} 'target="pssl:6652"'; ip route del default""")
     printed = run(cluster, "central2", invite)
     assert "does not listen" not in printed and "port 6649 of 192.0.2.2" in printed
+
+
+def test_invitation_for_a_cluster_names_all_members_by_default_and_warns_of_their_ports_without_tls(cluster):
+    invite = "ovn-ctl invite compute1 2>&1"
+    printed = run(cluster, "central2", invite)
+    assert f"and then to {remotes('ssl', 6652)}." in printed and "does not listen" not in printed
+    assert "OVN_Northbound accepts anybody at ptcp:6643:192.0.2.2" in printed and "at ptcp:6644:192.0.2.2" in printed
+    assert f"and then to {remotes('ssl', 6652)}." in run(cluster, "central2", f"ip route del default; {invite}")
+    assert "only this member" not in printed
+
+    printed = run(cluster, "central2", f"ip address add 198.51.100.2/24 dev eth0; {invite} --db-sb-addr=198.51.100.2")
+    assert "and then to ssl:198.51.100.2:6652." in printed and "compute1 will use only this member" in printed
+
+
+def test_northd_reaches_a_cluster_with_tls_as_the_guide_describes(cluster):
+    page, heading, folder = "docs/guides/tls.md", "ovn-northd in a cluster", ("/etc/ovn", "$OVN_SYSCONFDIR/ovn")
+    (commands,), (added,) = blocks(page, heading), blocks(page, heading, language="text")
+    added = " ".join(added.replace(*folder).replace("IP", "192.0.2.").split())
+    run(cluster, "central3", "ovn-ctl stop_northd --ovn-manage-ovsdb=no")
+    run(cluster, "central2", f"ovn-ctl invite compute1 2>&1; {commands.replace(*folder)}")
+    for name in ("central1", "central3"):
+        copy(cluster, name, (*COPIED, "northd-privkey.pem", "northd-cert.pem", "pki/controllerca/cacert.pem"))
+    for name in MEMBERS:
+        run(cluster, name, f"ovn-ctl restart_ovsdb {options(name).replace('insecure-remote=yes', 'insecure-remote=no')}")
+    run(cluster, "central3", f"ovn-ctl start_northd --ovn-manage-ovsdb=no {added}")
+    run(cluster, "central3", f"ovn-nbctl --no-leader-only --timeout={PATIENCE_S} --wait=sb sync")

@@ -237,3 +237,12 @@ def test_invited_host_connects_to_a_replaced_central_node_that_follows_the_guide
         central.sbctl(*line.split()[1:])
     eventually(lambda: "bound_port" in central.sbctl("list", "Connection"))
     assert central.accepts(membership) and 'role="ovn-controller"' in central.sbctl("get-connection")
+
+
+def test_node_that_has_only_the_certificates_of_the_cas_refuses_to_invite(tmp_path):
+    with running_central(tmp_path) as central:
+        central.invite("host1")
+        central.must("cancel-invitation", "host1")
+        shutil.rmtree(central.folder / "ovn/pki/switchca/private")
+        assert "run this on the central node that has invited the hosts" in central.refusal("invite", "host2", *central.options)
+        assert central.must("list-invitations") == ""

@@ -7,6 +7,7 @@ from __future__ import annotations
 import os
 import ssl
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from ipaddress import ip_address
 
@@ -47,9 +48,11 @@ def invite(settings: Settings, folders: Folders) -> None:
     invitations, hostnames = Invitations(authorities), southbound.hostnames()
     make_folders(folders.settings, folders.logs)
     with authorities.locked():
+        if authorities.ca_cert(HOSTS).exists():
+            authorities.need_keys()
         names = _names(host, hostnames, authorities, may_replace=settings.is_on("replace"))
-        listeners = southbound.tls_listeners(ROLE)
-        address = given or address_for_hosts(listeners, settings["invite-remote"])
+        listeners, members = southbound.tls_listeners(ROLE), hosts_in(",".join(southbound.members), "tcp", "ssl")
+        address = given or address_for_hosts(listeners, hosts_in(settings["invite-remote"], "ssl") or members)
         listening_port = southbound.listening_port(listeners, address)
         sb_port = listening_port or southbound.free_port(address)
         if port == sb_port:
@@ -62,11 +65,17 @@ def invite(settings: Settings, folders: Folders) -> None:
         if not listening_port:
             southbound.listen(address, sb_port, listeners)
         invitation_server.start(invitations, (address, port), Record(key, certificate), folders.logs)
-        remote = settings["invite-remote"] or f"ssl:{bracketed(address)}:{sb_port}"
+        servers = sorted(members) if address in members else [address]
+        remote = settings["invite-remote"] or ",".join(f"ssl:{bracketed(server)}:{sb_port}" for server in servers)
         secret = invitations.add(Invitation(" ".join(names), remote, time.time() + seconds))
         fingerprint = fingerprint_of(ssl.PEM_cert_to_DER_cert(pki.openssl("x509", "-in", certificate)))
     for target in southbound.tls_listeners(""):
         warn(f"Warning: {target} has no RBAC role, so a host that connects there can write every row.")
+    if len(members) > len(servers) and not settings["invite-remote"]:
+        warn(
+            f"Warning: {host} will use only this member, because the cluster knows the others' addresses only on another network. "
+            "For failover, invite it again with all members in --invite-remote."
+        )
     if unserved := southbound.unserved(remote, address):
         warn(
             f"Warning: the southbound database does not listen for hosts at {', '.join(unserved)}. Unless relays or proxies do, "
@@ -107,16 +116,16 @@ def given_address(settings: Settings) -> str:
     return "" if given.is_unspecified else str(given)
 
 
-def address_for_hosts(listeners: list[str], remotes: str = "") -> str:
+def address_for_hosts(listeners: list[str], servers: Sequence[str] = ()) -> str:
     """The address at which hosts reach the central node: the address that the first TLS listener is bound to, or else the source
-    address of the default route, or else this node's address in `remotes`.
+    address of the default route, or else this node's address among `servers`.
     """
     if listeners and not ip_address(bound := bound_address(listeners[0])).is_unspecified:
         return bound
     try:
         return source_address(ANY_OTHER_HOSTS[0])
     except ServiceError:
-        if own := [host for host in hosts_in(remotes, "ssl") if parse_ip(host) is not None and is_own(host)]:
+        if own := [host for host in servers if parse_ip(host) is not None and is_own(host)]:
             return own[0]
         raise ServiceError("give the address at which hosts reach this node with --db-sb-addr=IP") from None
 

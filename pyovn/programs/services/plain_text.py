@@ -49,6 +49,10 @@ def _ovn_listeners(database: Database) -> Listeners:
     if any(remote.startswith("db:") for remote in remotes):
         for (_, uuid), target in database.rows("Connection", "_uuid,target"):
             yield target, f"run: {database.client} remove {database.global_table} . connections {uuid}"
+    for address in database.members[:1]:
+        if address.startswith("tcp:"):
+            host, _, port = address.removeprefix("tcp:").rpartition(":")
+            yield f"ptcp:{port}:{host}", "let the firewall admit only the cluster's members, which need it"
 
 
 def _switch_listeners(settings: Settings, server: Daemon) -> Listeners:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import socket
 import time
 from contextlib import suppress
+from functools import cached_property
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
@@ -72,6 +74,17 @@ class Database:
         rows: list[list[Any]] = json.loads(self.ctl("--format=json", f"--columns={columns}", "list", table))["data"]
         return rows
 
+    @cached_property
+    def members(self) -> list[str]:
+        """The Raft addresses of the cluster's members, such as `tcp:192.0.2.1:6644`, with this server's first; empty without a cluster."""
+        try:
+            status = service.ask(self.server, "cluster/status", self.schema)
+        except service.NoAnswer:
+            raise
+        except ServiceError:
+            return []
+        return list(dict.fromkeys(re.findall(r"^Address: (\S+)", status, re.M) + re.findall(r"\(\w+ at (\S+)\)", status)))
+
 
 class Southbound(Database):
     def __init__(self, settings: Settings) -> None:
@@ -101,14 +114,9 @@ class Southbound(Database):
             with suppress(RemoteError):
                 remote = parse_remote(text)
                 is_served = remote.scheme != "ssl" or remote.port in _ports_at(remote.host, listeners)
-                if not is_served and (remote.host == address or self._is_clustered()):
+                if not is_served and (remote.host == address or self.members):
                     unserved.append(text)
         return unserved
-
-    def _is_clustered(self) -> bool:
-        query = ["_Server", {"op": "select", "table": "Database", "where": [["model", "==", "clustered"]], "columns": ["name"]}]
-        words = f"--timeout={TIMEOUT_S:.0f}", "query", f"unix:{self.settings['db-sb-sock']}", json.dumps(query)
-        return {"name": self.schema} in json.loads(commands.run("ovsdb-client", *words))[0]["rows"]
 
     def free_port(self, address: str) -> int:
         """A port on which the server can listen for hosts."""
