@@ -43,7 +43,7 @@ def about_pair(
     """
     traffic = traffic_of(words[2:] or ["icmp"])
     start = single_end(network, words[0]) if is_one_kind(traffic) and "packets" not in options else None
-    goal = single_end(network, words[1], start, is_target=True) if start else None
+    goal = single_end(network, words[1], start) if start else None
     if start is None or goal is None:
         return None
     question = Question(network, start, goal, kind_of(traffic[0]), "no-hosts" not in options, interfaces)

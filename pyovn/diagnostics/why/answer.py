@@ -40,7 +40,7 @@ def answer(northbound: Fetch, southbound: Fetch, source: str, destination: str, 
         raise unknown_name(network, destination if start else source)
     if not is_one_kind(asked):
         raise Unclear(f"{traffic}: a port is required, for example tcp/443")
-    return decide(Question(network, start, as_target(network, destination, goal, start), kind_of(asked[0]), on_hosts))
+    return decide(Question(network, start, as_target(network, destination, goal, [start]), kind_of(asked[0]), on_hosts))
 
 
 def traffic_of(words: Sequence[str]) -> tuple[Box, ...]:

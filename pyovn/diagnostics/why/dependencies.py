@@ -54,6 +54,7 @@ NEEDS = {
     (PORT, "tag"): "the devices behind it must use the VLAN tag {new} instead of {old}",
     (ROUTER_PORT, "mac"): "its neighbors must learn the MAC address {new}",
     (ROUTER_PORT, "networks"): "VMs that use {old} as their gateway must use {new}",
+    (ROUTER_PORT, "ipv6_ra_configs"): "its VMs get different router advertisements, or none",
     (ROUTER_PORT, "gateway_chassis"): _GATEWAY,
     (ROUTER_PORT, "ha_chassis_group"): _GATEWAY,
     ("Logical_Router", "options:chassis"): _GATEWAY,
@@ -155,10 +156,13 @@ def _keeps_vms_connected(after: Store, network: ReadNetwork, change: Change, key
     """Whether a change affects VMs, but neither their addresses and routes nor the delivery of their packets."""
     if isinstance(change.old, nb.DHCPOptions) and isinstance(change.new, nb.DHCPOptions):
         return is_equivalent(change.old, change.new)
+    if key == "ipv6_ra_configs":
+        was, now = (getattr(row, key, {}) for row in (change.old, change.new))
+        return "address_mode" not in was or all(was[each] == now.get(each) for each in ("address_mode", "send_periodic") if each in was)
     if not isinstance(change.new, nb.LogicalSwitchPort):
         return False
     if key == "options:requested-chassis":
-        return _stays_on_host(network, change.new)
+        return _keeps_host(network, change.old, change.new)
     if key not in ("dhcpv4_options", "dhcpv6_options"):
         return key.removeprefix("options:") in NOT_CUTTING_OFF.split()
     rows: Mapping[Any, Any] = after.rows(nb.DHCPOptions)
@@ -168,11 +172,17 @@ def _keeps_vms_connected(after: Store, network: ReadNetwork, change: Change, key
     return new is not None and old in rows and is_equivalent(rows[old], new)
 
 
-def _stays_on_host(network: ReadNetwork, row: nb.LogicalSwitchPort) -> bool:
-    """Whether the first host in `requested-chassis` is the one on which the port is bound, as at the start of a live migration."""
+def _keeps_host(network: ReadNetwork, old: Any, row: nb.LogicalSwitchPort) -> bool:
+    """Whether the first host in `requested-chassis` is the one on which the port is bound, as at the start of a live migration. For a
+    port that is not bound and has requested no host, any existing host will do.
+    """
     port, first = network.port(row.name), SwitchPortOptions.requested_chassis(row.options).partition(",")[0]
-    chassis = network.chassis(network.host_of(port)) if port and first else None
-    return chassis is not None and first in (chassis["name"], chassis["hostname"])
+    if port is None or not first:
+        return False
+    hosts = [network.chassis(network.host_of(port))]
+    if port.kind == "" and not port.chassis and old and not SwitchPortOptions.requested_chassis(old.options):
+        hosts += network.southbound.where("Chassis")
+    return any(first in (host["name"], host["hostname"]) for host in hosts if host)
 
 
 def _adds_standbys(after: Store, key: str, old: Any, new: Any) -> bool:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Mapping
 
-from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, mac_in, parse_address
+from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, is_within, mac_in, parse_address
 from pyovn.diagnostics.reach.exchange import Journey, unanswered_dhcp
 from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, ReadNetwork
+from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.ranges import RangeSet
@@ -16,6 +16,7 @@ from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import INPORT, equal, within
 from pyovn.diagnostics.trace.network import LogicalPort, Row
+from pyovn.schemas.nb_settings import SwitchPortOptions
 
 ROUTES = ("classless_static_route", "ms_classless_static_route")
 
@@ -84,4 +85,11 @@ def _fault_of_router(network: ReadNetwork, switch: str, router: str) -> str:
     ports = network.ports(switch)
     for port in (each for each in ports if router in map(str, addresses_in(each.addresses))):
         return f"which is the address of {port.name}" if port.kind in MACHINES else ""
-    return "" if any(port.kind in OUTWARD for port in ports) else "which no port of its switch has"
+    is_answered = any(port.kind in OUTWARD or _is_proxy_for(network, port, router) for port in ports)
+    return "" if is_answered else "which no port of its switch has"
+
+
+def _is_proxy_for(network: ReadNetwork, port: LogicalPort, address: str) -> bool:
+    """Whether a port that connects to a router answers ARP for an address, as ovn-kubernetes does for the gateway of KubeVirt's VMs."""
+    row = network.northbound.named("Logical_Switch_Port", port.name) if port.kind in PAIRED else None
+    return row is not None and any(is_within(address, word) for word in SwitchPortOptions.arp_proxy(row["options"]).split())

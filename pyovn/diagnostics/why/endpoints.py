@@ -21,7 +21,7 @@ from pyovn.diagnostics.reach.network import MACHINES, PAIRED, ReadNetwork, is_dy
 from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
-from pyovn.diagnostics.why.result import Unclear
+from pyovn.diagnostics.why.result import Ambiguous, Unclear
 from pyovn.diagnostics.why.words import machine_names, nearest, some_of
 
 LINK_LOCAL = PortAddress(0xA9FE0000, False, 0xFFFF0000)
@@ -85,7 +85,7 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     if len(ports) > 1:
         fits = "is the address of" if address else "fits"
         names = [each.name if each.friendly in ("", text, each.name) else f"{each.name} ({each.friendly})" for each in ports]
-        raise Unclear(f"{text} {fits} {len(ports)} ports; name one of them: {some_of(names)}")
+        raise Ambiguous(f"{text} {fits} {len(ports)} ports; name one of them: {some_of(names)}")
     end = end_of(network, ports[0]) if ports else None
     return End(end.key if end else address, address, end.port if end else None, (address,)) if address else end
 

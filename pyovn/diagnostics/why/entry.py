@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
 from pyovn.diagnostics.reach.balancers import vips_of, without_port
 from pyovn.diagnostics.reach.links import distances, links
@@ -10,7 +12,7 @@ from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list, datapath_of
 from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, plain_address
-from pyovn.diagnostics.why.result import Unclear
+from pyovn.diagnostics.why.result import Ambiguous
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.schemas.sb_settings import DatapathIds
 
@@ -42,24 +44,32 @@ def external_addresses(network: ReadNetwork) -> dict[str, list[str]]:
     return by_address
 
 
-def as_target(network: ReadNetwork, text: str, end: End, asker: End | None) -> End:
-    """The meaning of `text` as a destination, if it names `end` as a source.
-
-    A VM's address can also be a VIP or a floating IP, for example in another tenant's network. The one nearer to `asker` is chosen.
-    Raises `Unclear` if there is no such VM to measure from.
+def meanings(network: ReadNetwork, text: str, end: End) -> list[End]:
+    """The destinations that `text` can stand for, if it names `end` as a source. A VM's address can also be a VIP or a floating IP, for
+    example in another tenant's network.
     """
     address = plain_address(text)
-    translating = _translating(network, address) if address and end.port else []
-    if end.port is None or not translating:
+    return [end, End(address, address, None, (address,))] if address and end.port and _translating(network, address) else [end]
+
+
+def as_target(network: ReadNetwork, text: str, end: End, senders: Iterable[End]) -> End:
+    """The one of the `meanings` that is nearer to the senders. Raises `Ambiguous` if they disagree, or if none of them is a VM."""
+    _, *others = meanings(network, text, end)
+    if end.port is None or not others:
         return end
-    if asker is None or asker.port is None:
+    translated, chosen = others[0], set[End]()
+    translating = _translating(network, translated.key)
+    for switch in {sender.port.datapath for sender in senders if sender.port}:
+        far = distances(network, switch)
+        to_vm, *to_others = (far.get(datapath, len(far)) for datapath in (end.port.datapath, *translating))
+        chosen.add(end if to_vm < min(to_others) else translated)
+    if len(chosen) != 1:
         fact = f"{text} is the address of {end.key}, and also a VIP or NAT address"
-        raise Unclear(f"{fact}; name one of these: {end.key}, {ADDRESS}{address}")
-    far = distances(network, asker.port.datapath)
-    to_vm, *to_others = (far.get(datapath, len(far)) for datapath in (end.port.datapath, *translating))
-    return end if to_vm < min(to_others) else End(address, address, None, (address,))
+        raise Ambiguous(f"{fact}; name one of these: {end.key}, {ADDRESS}{translated.key}")
+    return chosen.pop()
 
 
+@remembered
 def _translating(network: ReadNetwork, address: str) -> list[str]:
     """The datapaths whose load balancers or NAT rules translate a destination address."""
     found = list(external_addresses(network).get(address, ()))

@@ -16,7 +16,7 @@ from pyovn.diagnostics.reach.space import Box, subtract
 from pyovn.diagnostics.why.answer import traffic_of
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
-from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_group, grouped
+from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_groups, grouped
 from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_families
 from pyovn.diagnostics.why.notes import NOT_COMPILED, not_following
 from pyovn.diagnostics.why.result import Answer, Unclear
@@ -103,8 +103,7 @@ def check(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_beha
 
 def groups_of(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
     """The senders and the targets of an expectation. Raises `Unclear`."""
-    wide = not expected.must
-    return [find_group(network, expected.source, wide), find_group(network, expected.destination, wide, True)]
+    return list(find_groups(network, expected.source, expected.destination, not expected.must))
 
 
 @remembered

@@ -18,7 +18,7 @@ from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import EndSet, ends_in
 from pyovn.diagnostics.why.listing import explained
 from pyovn.diagnostics.why.preview import VIP_SETS, Preview, hiding
-from pyovn.diagnostics.why.result import Unclear
+from pyovn.diagnostics.why.result import Ambiguous, Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.why.unknown import doubts_of
 from pyovn.diagnostics.why.unusual import only_in
@@ -52,10 +52,12 @@ class Gate:
 
     def newly_failing(self, expectations: Sequence[Expectation]) -> Iterator[CheckResult]:
         """The results of the expectations that hold only before the change, that fail for more traffic after it, or that hold after it
-        only under a new assumption.
+        only under a new assumption. An expectation with an ambiguous name is among them, because it cannot be checked.
         """
         for expected in expectations:
-            if result := self._broken(self._before, self._after, expected):
+            if ambiguity := _ambiguity(self._after, expected):
+                yield CheckResult(expected.line, expected.text, UNCLEAR, ambiguity)
+            elif result := self._broken(self._before, self._after, expected):
                 yield result
             elif self._upstream and self._broken(*self._upstream, expected):
                 yield CheckResult(expected.line, expected.text, UNCLEAR, WITH_UPSTREAM)
@@ -87,6 +89,7 @@ class Gate:
     def _doubts(self, expected: Expectation) -> Iterator[str]:
         """The new assumptions that a `must` line needs after the change."""
         after, before = _parts(self._after, expected), _parts(self._before, expected)
+        yield from self._new_meanings(expected)
         hops = _assumed(after)
         yield from (f"it would need a machine with the address {ip} behind {port}" for ip, port in sorted(hops - _assumed(before)))
         new, old = ({address for part in parts for address in part.external_addresses()} for parts in (after, before))
@@ -106,6 +109,13 @@ class Gate:
         yield from (f"it would pass only by IPv{6 if ipv6 else 4}" for ipv6 in (False, True) if _is_left_with(after, before, ipv6=ipv6))
         yield from (f"{name} would get no DHCP reply" for name in self._losing_leases(named | {each.name for each in served}))
         yield from self._faults_of_hosts(expected)
+
+    def _new_meanings(self, expected: Expectation) -> Iterator[str]:
+        """The addresses in a line that stand for a port on only one side of the change. The line then holds for other traffic."""
+        for ends in zip(_ends(self._before, expected), _ends(self._after, expected)):
+            old, new = ({end.key for end in some if end.port is None} for some in ends)
+            yield from (f"{address} would become the address of a port" for address in sorted(old - new))
+            yield from (f"{address} would no longer lead to its port" for address in sorted(new - old))
 
     def _losing_leases(self, names: set[str]) -> list[str]:
         """Those of these ports whose DHCP discovery gets no reply after the change, unless it got none before either."""
@@ -178,6 +188,15 @@ def _owners(network: ReadNetwork) -> dict[str, set[str]]:
         for text in as_list(row["addresses"]):
             owners.setdefault(plain_address(text), set()).add(by_set[row["name"]])
     return owners
+
+
+def _ambiguity(network: ReadNetwork, expected: Expectation) -> str:
+    """The error for an ambiguous name in an expectation; empty if it has none."""
+    try:
+        groups_of(network, expected)
+    except Unclear as error:
+        return str(error) if isinstance(error, Ambiguous) else ""
+    return ""
 
 
 def _ends(network: ReadNetwork, expected: Expectation) -> list[EndSet]:

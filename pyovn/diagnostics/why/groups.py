@@ -10,8 +10,8 @@ from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
 from pyovn.diagnostics.trace.network import as_list
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, end_of, find_end, plain_address, ports_called, unknown_name
-from pyovn.diagnostics.why.entry import as_target
-from pyovn.diagnostics.why.result import Unclear
+from pyovn.diagnostics.why.entry import as_target, meanings
+from pyovn.diagnostics.why.result import Ambiguous, Unclear
 from pyovn.diagnostics.why.words import some_of
 
 EndSet: TypeAlias = frozenset[End]
@@ -49,8 +49,8 @@ def everybody(network: ReadNetwork) -> EndGroup:
     return found | {OUTSIDE: frozenset([INTERNET])}
 
 
-def single_end(network: ReadNetwork, text: str, asker: End | None = None, *, is_target: bool = False) -> End | None:
-    """The endpoint that `text` names, or None if it names a group.
+def single_end(network: ReadNetwork, text: str, sender: End | None = None) -> End | None:
+    """The endpoint that `text` names, or None if it names a group. With a `sender`, the name is its destination.
 
     A port's own name takes precedence. Tenants choose the other names, so a name that matches both a VM and a group raises `Unclear`.
     """
@@ -58,10 +58,10 @@ def single_end(network: ReadNetwork, text: str, asker: End | None = None, *, is_
         return None
     is_plain = network.port(text) or text == INTERNET.key or plain_address(text.rpartition("@")[2])
     if is_plain or not (groups := _groups_called(network, text)):
-        end = find_end(network, text, asker)
-        return as_target(network, text, end, asker) if end and is_target else end
+        end = find_end(network, text, sender)
+        return as_target(network, text, end, [sender]) if end and sender else end
     if machines := ports_called(network, text):
-        raise Unclear(f"{text} is ambiguous; name one of these: {some_of([*(port.name for port in machines), *groups])}")
+        raise Ambiguous(f"{text} is ambiguous; name one of these: {some_of([*(port.name for port in machines), *groups])}")
     return None
 
 
@@ -73,10 +73,17 @@ def _groups_called(network: ReadNetwork, name: str) -> list[str]:
 
 
 @remembered
-def find_group(network: ReadNetwork, text: str, wide: bool = False, is_target: bool = False) -> EndGroup:
+def find_groups(network: ReadNetwork, source: str, destination: str, wide: bool = False) -> tuple[EndGroup, EndGroup]:
+    """Resolve the senders and their targets. Raises `Unclear`."""
+    senders = find_group(network, source, wide)
+    return senders, find_group(network, destination, wide, ends_in(senders))
+
+
+def find_group(network: ReadNetwork, text: str, wide: bool = False, senders: EndSet = frozenset()) -> EndGroup:
     """Resolve a comma-separated list of names. A name that begins with `-` is excluded. Raises `Unclear`.
 
-    With `wide`, an endpoint may be a range of external addresses. With `is_target`, the names are destinations.
+    With `wide`, an endpoint may be a range of external addresses, and a destination address stands for all of its `meanings`. With
+    `senders`, the names are their destinations.
     """
     words = [text] if network.port(text) else text.split(",")
     group: EndGroup = {}
@@ -86,14 +93,14 @@ def find_group(network: ReadNetwork, text: str, wide: bool = False, is_target: b
                 keys = {end.key for end in ends} | ({NEIGHBOR.key} if INTERNET in ends else set())
                 group[datapath] = frozenset(end for end in group.get(datapath, ()) if end.key not in keys)
         else:
-            for datapath, ends in _named(network, word, wide=wide, is_target=is_target).items():
+            for datapath, ends in _named(network, word, wide=wide, senders=senders).items():
                 group[datapath] = grouped([*group[datapath], *ends])[datapath] if datapath in group else ends
     if not any(group.values()):
         raise Unclear(f"there is no VM in {text}")
     return {datapath: ends for datapath, ends in group.items() if ends}
 
 
-def _named(network: ReadNetwork, word: str, *, wide: bool, is_target: bool = False) -> EndGroup:
+def _named(network: ReadNetwork, word: str, *, wide: bool, senders: EndSet = frozenset()) -> EndGroup:
     if word == "any":
         return everybody(network) | ({OUTSIDE: frozenset([INTERNET, NEIGHBOR])} if wide else {})
     if wide and word == NEIGHBOR.key and not network.port(word) and not _switches(network, word) and _port_group(network, word) is None:
@@ -102,12 +109,14 @@ def _named(network: ReadNetwork, word: str, *, wide: bool, is_target: bool = Fal
         within = ((end, tuple(each for each in end.addresses if is_within(each, word))) for end in ends_in(everybody(network)))
         found = [end._replace(addresses=addresses) for end, addresses in within if addresses and (end.port or not wide)]
         return grouped(found or ([End(word, word, None, ())] if wide else []))
-    end = single_end(network, word, is_target=is_target)
+    end = single_end(network, word)
+    if end is not None and senders:
+        return grouped(meanings(network, word, end) if wide else [as_target(network, word, end, senders)])
     if end is not None:
         return grouped([end])
     switches, members = _switches(network, word.removeprefix("switch:")), _port_group(network, word.removeprefix("@"))
     if len(switches) + (members is not None) > 1:
-        raise Unclear(f"{word} is ambiguous; name one of these: {some_of(_groups_called(network, word.removeprefix('switch:')))}")
+        raise Ambiguous(f"{word} is ambiguous; name one of these: {some_of(_groups_called(network, word.removeprefix('switch:')))}")
     if not switches and members is None:
         raise unknown_name(network, word)
     return grouped(machines_on(network, switches[0]) if members is None else members)

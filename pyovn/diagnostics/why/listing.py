@@ -13,7 +13,7 @@ from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_i
 from pyovn.diagnostics.reach.traffic import ALL, describe
 from pyovn.diagnostics.why.answer import explain
 from pyovn.diagnostics.why.endpoints import End
-from pyovn.diagnostics.why.groups import find_group, grouped, machines_on
+from pyovn.diagnostics.why.groups import find_groups, grouped, machines_on
 from pyovn.diagnostics.why.question import PacketKind, Question, kind_of
 from pyovn.diagnostics.why.result import Answer
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
@@ -79,7 +79,7 @@ class TrafficTable(Value, frozen=True):
 
 def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyTerms) -> TrafficTable:
     """Follow all packets from one group to another. Raises `Unclear`."""
-    parts = survey(network, find_group(network, source), find_group(network, destination, False, True), terms)
+    parts = survey(network, *find_groups(network, source, destination), terms)
     doubts = {part: unexamined(network, part) + undecided(network, part) for part in parts}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     passes = lines(network, parts, lambda part: subtract(part.reliable, unknown[part]))

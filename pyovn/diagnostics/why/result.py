@@ -79,3 +79,7 @@ class Cause(Value, frozen=True):
 
 class Unclear(Exception):
     """The question is invalid: a name matches nothing or is ambiguous, or the traffic does not parse. The message says how to fix it."""
+
+
+class Ambiguous(Unclear):
+    """A name or an address has several meanings."""

@@ -28,15 +28,55 @@ def test_vip_is_not_mistaken_for_another_tenants_vm(net):
     type_in(net, f"{ROUTED_BALANCER} -- {TENANT_AT_VIP}")
     assert connects(net, "10.0.1.100") and net.must("node1", "pyovn why vm1 10.0.1.100 tcp/80").startswith("yes")
     for word, status in (("must", 0), ("never", 1)):
-        ambiguous = check(net, f"{word} vm1 10.0.1.100 tcp/80")
-        assert ambiguous.status == 2 and "twin" in ambiguous.out and "address:10.0.1.100" in ambiguous.out
+        assert check(net, f"{word} vm1 10.0.1.100 tcp/80").status == status
         assert check(net, f"{word} vm1 address:10.0.1.100 tcp/80").status == status
+    type_in(net, port("peer", "02:00:00:00:09:08 10.0.1.8", switch="tenant"))
+    for senders in ("vm1,peer", "internet"):
+        ambiguous = check(net, f"must {senders} 10.0.1.100 tcp/80")
+        assert ambiguous.status == 2 and "twin" in ambiguous.out and "address:10.0.1.100" in ambiguous.out
+
+
+def test_never_line_covers_both_the_vip_and_the_vm_with_an_address(net):
+    type_in(net, f"{TENANT_AT_VIP} -- {port('peer', '02:00:00:00:09:08 10.0.1.8', switch='tenant')} -- {ROUTED_BALANCER}")
+    assert check(net, "never peer 10.0.1.100").status == check(net, "never vm1 10.0.1.100").status == 1
+    assert check(net, "never internet 10.0.1.100").status == 0
+
+
+def test_placeholder_port_of_a_vip_is_accepted_and_the_vip_stays_protected(net):
+    line, placeholder = "must web 10.0.2.100 tcp/80", port("vip", "02:00:00:00:02:09 10.0.2.100")
+    type_in(net, "lb-add shop 10.0.2.100:80 10.0.2.2:80 -- ls-lb-add web shop -- ls-lb-add db shop -- lr-lb-add r1 shop")
+    committed = gate(net, line, f"--wait=hv {placeholder} -- lsp-set-enabled vip disabled")
+    assert committed.status == 0, committed.err
+    assert connects(net, "10.0.2.100") and check(net, line).status == 0
+    assert net.must("node1", "pyovn why web 10.0.2.100 tcp/80").startswith("yes")
+    assert gate(net, line, "acl-add db to-lport 1000 tcp drop").status == 1
+
+
+def test_check_refuses_every_change_while_a_name_is_ambiguous(net):
+    type_in(net, f"ls-add tenant -- {port('twin', '02:00:00:00:09:09 10.0.2.2', switch='tenant')}")
+    refused = gate(net, "must vm1 10.0.2.2", "acl-add db to-lport 1000 ip drop")
+    assert refused.status == 1 and "twin" in refused.err
+    assert gate(net, "must vm1 10.0.2.2", "lsp-del twin").status == 0
+    assert gate(net, "must vm1 later", "acl-add db to-lport 1000 ip drop").status == 0
+
+
+@pytest.mark.parametrize(
+    ("address", "commands"),
+    [
+        ("10.0.2.2", "lb-add shop 10.0.2.2:80 10.0.1.3:80 -- ls-lb-add web shop -- lr-lb-add r1 shop"),
+        ("172.16.0.9", PROVIDER_VM),
+    ],
+    ids=["a VIP takes a VM's address", "a port takes an external address"],
+)
+def test_check_refuses_a_change_that_gives_an_address_another_meaning(net, address, commands):
+    assert check(net, f"must vm1 {address} tcp/80").status == 0
+    assert gate(net, f"must vm1 {address} tcp/80", commands).status == 1
 
 
 def test_vm_is_not_mistaken_for_another_tenants_vip(net):
     type_in(net, "ls-add tenant -- lb-add shop 10.0.2.2:80 10.0.2.3:80 -- ls-lb-add tenant shop")
     assert net.must("node1", "pyovn why vm1 10.0.2.2 tcp/80").startswith("yes: vm1 reaches 10.0.2.2")
-    assert check(net, "must 10.0.2.2 vm1").status == 0
+    assert check(net, "must 10.0.2.2 vm1").status == check(net, "must web 10.0.2.2").status == 0
 
 
 @pytest.mark.parametrize("target", ["10.0.1.100", "address:10.0.1.100"])
@@ -78,6 +118,19 @@ def test_routed_traffic_is_unknown_if_dhcp_names_a_missing_router(net, options):
     assert check(net, "must vm1 vm3").status == check(net, "must vm3 vm2").status == 0
 
 
+@pytest.mark.parametrize(("proxied", "status"), [("0a:58:a9:fe:01:01 169.254.1.1 fe80::1", 0), ("169.254.0.0/16", 0), ("169.254.1.2", 2)])
+def test_dhcp_may_name_a_router_for_which_an_arp_proxy_answers(net, proxied, status):
+    proxy = f"""set Logical_Switch_Port web-r1 'options:arp_proxy="{proxied}"'"""
+    type_in(net, f"{proxy} {dhcp(f'{SERVER} options:router=169.254.1.1')}")
+    route = "ip netns exec vm1 ip route"
+    net.must("node1", f"{route} add 169.254.1.1 dev vm1 && {route} add 10.0.2.2 via 169.254.1.1")
+    try:
+        assert connects(net, "10.0.2.2") == (status == 0)
+    finally:
+        net.must("node1", f"{route} del 10.0.2.2 && {route} del 169.254.1.1")
+    assert net.sh("node1", "pyovn why vm1 vm2").status == check(net, "must web db").status == status
+
+
 @pytest.mark.parametrize("line", ["must vm1 vm2", "must web vm2", "must vm2 10.0.9.9 tcp/80"])
 def test_check_refuses_an_acl_that_drops_dhcp_requests(net, line):
     type_in(net, f"{dhcp(ROUTED)} -- lb-add shop 10.0.9.9:80 10.0.1.2:80 -- ls-lb-add db shop")
@@ -104,6 +157,13 @@ def test_check_refuses_an_unbound_backend_but_not_an_unbound_member_of_a_group(n
     assert gate(net, "must vm1 db", port("new", "02:00:00:00:02:09 10.0.2.9")).status == 0
     refused = gate(net, "must vm1 10.0.1.100 tcp/80", "--may-exist lb-add shop 10.0.1.100:80 10.0.2.9:80")
     assert refused.status == 1 and "new is not bound" in refused.err
+
+
+def test_check_accepts_the_first_requested_host_of_an_unbound_port(net):
+    type_in(net, port("new", "02:00:00:00:02:09 10.0.2.9"))
+    assert gate(net, "must vm1 db", "lsp-set-options new requested-chassis=nowhere").status == 1
+    assert gate(net, "must vm1 db", "lsp-set-options new requested-chassis=node2").status == 0
+    assert gate(net, "must vm1 db", "lsp-set-options new requested-chassis=node1").status == 1
 
 
 def test_unbound_port_is_taken_to_be_on_the_gateway_chassis_of_its_switch(net):

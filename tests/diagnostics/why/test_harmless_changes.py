@@ -12,6 +12,7 @@ ROUTED = f"{SERVER} options:router=10.0.1.1"
 ROUTES = """'options:classless_static_route="{{169.254.169.254/32,10.0.1.9, 0.0.0.0/0,{}}}"'""".format
 IPV6 = "lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2'"
 ACTIVATION = "set Logical_Switch_Port vm1 options:activation-strategy=rarp"
+ADVERTISE = "set Logical_Router_Port r1-web ipv6_ra_configs:address_mode=slaac"
 ROW = "DHCP_Options $(ovn-nbctl dhcp-options-list)"
 
 
@@ -38,6 +39,10 @@ CASES = {
     "an invalid value": (dhcp(ROUTED), f"set {ROW} options:dns_server=nonsense", 1),
     "options removed": (dhcp(ROUTED), "clear Logical_Switch_Port vm1 dhcpv4_options", 1),
     "options deleted": (dhcp(ROUTED), f"destroy {ROW}", 1),
+    "first router advertisements": ("", ADVERTISE, 0),
+    "a search domain in router advertisements": (ADVERTISE, "set Logical_Router_Port r1-web ipv6_ra_configs:dnssl=example.org", 0),
+    "another address mode": (ADVERTISE, ADVERTISE.replace("slaac", "dhcpv6_stateful"), 1),
+    "router advertisements removed": (ADVERTISE, "clear Logical_Router_Port r1-web ipv6_ra_configs", 1),
     "activation strategy": ("lsp-set-options vm1 requested-chassis=node1", ACTIVATION, 0),
     "activation strategy during a migration": ("lsp-set-options vm1 requested-chassis=node1,node2", ACTIVATION, 1),
     "start of a migration": ("lsp-set-options vm1 requested-chassis=node1", "lsp-set-options vm1 requested-chassis=node1,node2", 0),
