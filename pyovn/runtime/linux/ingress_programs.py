@@ -67,7 +67,9 @@ def detach_elsewhere(program: int) -> None:
     for namespace in other_namespaces():
         with suppress(OSError), within(namespace):
             for ifindex, _ in socket.if_nameindex():
-                _detach_sharing(ifindex, maps)
+                # A device may be deleted during the search.
+                with suppress(OSError):
+                    _detach_sharing(ifindex, maps)
 
 
 def _detach_sharing(ifindex: int, maps: set[int]) -> None:

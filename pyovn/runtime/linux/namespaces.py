@@ -32,12 +32,17 @@ def within(file: str) -> Iterator[None]:
             setns(own.fileno(), _CLONE_NEWNET)
 
 
-def other_namespaces() -> list[str]:
-    """One path for each other network namespace that is mounted or has a process."""
+def other_namespaces() -> Iterator[str]:
+    """Yield a path for each other network namespace that is mounted or has a process.
+
+    The path names an open descriptor, and is valid until the next one is yielded. A process's path in /proc would not do: the process
+    may end or change its namespace at any moment.
+    """
     with open("/proc/self/mounts", errors="surrogateescape") as mounts:
         files = [words[1].replace("\\040", " ") for words in map(str.split, mounts) if words[2] == "nsfs"]
-    found: dict[int, str] = {}
-    for file in (OWN, *files, *(f"/proc/{pid}/ns/net" for pid in os.listdir("/proc") if pid.isdecimal())):
-        with suppress(OSError):
-            found.setdefault(os.stat(file).st_ino, file)
-    return [file for file in found.values() if file != OWN]
+    seen = {os.stat(OWN).st_ino}
+    for file in (*files, *(f"/proc/{pid}/ns/net" for pid in os.listdir("/proc") if pid.isdecimal())):
+        with suppress(OSError), open(file, "rb", buffering=0) as namespace:
+            if (inode := os.fstat(namespace.fileno()).st_ino) not in seen:
+                seen.add(inode)
+                yield f"/proc/self/fd/{namespace.fileno()}"
