@@ -102,7 +102,7 @@ def test_vm_migration_loses_no_packet(strategy: str, physical: bool) -> None:
 FLOATING_IP = "192.0.2.21"
 
 
-def migration_with_floating_ip() -> tuple[Network, Guest]:
+def migration_with_floating_ip(strategy: str = "activation-strategy=rarp") -> tuple[Network, Guest]:
     """A VM with a distributed floating IP has begun to migrate from node1 to node2. Also returns the VM on node1."""
     net = provider_network()
     add_gateway_host(net)
@@ -110,7 +110,7 @@ def migration_with_floating_ip() -> tuple[Network, Guest]:
     net.must("node1", "ovn-nbctl lsp-set-options up-r1 router-port=r1-up nat-addresses=router")
     net.must("node1", "ovn-nbctl lsp-add net p5 -- lsp-set-addresses p5 '02:00:00:00:00:05 10.0.0.5'")
     net.must("node1", f"ovn-nbctl lr-nat-add r1 dnat_and_snat {FLOATING_IP} 10.0.0.5 p5 02:00:00:00:02:05")
-    net.must("node1", "ovn-nbctl --wait=hv lsp-set-options p5 requested-chassis=node1,node2 activation-strategy=rarp")
+    net.must("node1", f"ovn-nbctl --wait=hv lsp-set-options p5 requested-chassis=node1,node2 {strategy}")
     guests = []
     for node, name in (("node1", "source"), ("node2", "target")):
         guests.append(net.guest(node, name, "02:00:00:00:00:05", "10.0.0.5/24", port="p5"))
@@ -156,3 +156,56 @@ def test_activations_of_earlier_migrations_do_not_move_the_floating_ip() -> None
     net.must("node1", "ovn-nbctl --wait=hv lsp-set-options p5 requested-chassis=node1,node2 activation-strategy=rarp")
     net.must("node2", "ip netns exec target ip route del default")
     assert floating_ip_answers(net)
+
+
+def announce_virtual_ip(net: Network, node: str, guest: str) -> None:
+    """Inject the VM's gratuitous ARP for the virtual IP address."""
+    mac = 0x020000000005
+    claim = arp.build(arp.Arp(arp.REQUEST, mac, 0x0A000064, 0, 0x0A000064))
+    net.nodes[node].inject(guest, ethernet.build(ethernet.Ethernet(ethernet.BROADCAST, mac, ethernet.TYPE_ARP, claim)))
+    net.wait(1.5)
+
+
+def migration_with_virtual_port(strategy: str) -> Network:
+    """The migrating VM of `migration_with_floating_ip`, which is the only parent of a virtual port that nobody has claimed yet."""
+    net, _ = migration_with_floating_ip(strategy)
+    net.must("node1", "ovn-nbctl lsp-add net vip -- lsp-set-addresses vip '02:00:00:00:00:64 10.0.0.100'")
+    net.must("node1", "ovn-nbctl --wait=hv lsp-set-type vip virtual -- lsp-set-options vip virtual-ip=10.0.0.100 virtual-parents=p5")
+    return net
+
+
+def virtual_port(net: Network) -> list[str]:
+    """The virtual port's chassis, parent and `up`."""
+    net.wait(1)
+    return net.must("node1", "ovn-sbctl --bare --columns=chassis,virtual_parent,up list Port_Binding vip").split()
+
+
+@pytest.mark.parametrize("strategy", ["", "activation-strategy=rarp"])
+@pytest.mark.parametrize("announcers", [("source",), ("target",), ("source", "target")], ids=" and ".join)
+@pytest.mark.parametrize("unplugs_first", [False, True], ids=["option first", "unplugged first"])
+def test_virtual_port_follows_its_migrating_vm(strategy: str, announcers: tuple[str, ...], unplugs_first: bool) -> None:
+    net = migration_with_virtual_port(strategy)
+    if "source" in announcers:
+        announce_virtual_ip(net, "node1", "source")
+    speak(net, "node2", "target")
+    net.wait(1)
+    if "target" in announcers:
+        announce_virtual_ip(net, "node2", "target")
+    steps = ["ovn-nbctl lsp-set-options p5 requested-chassis=node2", "ovs-vsctl del-port source"]
+    for step in reversed(steps) if unplugs_first else steps:
+        net.must("node1", step)
+        net.wait(1)
+    assert virtual_port(net) == [chassis(net, "node2"), "p5", "true"]
+
+
+def test_virtual_port_moves_at_activation_and_returns_when_the_migration_is_aborted() -> None:
+    net = migration_with_virtual_port("activation-strategy=rarp")
+    announce_virtual_ip(net, "node1", "source")
+    assert virtual_port(net) == [chassis(net, "node1"), "p5", "true"]
+    speak(net, "node2", "target")
+    assert virtual_port(net) == [chassis(net, "node2"), "p5", "true"]
+    net.must("node2", "ovs-vsctl del-port target")
+    net.must("node1", "ovn-nbctl lsp-set-options p5 requested-chassis=node1")
+    assert virtual_port(net) == [chassis(net, "node1"), "p5", "true"]
+    net.must("node1", "ovs-vsctl del-port source")
+    assert virtual_port(net) == ["false"]

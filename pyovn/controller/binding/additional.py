@@ -7,19 +7,13 @@ import logging
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.binding.ports import bound_encap, has_port, is_here, is_main, outermost_of, requested
-from pyovn.controller.facts import Activated
+from pyovn.controller.binding.ports import bound_encap, has_port, is_here, is_owner, requested
 from pyovn.controller.host.chassis import chassis_ref
-from pyovn.controller.host.settings import listed
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
-from pyovn.query import Engine, each, query, some
+from pyovn.query import Engine, each, some
 from pyovn.schemas import sb
-from pyovn.schemas.sb_settings import PortOptions
 
 log = logging.getLogger("binding")
-
-NOTED = PortOptions.additional_chassis_activated
-"""The option of a Port_Binding that lists the additional chassis on which the VM is active."""
 
 
 def is_shared(row: sb.PortBinding) -> bool:
@@ -28,27 +22,6 @@ def is_shared(row: sb.PortBinding) -> bool:
     """
     nested = row.parent_port or row.virtual_parent
     return len(requested(row)) > 1 or bool(row.additional_chassis or row.additional_encap or nested)
-
-
-def is_activated(db: Engine, row: sb.PortBinding, chassis: str | None) -> bool:
-    """Whether the port's migrating VM has sent an activation packet on the chassis."""
-    found = db.get(sb.Chassis, chassis) if chassis else None
-    is_just_activated = db.get(Activated, row.uuid) is not None and chassis == chassis_ref(db)
-    return found is not None and (is_just_activated or found.name in listed(row.options.get(NOTED)))
-
-
-@query
-def is_active(db: Engine, ref: str) -> bool:
-    """Whether this host is the one that serves the port: the additional chassis on which its VM was activated, or else the main chassis."""
-    if not is_here(db, ref):
-        return False
-    vm = db.get(sb.PortBinding, outermost_of(db, ref) or ref)
-    # If the main chassis was activated too, the activations belong to an earlier migration.
-    if vm is not None and vm.additional_chassis and not is_activated(db, vm, vm.requested_chassis):
-        for chassis in vm.additional_chassis:
-            if chassis in vm.requested_additional_chassis and is_activated(db, vm, chassis):
-                return chassis == chassis_ref(db)
-    return is_main(db, ref)
 
 
 class Companion(NamedTuple):
@@ -74,7 +47,7 @@ def _wrong_additional(db: Engine, ref: str) -> Iterator[Companion]:
     here = is_here(db, ref)
     # A chassis that is becoming the main one stays in `additional_chassis` until the `chassis` column names it, so that other hosts
     # always know where the port is.
-    joins = here and (not is_main(db, ref) or (row.chassis != ours and has_port(row, ours)))
+    joins = here and (not is_owner(db, ref) or (row.chassis != ours and has_port(row, ours)))
     wanted = Companion(ref, joins, bound_encap(db, ref) if joins else None)
     if (ours in row.additional_chassis, _held_encaps(db, row)) != (joins, (wanted.encap,) if wanted.encap else ()):
         yield wanted

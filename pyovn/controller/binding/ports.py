@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.controller.binding.ha import AWAITING_FLOWS, GATEWAY_TYPES, leads
-from pyovn.controller.facts import Postponed, Ready, is_copied
+from pyovn.controller.facts import Activated, Postponed, Ready, is_copied
 from pyovn.controller.host.chassis import chassis_ref, hostname
 from pyovn.controller.host.interfaces import interface_of
-from pyovn.controller.host.settings import TUNNEL_TYPES, chassis_name
+from pyovn.controller.host.settings import TUNNEL_TYPES, chassis_name, listed
 from pyovn.ovsdb.operation import Condition, Operation, Update, by_uuid
 from pyovn.query import Engine, each, query, some
 from pyovn.schemas import sb, vswitch
@@ -26,6 +26,9 @@ PINNED = {"l2gateway": PortOptions.l2gateway_chassis, "l3gateway": PortOptions.l
 
 DEEPEST_NESTING = 4
 """The maximum depth of nested ports, such as a virtual port in a container in a VM."""
+
+NOTED = PortOptions.additional_chassis_activated
+"""The option of a Port_Binding that lists the additional chassis on which the VM is active."""
 
 
 def requested(row: sb.PortBinding) -> tuple[str, ...]:
@@ -108,6 +111,33 @@ def is_main(db: Engine, ref: str) -> bool:
     return is_here(db, ref) and not (outermost and place_here(db, outermost))
 
 
+def is_activated(db: Engine, row: sb.PortBinding, chassis: str | None) -> bool:
+    """Whether the port's migrating VM has sent an activation packet on the chassis."""
+    found = db.get(sb.Chassis, chassis) if chassis else None
+    is_just_activated = db.get(Activated, row.uuid) is not None and chassis == chassis_ref(db)
+    return found is not None and (is_just_activated or found.name in listed(row.options.get(NOTED)))
+
+
+@query
+def is_active(db: Engine, ref: str) -> bool:
+    """Whether this host is the one that serves the port: the additional chassis on which its VM was activated, or else the main chassis."""
+    if not is_here(db, ref):
+        return False
+    vm = db.get(sb.PortBinding, outermost_of(db, ref) or ref)
+    # If the main chassis was activated too, the activations belong to an earlier migration.
+    if vm is not None and vm.additional_chassis and not is_activated(db, vm, vm.requested_chassis):
+        for chassis in vm.additional_chassis:
+            if chassis in vm.requested_additional_chassis and is_activated(db, vm, chassis):
+                return chassis == chassis_ref(db)
+    return is_main(db, ref)
+
+
+def is_owner(db: Engine, ref: str) -> bool:
+    """Whether the port's `chassis` column should name this chassis. A virtual port moves as soon as its migrating VM is activated."""
+    row = db.get(sb.PortBinding, ref)
+    return is_active(db, ref) if row is not None and row.type == "virtual" else is_main(db, ref)
+
+
 @query
 def serves(db: Engine, ref: str) -> bool:
     """Whether this chassis is a member of the port's HA chassis group, either active or standby."""
@@ -150,20 +180,28 @@ class Binding(NamedTuple):
     up: bool | None
     taken: bool
     """Whether the claim takes the port from another chassis, and `requested-chassis` is not set."""
+    keeps_parent: bool = False
+    """Whether a released virtual port keeps its `virtual_parent`, so that another host of that VM claims it."""
 
 
 def _unbound(db: Engine, ref: str) -> Iterator[Binding]:
     row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
     if row is None or ours is None:
         return
-    if is_main(db, ref):
+    if is_owner(db, ref):
         # The previous chassis may have set `up`. Keep it only if this host has bound the port or has installed the port's flows.
         up = ready(db, ref) or (bool(row.up) and has_port(row, ours))
         wanted = Binding(ref, ours, bound_encap(db, ref), up, row.chassis not in (None, ours) and not requested(row))
         if (row.chassis, row.encap, bool(row.up)) != (wanted.chassis, wanted.encap, up):
             yield wanted
     elif row.chassis == ours and not _is_awaited(row):
-        yield Binding(ref, None, None, False, False)
+        yield Binding(ref, None, None, False, False, _has_migrating_parent(db, row))
+
+
+def _has_migrating_parent(db: Engine, row: sb.PortBinding) -> bool:
+    """Whether the port is a virtual port whose VM is still plugged in here, or is bound on another host."""
+    vm = db.get(sb.PortBinding, outermost_of(db, row.uuid) or "") if row.type == "virtual" else None
+    return vm is not None and (is_here(db, vm.uuid) or bool({vm.chassis, *vm.additional_chassis} - {None, chassis_ref(db)}))
 
 
 def _is_awaited(row: sb.PortBinding) -> bool:
@@ -206,8 +244,9 @@ def binding_operation(binding: Binding, row: sb.PortBinding) -> Operation:
     if binding.chassis is None:
         # Release the port only if it is still ours: the new host of a migrating port may claim it before this update arrives.
         where.append(Condition("chassis", "==", row.chassis))
-        # Clear the parent, so that a virtual port stays released until a VM uses its virtual IP again.
-        columns["virtual_parent"] = None
+        if not binding.keeps_parent:
+            # Clear the parent, so that a virtual port stays released until a VM uses its virtual IP again.
+            columns["virtual_parent"] = None
     elif binding.up:
         # Set `up` only for the datapath and tunnel key of the installed flows: the port may have moved to another logical switch
         # since.

@@ -9,8 +9,8 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator
 
-from pyovn.controller.binding.additional import is_activated, is_shared
-from pyovn.controller.binding.ports import is_here, is_main
+from pyovn.controller.binding.additional import is_shared
+from pyovn.controller.binding.ports import is_activated, is_here, is_main
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import listed
 from pyovn.controller.physical.ports import VIF, Plug, PortKeys, enter, plug_of, port_keys

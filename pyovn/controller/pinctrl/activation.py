@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.controller.binding.additional import NOTED
-from pyovn.controller.binding.ports import is_here, is_main
+from pyovn.controller.binding.ports import NOTED, is_here, is_main
 from pyovn.controller.facts import Activated, Fact
 from pyovn.controller.host.chassis import set_keys
 from pyovn.controller.host.settings import chassis_name, listed

@@ -17,10 +17,9 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address
 from typing import NamedTuple
 
-from pyovn.controller.binding.additional import is_active
 from pyovn.controller.binding.ha import is_alive, members_of
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local, peer_of, port_ref
-from pyovn.controller.binding.ports import is_here, is_main
+from pyovn.controller.binding.ports import is_active, is_here, is_main
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import setting
 from pyovn.controller.physical.neighbors import routers_of

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 
+from pyovn.controller.binding.ports import has_port
 from pyovn.controller.host.chassis import chassis_ref, set_keys
 from pyovn.controller.pinctrl.request import INPORT, METADATA, Request
 from pyovn.core.coverage import counter
@@ -176,7 +177,9 @@ def _moved_station(db: Engine, learned: FdbEntry, row: sb.FDB, wall_ms: int) -> 
 def _virtual_row(db: Engine, learned: VportClaim, wall_ms: int, postpone: Postpone) -> Iterator[Operation]:
     row, parent = port_by_key(db, learned.datapath, learned.port), port_by_key(db, learned.datapath, learned.parent)
     ours = chassis_ref(db)
-    if row is None or parent is None or row.type != "virtual" or (row.chassis == ours and row.virtual_parent == parent.logical_port):
+    if row is None or parent is None or ours is None or row.type != "virtual":
+        return
+    if has_port(row, ours) and row.virtual_parent == parent.logical_port:
         return
     last, backoff = _number(row.options, PortOptions.vport_last_claim), _number(row.options, PortOptions.vport_backoff)
     if wall_ms >= last + backoff:

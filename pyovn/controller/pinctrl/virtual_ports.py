@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.binding.ports import is_here
+from pyovn.controller.binding.ports import has_port, is_here
+from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.network import network_option
 from pyovn.controller.pinctrl.learning import LIMIT, VportClaim, port_by_key
 from pyovn.controller.pinctrl.neighbors import ask
@@ -62,7 +63,7 @@ def _request(db: Engine, claim: VportClaim) -> PacketOut | None:
     # Send from the service monitor's MAC address, because ACLs always allow it.
     mac = parse_mac(network_option(db, GlobalOptions.svc_monitor_mac) or "")
     address = ip_number(SwitchPortOptions.virtual_ip(port.options))
-    if mac is None or address is None or (port.chassis, port.virtual_parent) == (parent.chassis, parent.logical_port):
+    if mac is None or address is None or (has_port(port, chassis_ref(db) or "") and port.virtual_parent == parent.logical_port):
         return None
     # Use 0.0.0.0 as the ARP sender address, so that the VM learns nothing from the probe (RFC 5227 2.1.1).
     source = (4, 0) if address[0] == 4 else (6, link_local(mac))
