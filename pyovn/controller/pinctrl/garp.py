@@ -22,7 +22,7 @@ from pyovn.controller.binding.local_datapaths import datapath_key, is_local, pee
 from pyovn.controller.binding.ports import is_active, is_here, is_main
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import setting
-from pyovn.controller.physical.neighbors import routers_of
+from pyovn.controller.physical.neighbors import RouterLink, routers_of
 from pyovn.controller.physical.ports import L3GATEWAY, PATCH, VIF, localnet_of
 from pyovn.controller.pinctrl.frame import ARP, ethernet
 from pyovn.controller.pinctrl.learning import Neighbor
@@ -33,7 +33,7 @@ from pyovn.core.number import whole_number
 from pyovn.openflow.message import PacketOut
 from pyovn.packet.address import format_mac
 from pyovn.packet.address_list import parse_address_list
-from pyovn.query import Engine, each, some
+from pyovn.query import Engine, cross, each, index, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
 from pyovn.schemas.vswitch_settings import HostIds
@@ -101,18 +101,37 @@ def _rivals(db: Engine, of: Garp) -> Iterator[tuple[Garp, str, bool]]:
 RIVALS = each((ANNOUNCED, _rivals))
 
 
-def _learned(db: Engine, of: Garp) -> Iterator[Neighbor]:
-    """The MAC bindings that the logical switch's routers would learn from a GARP. They are written directly, because the packet itself
-    is not sent to the routers.
-    """
-    for switch in db.find(sb.DatapathBinding, "tunnel_key", of.datapath) if of.ip is not None else ():
-        for port, router, learns_requests in routers_of(db, switch):
-            if port != of.port:
-                yield Neighbor(router.datapath, router.port, str(IPv4Address(of.ip)), format_mac(of.mac), learns_requests)
+class _Sender(NamedTuple):
+    """The tunnel key of the switch port at which a GARP enters, and the GARP's addresses as text."""
+
+    port: int
+    ip: str
+    mac: str
 
 
-LEARNED = each((ANNOUNCED, _learned))
-"""The MAC bindings that routers on this host get for the addresses in this host's GARPs."""
+def _sender(_: Engine, of: Garp) -> Iterator[tuple[int, _Sender]]:
+    if of.ip is not None:
+        yield of.datapath, _Sender(of.port, str(IPv4Address(of.ip)), format_mac(of.mac))
+
+
+def _switch_key(_: Engine, of: Garp) -> Iterator[int]:
+    yield of.datapath
+
+
+def _routers(db: Engine, key: int) -> Iterator[tuple[int, RouterLink]]:
+    for switch in db.find(sb.DatapathBinding, "tunnel_key", key):
+        for link in routers_of(db, switch):
+            yield key, link
+
+
+def _learned(sender: _Sender, link: RouterLink) -> Iterator[Neighbor]:
+    if link.port != sender.port:
+        yield Neighbor(link.router.datapath, link.router.port, sender.ip, sender.mac, link.learns_requests)
+
+
+LEARNED = cross(index((ANNOUNCED, _sender)), index((each((ANNOUNCED, _switch_key)), _routers)), _learned)
+"""The MAC bindings that routers on this host would learn from this host's GARPs. They are written directly, because the packets are not
+sent to the routers."""
 
 Addresses = tuple[int, tuple[int, ...]]
 
@@ -185,7 +204,8 @@ class GarpSender:
     def learned(self) -> tuple[Neighbor, ...]:
         """The MAC bindings to write for the addresses that were added to `ANNOUNCED` since the last call."""
         # Repeat only the entries that are still valid, because an address may have moved elsewhere since the write failed.
-        again = [neighbor for neighbor in self._again if neighbor in self._db.items(LEARNED)]
+        valid = set(self._db.items(LEARNED) if self._again else ())
+        again = [neighbor for neighbor in self._again if neighbor in valid]
         self._last_learned, self._again = (*again, *self._db.take(LEARNED).gained), ()
         return self._last_learned
 

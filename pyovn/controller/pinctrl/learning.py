@@ -9,8 +9,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 
+from pyovn.controller.binding.local_datapaths import port_ref
 from pyovn.controller.binding.ports import has_port
 from pyovn.controller.host.chassis import chassis_ref, set_keys
+from pyovn.controller.lflow.names import PORTS_BY_KEY
 from pyovn.controller.pinctrl.request import INPORT, METADATA, Request
 from pyovn.core.coverage import counter
 from pyovn.core.number import whole_number
@@ -114,10 +116,8 @@ def remember(waiting: dict[LearnedEntry, None], thing: LearnedEntry | None) -> N
 def port_by_key(db: Engine, datapath: int, key: int) -> sb.PortBinding | None:
     """The port with these datapath and port keys."""
     for ref in db.find(sb.DatapathBinding, "tunnel_key", datapath):
-        for port in db.find(sb.PortBinding, "tunnel_key", key):
-            row = db.get(sb.PortBinding, port)
-            if row and row.datapath == ref:
-                return row
+        for name in PORTS_BY_KEY(db, (ref, key)):
+            return db.get(sb.PortBinding, port_ref(db, name) or "")
     return None
 
 
@@ -142,6 +142,8 @@ def find_neighbor(db: Engine, logical_port: str, ip: str) -> sb.MACBinding | Non
 
 
 def _neighbor_row(db: Engine, learned: Neighbor, wall_ms: int) -> Iterator[Operation]:
+    if not learned.is_new and not db.find(sb.MACBinding, "ip", learned.ip):
+        return
     port = port_by_key(db, learned.datapath, learned.port)
     if port is None:
         return

@@ -5,11 +5,12 @@ from __future__ import annotations
 import pytest
 
 from pyovn.controller.pinctrl.garp import ANNOUNCED, Garp, GarpSender, announcement, longest_wait, parse_addresses
-from pyovn.controller.pinctrl.learning import Neighbor
+from pyovn.controller.pinctrl.learning import Neighbor, learning_operations
 from pyovn.core.machine import NEVER
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from tests.controller.rows import BRIDGE, OURS, chassis, feed, host, tunnel, uuid
+from tests.vswitch.test_turns import calls_of
 
 SWITCH, PATCH, MACHINE, GATEWAY, WIRE = (uuid(number) for number in (0x51, 0x52, 0x53, 0x54, 0x55))
 MAC, IP = 0x000020201213, 0xAC180401
@@ -199,3 +200,38 @@ def test_routers_on_the_same_host_get_mac_bindings_for_announced_addresses() -> 
     mac = "00:00:20:20:12:13"
     assert announcer.learned() == (Neighbor(0x91, 1, "172.24.4.1", mac), Neighbor(0x94, 1, "172.24.4.1", mac, False))
     assert announcer.learned() == ()
+
+
+def add_router(db: Engine, number: int) -> None:
+    """Connect a router to the switch. This host announces the router's address."""
+    base, name = 0x1000 + 4 * number, f"r{number}"
+    ids = {"logical-router": uuid(base), "always_learn_from_arp_request": "false"}
+    nat = (f'00:00:20:20:00:{number:02x} 172.24.5.{number} is_chassis_resident("cr")',)
+    feed(db, sb.DatapathBinding, uuid(base), tunnel_key=base, external_ids=ids)
+    near, far = {"type": "patch", "options": {"peer": f"{name}-sw"}}, {"type": "patch", "options": {"peer": f"sw-{name}"}}
+    feed(db, sb.PortBinding, uuid(base + 1), logical_port=f"sw-{name}", datapath=SWITCH, tunnel_key=base, nat_addresses=nat, **near)
+    feed(db, sb.PortBinding, uuid(base + 2), logical_port=f"{name}-sw", datapath=uuid(base), tunnel_key=1, **far)
+
+
+def test_work_for_the_mac_bindings_of_a_new_router_grows_only_with_the_number_of_routers() -> None:
+    def calls_with(routers: int) -> int:
+        db = physical()
+        announcer = GarpSender(db)
+        for number in range(routers):
+            add_router(db, number)
+        assert len(announcer.learned()) == routers * routers
+        add_router(db, routers)
+        return calls_of(lambda: list(learning_operations(db, announcer.learned(), 0, lambda claim, wait_s: None)))
+
+    assert calls_with(80) < 4.5 * calls_with(20)
+
+
+def test_mac_bindings_of_a_lost_transaction_are_repeated_unless_their_router_is_gone() -> None:
+    db = physical()
+    announcer = GarpSender(db)
+    for number in (1, 2):
+        add_router(db, number)
+    assert len(announcer.learned()) == 4
+    announcer.repeat()
+    feed(db, sb.PortBinding, uuid(0x1009), logical_port="sw-r2", datapath=SWITCH, tunnel_key=0x1008)
+    assert announcer.learned() == (Neighbor(0x1004, 1, "172.24.4.1", "00:00:20:20:12:13", False),)
