@@ -231,8 +231,11 @@ def addresses_of(database: Database, port: str, *where: list[object]) -> set[str
 
 def blocked_addresses(database: Database, port: str, mac: str, addresses: Collection[str]) -> list[str]:
     """The addresses from which port security does not let a port send: its Ethernet address, or else some of its IP addresses."""
-    rows = database.rows(PORTS, "port_security", named(port))
-    entries = [split_words(text.lower()) for row in rows for text in elements(row["port_security"])]
+    # Imported here, because only CHECK needs it.
+    from pyovn.logical.port_security import entries_in_effect
+
+    texts = [text for row in database.rows(PORTS, "port_security", named(port)) for text in elements(row["port_security"])]
+    entries = [split_words(text.lower()) for text in texts] if entries_in_effect(texts) else []
     allowed = [[each for word in entry if (each := _interface(word))] for entry in entries if mac in entry]
     if entries and not allowed:
         return [mac]

@@ -155,7 +155,8 @@ class Wiring:
                 northbound.await_release(self._northbound, uuids, self._timeout_s)
             except ConditionUnmet:
                 causes = f"ovn-controller or ovn-northd is not running, or another machine has the chassis name {self.chassis.name}"
-                raise CniError(errors.TRY_AGAIN_LATER, f"logical port {attachment.port(self.chassis.name)} is still up: {causes}") from None
+                message = f"logical port {attachment.port(self.chassis.name)} is still up: {self._registration_failure() or causes}"
+                raise CniError(errors.TRY_AGAIN_LATER, message) from None
         # A host that has changed its chassis name still has its devices, whose logical ports may now be those of another machine.
         if uuids or self._host.namespace().link(attachment.device):
             self.check_registered()

@@ -132,6 +132,8 @@ def test_host_with_a_duplicate_chassis_name_does_not_delete_the_ports_of_the_ori
     assert cni(clone, "DEL", "a", **remote(clone)) == {}
     assert reclaim(clone, **remote(clone)) == []
     assert remains(original) == before and cni(original, "CHECK", "a", prevResult=running) == {}
+    clone.sh("sleep 10")
+    assert "another machine uses the chassis name" in cni(clone, "ADD", "a", timeout=2, **remote(clone))["msg"]
 
     original.sh("ovn-ctl stop_controller; sleep 2")
     assert reclaim(clone, **remote(clone)) == []
