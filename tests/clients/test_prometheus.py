@@ -27,6 +27,7 @@ CASES = {
     "OvnCollectorFailing": ({"ovn_collector_success": "0x20"}, {"ovn_collector_success": "1x10 0x9"}),
     "OvnDaemonDown": ({DAEMON: "1x10 0x9"}, {DAEMON: "1x19 0"}),
     "OvnDaemonGone": ({DAEMON: "1x10 stale", "up": "1x20"}, {DAEMON: "1x17 stale", "up": "1x17 0 0 0"}),
+    "OvnDatabaseUnavailable": ({"ovn_database_connected": "1x10 0x9"}, {"ovn_database_connected": "1x19 0"}),
     "OvnControllerDisconnected": ({"ovn_controller_connected": "1x10 0x9"}, {"ovn_controller_connected": "1x19 0"}),
     "OvnHostUnusable": tuple({"ovn_controller_ready": ready, "ovn_controller_connected": "1x20"} for ready in ("0x20", "1x18 0 0")),
     "OvnNorthdLagging": ({NORTH: "1+1x20", SOUTH: "5x20"}, {NORTH: "10+10x20", SOUTH: "9+10x20"}),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import calendar
 import math
+import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from datetime import datetime
@@ -19,6 +20,7 @@ from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 SETTLING_S = 0.5
 """The number of seconds that a daemon gets to catch up before it is reported as behind."""
 DAY_S = 86400
+_SERVERS = {NORTHBOUND: "ovnnb_db", SOUTHBOUND: "ovnsb_db"}
 
 
 def _failure(read: Callable[[], object]) -> str:
@@ -149,11 +151,26 @@ def _not_applied(names: list[str], comparison: str) -> Finding:
     return Finding(problem, f"its Chassis_Private.nb_cfg is {comparison}", f"ovn-ctl restart_controller  # on {hosts}")
 
 
+def cluster_fault(node: Node, database: str) -> str:
+    """The status of the local server of a clustered database, if it is not connected to its cluster; otherwise empty. Such a server still
+    answers queries, from its last copy.
+    """
+    if node.has_northbound_server and database in _SERVERS:
+        with suppress(CannotCheck):
+            status = re.search(r"^Status: (.*)", node.system.ask(_SERVERS[database], "cluster/status", database), re.M)
+            return status[1] if status and status[1] != "cluster member" else ""
+    return ""
+
+
 def central_daemons(node: Node) -> Iterator[Finding]:
     """Check both databases and `ovn-northd`."""
     for database, table, short in ((NORTHBOUND, "NB_Global", "nb"), (SOUTHBOUND, "SB_Global", "sb")):
         if reason := _failure(lambda database=database, table=table: node.rows(database, table, "")):  # type: ignore[misc]
             yield Finding(f"the database {database} does not answer", reason, f"ovn-ctl restart_{short}_ovsdb")
+        elif status := cluster_fault(node, database):
+            problem = f"this machine's server of {database} is not connected to its cluster"
+            fix = f"ovn-ctl status_{short}_ovsdb  # on the other members; a majority must run, and reach each other's cluster ports"
+            yield Finding(problem, f"its cluster/status is `{status}`", fix)
     counter = partial(_counter, node, NORTHBOUND, "NB_Global")
     if node.expects_northd and (finding := local_northd(node)):
         yield finding
@@ -171,8 +188,8 @@ def _northd_connections(node: Node) -> Iterator[Finding]:
             return node.system.ask("ovn-northd", f"{short}-connection-status").strip() == "not connected"
         return False
 
-    for short, name in (("nb", "northbound"), ("sb", "southbound")):
-        if is_disconnected(short):
+    for database, short, name in ((NORTHBOUND, "nb", "northbound"), (SOUTHBOUND, "sb", "southbound")):
+        if is_disconnected(short) and not cluster_fault(node, database):
             node.system.sleep(SETTLING_S)
             if is_disconnected(short):
                 evidence = f"its {short}-connection-status is `not connected`, and its log has the reason"

@@ -31,6 +31,13 @@ groups:
         annotations:
           summary: "{{ $labels.daemon }} no longer runs on {{ $labels.instance }}."
 
+      - alert: OvnDatabaseUnavailable
+        expr: ovn_database_connected == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.database }} on {{ $labels.instance }} does not answer, or is not connected to a majority of its cluster."
+
       - alert: OvnControllerDisconnected
         expr: ovn_controller_connected == 0
         for: 2m

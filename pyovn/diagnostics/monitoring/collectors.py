@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, LEFT_OUT
-from pyovn.diagnostics.doctor.daemons import certificate_end, certificate_files
+from pyovn.diagnostics.doctor.daemons import certificate_end, certificate_files, cluster_fault
 from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
 from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.doctor.system import CannotCheck
@@ -56,12 +56,14 @@ def daemons(node: Node) -> Iterator[Metric]:
 
 
 def databases(node: Node) -> Iterator[Metric]:
-    """Whether the node's databases answer. On a host, the southbound database is not queried; `controller` reports that connection."""
+    """Whether the node's databases answer and, if they are clustered, are connected to their clusters. On a host, the southbound database
+    is not queried; `controller` reports that connection.
+    """
 
     def answers(database: str, table: str) -> bool:
         with suppress(CannotCheck):
             node.rows(database, table, "")
-            return True
+            return not cluster_fault(node, database)
         return False
 
     tables = [(SWITCH, SWITCH)] * node.has_switch + [(NORTHBOUND, "NB_Global"), (SOUTHBOUND, "SB_Global")] * node.is_central
