@@ -51,9 +51,14 @@ def parse_remote(text: str, *, default_port: int = OVSDB_PORT) -> Remote:
     return Remote(cast(Scheme, scheme), host=first, port=_port(second, default_port))
 
 
+def bracketed(host: str) -> str:
+    """A host in the form that remotes use: an IPv6 address in brackets."""
+    return f"[{host}]" if ":" in host and not host.startswith("[") else host
+
+
 def format_address(host: str, port: int) -> str:
     """`HOST:PORT` with brackets around an IPv6 address."""
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    return f"{bracketed(host)}:{port}"
 
 
 def with_port(text: str, default_port: int) -> str:
@@ -62,7 +67,7 @@ def with_port(text: str, default_port: int) -> str:
     if remote.file:
         return text
     if remote.passive:
-        host = f"[{remote.host}]" if ":" in remote.host else remote.host
+        host = bracketed(remote.host)
         return f"{remote.scheme}:{remote.port}" + (f":{host}" if host else "")
     return f"{remote.scheme}:{format_address(remote.host, remote.port)}"
 

@@ -103,6 +103,8 @@ def test_ovsdb_tool_commands_print_the_expected_output(words: list[str], output:
         (["create-cluster", "new", "none", "tcp:1.2.3.4:5"], "I/O error: none: open failed (No such file or directory)"),
         (["create-cluster", "new", "schema", "here"], 'ovsdb error: here: expected "tcp" or "ssl" address'),
         (["create-cluster", "new", "db", "tcp:1.2.3.4"], "ovsdb error: tcp:1.2.3.4: syntax error in address"),
+        (["create-cluster", "new", "db", "tcp:fd00::1:6643"], "ovsdb error: tcp:fd00::1:6643: syntax error in address"),
+        (["create-cluster", "new", "db", "tcp:1.2.3.4:5:6643"], "ovsdb error: tcp:1.2.3.4:5:6643: syntax error in address"),
         (["join-cluster", "new", "3x", "tcp:h:1", "tcp:h:2"],
          '3x: not a valid schema name (use "schema-name" command to find the correct name)'),
         (["join-cluster", "new", "x", "tcp:h:1", "tcp:h:99999"], "ovsdb error: tcp:h:99999: syntax error in address"),

@@ -52,6 +52,14 @@ def test_first_cluster_member_creates_the_cluster_and_a_later_member_joins_it():
     assert not second.init
 
 
+@pytest.mark.parametrize("address", ["fd00::1", "[fd00::1]"])
+def test_database_options_accept_an_ipv6_address_with_or_without_brackets(address):
+    member = ovn.server("sb", ovn_settings("--db-sb-cluster-local-addr=fd00::2", f"--db-sb-cluster-remote-addr={address}"))
+    assert member.file.cluster[-2:] == ("tcp:[fd00::2]:6644", "tcp:[fd00::1]:6644")
+    options = f"--db-sb-sync-from-addr={address}", f"--db-sb-addr={address}", "--db-sb-create-insecure-remote=yes"
+    assert {"--sync-from=tcp:[fd00::1]:6642", "--remote=ptcp:6642:[fd00::1]"} <= set(ovn.server("sb", ovn_settings(*options)).command)
+
+
 def test_northd_and_controller_get_their_database_remotes():
     settings = ovn_settings("--ovn-northd-nb-db=tcp:10.0.0.1:6641", "--ovn-controller-system-id=h1")
     assert {"--ovnnb-db=tcp:10.0.0.1:6641", "--ovnsb-db=unix:/run/x/ovnsb_db.sock"} <= set(ovn.northd(settings, PLACE).command)

@@ -121,6 +121,35 @@ def test_invitation_for_a_cluster_names_all_members_by_default_and_warns_of_thei
     assert "and then to ssl:198.51.100.2:6652." in printed and "compute1 will use only this member" in printed
 
 
+@pytest.mark.parametrize(("existing", "port"), [("", 6642), ("pssl:6642", 6652)])
+def test_host_joins_a_cluster_that_has_only_ipv6_addresses(hosts, existing, port):
+    need(OVSDB_SERVER)
+    for number, host in enumerate((FIRST, SECOND), 1):
+        device = "$(ip -o address show to 192.0.2.0/24 | cut -d' ' -f2)"
+        run(hosts, host, f"nic={device}; ip address flush dev $nic; ip address add 2001:db8::{number}/64 dev $nic nodad")
+    addresses = "--db-nb-cluster-local-addr=2001:db8::1 --db-sb-cluster-local-addr=2001:db8::1"
+    run(hosts, FIRST, f"ovn-ctl start_northd --cluster-server={OVSDB_SERVER} {addresses}")
+    if existing:
+        run(hosts, FIRST, "ovn-ctl invite compute2 2>&1; ovn-sbctl del-connection; until ! ss -ltn | grep -q :6642; do sleep 0.1; done")
+        run(hosts, FIRST, f"ovn-sbctl set-connection role=ovn-controller {existing}; until ss -ltn | grep -q :6642; do sleep 0.1; done")
+    token = run(hosts, FIRST, "ovn-ctl invite compute1 2>/dev/null").strip()
+    assert f"pssl:{port}:[::]" in run(hosts, FIRST, "ovn-sbctl get-connection")
+    run(hosts, SECOND, f"ovn-ctl join {token}")
+    assert "is not a remote" in run(hosts, SECOND, f"! ovn-ctl join ssl:2001:db8::1:{port} 2>&1")
+    assert run(hosts, SECOND, "ovs-vsctl get open_vswitch . external_ids:ovn-remote").strip() == f'"ssl:[2001:db8::1]:{port}"'
+
+
+def test_doctor_and_metrics_report_a_cluster_without_a_majority(cluster):
+    connected = "pyovn metrics | grep ^ovn_database_connected"
+    eventually(lambda: run(cluster, "central3", connected).split()[1::2] == ["1", "1"])
+    for name in ("central1", "central2"):
+        run(cluster, name, "ovn-ctl stop_nb_ovsdb")
+    eventually(lambda: 'Northbound"} 0' in run(cluster, "central3", connected))
+    assert 'Southbound"} 1' in run(cluster, "central3", connected)
+    printed = run(cluster, "central3", "! pyovn doctor")
+    assert "server of OVN_Northbound is not connected to its cluster" in printed and "--ovn-northd-nb-db" not in printed
+
+
 def test_northd_reaches_a_cluster_with_tls_as_the_guide_describes(cluster):
     page, heading, folder = "docs/guides/tls.md", "ovn-northd in a cluster", ("/etc/ovn", "$OVN_SYSCONFDIR/ovn")
     (commands,), (added,) = blocks(page, heading), blocks(page, heading, language="text")

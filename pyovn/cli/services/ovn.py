@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from pyovn.cli.services.daemon import Daemon, File
 from pyovn.cli.services.settings import Folders, Settings
+from pyovn.core.remote import bracketed
 
 SCHEMAS = {
     "nb": ("OVN_Northbound", "NB_Global", "ovn-nbctl"), "sb": ("OVN_Southbound", "SB_Global", "ovn-sbctl"),
@@ -53,7 +54,7 @@ def server(name: str, settings: Settings) -> Daemon:
         # Omit --ssl-ciphersuites: clustered databases are served by upstream's ovsdb-server, and its older releases lack that option.
         del columns["ssl-ciphersuites"]
     command += settings.tls(f"ovn-{name}-db", columns)
-    command += [f"--remote=ptcp:{get['port']}:{get['addr']}"] if get["create-insecure-remote"] == "yes" else []
+    command += [f"--remote=ptcp:{get['port']}:{bracketed(get['addr'])}"] if get["create-insecure-remote"] == "yes" else []
     if is_backup:
         command.append(f"--sync-from={_address(get, 'sync-from')}")
     command += settings.extra
@@ -70,7 +71,7 @@ def server(name: str, settings: Settings) -> Daemon:
 
 
 def _address(get: dict[str, str], prefix: str) -> str:
-    return ":".join(get[f"{prefix}-{part}"] for part in ("proto", "addr", "port"))
+    return ":".join((get[f"{prefix}-proto"], bracketed(get[f"{prefix}-addr"]), get[f"{prefix}-port"]))
 
 
 def _cluster(get: dict[str, str], database: str) -> Iterator[str]:

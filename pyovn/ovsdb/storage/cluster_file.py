@@ -6,10 +6,12 @@ Raft: serving these files requires upstream's `ovsdb-server`.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any
 
 import msgspec
 
+from pyovn.core.remote import RemoteError, parse_remote
 from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.errors import OvsdbError
@@ -51,12 +53,13 @@ def _persistent(column: dict[str, Any]) -> dict[str, Any]:
 
 def check_address(address: str) -> None:
     """Raise `OvsdbError` unless the address is a valid `unix:`, `tcp:` or `ssl:` address for a cluster member."""
-    scheme, colon, rest = address.partition(":")
+    scheme, colon, _ = address.partition(":")
     if not colon or scheme not in ("unix", "tcp", "ssl"):
         raise OvsdbError("ovsdb error", f'{address}: expected "tcp" or "ssl" address')
-    host, _, port = rest.rpartition(":")
-    if scheme != "unix" and not (host and port.isascii() and port.isdigit() and int(port) < 65536):
-        raise OvsdbError("ovsdb error", f"{address}: syntax error in address")
+    with suppress(RemoteError):
+        if scheme == "unix" or parse_remote(address, default_port=-1).port >= 0:
+            return
+    raise OvsdbError("ovsdb error", f"{address}: syntax error in address")
 
 
 def join_cluster(world: World, path: str, name: str, address: str, *, remotes: list[str], cluster: str = "") -> None:

@@ -12,6 +12,7 @@ from contextlib import suppress
 from ipaddress import ip_address
 
 from pyovn.cli.services.settings import Folders, Settings
+from pyovn.core.remote import bracketed
 from pyovn.core.tls_settings import format_time
 from pyovn.packet.address_list import parse_ip
 from pyovn.programs.services import invitation_server
@@ -21,7 +22,7 @@ from pyovn.programs.services.invitation import HOST_NAME, PORT, Token, fingerpri
 from pyovn.programs.services.invitation_server import Record
 from pyovn.programs.services.open_invitations import Invitation, Invitations
 from pyovn.programs.services.plain_text import ovn_listener_warnings, switch_listener_warnings
-from pyovn.programs.services.southbound import ROLE, Southbound, bound_address, bracketed, number_of
+from pyovn.programs.services.southbound import ROLE, Southbound, bound_address, number_of
 from pyovn.programs.services.tunnel_endpoint import ANY_OTHER_HOSTS, check_options, hosts_in, is_own, source_address
 from pyovn.runtime import pki
 from pyovn.runtime.certificates import read_certificate
@@ -54,7 +55,7 @@ def invite(settings: Settings, folders: Folders) -> None:
         listeners, members = southbound.tls_listeners(ROLE), hosts_in(",".join(southbound.members), "tcp", "ssl")
         address = given or address_for_hosts(listeners, hosts_in(settings["invite-remote"], "ssl") or members)
         listening_port = southbound.listening_port(listeners, address)
-        sb_port = listening_port or southbound.free_port(address)
+        sb_port = listening_port or southbound.free_port(address, listeners)
         if port == sb_port:
             raise ServiceError(f"the ports of the database (--db-sb-port) and of invitations (--invite-port) must differ; both are {port}")
         invitation_server.check_available(invitations, (address, port))

@@ -17,7 +17,7 @@ from pyovn.cli.services import ovn
 from pyovn.cli.services.settings import Settings
 from pyovn.core.management import REVOCATION_FILE
 from pyovn.core.number import whole_number
-from pyovn.core.remote import RemoteError, parse_remote
+from pyovn.core.remote import RemoteError, bracketed, parse_remote
 from pyovn.programs.services import commands, invitation_server, service
 from pyovn.programs.services.authorities import CENTRAL, HOSTS, Authorities
 from pyovn.programs.services.commands import ServiceError
@@ -34,11 +34,6 @@ def number_of(settings: Settings, option: str, maximum: int) -> int:
     if not 0 < (number := whole_number(settings[option])) <= maximum:
         raise ServiceError(f"--{option} must be a number from 1 to {maximum}")
     return number
-
-
-def bracketed(address: str) -> str:
-    """An address in the form that remotes use: IPv6 addresses in brackets."""
-    return f"[{address}]" if ":" in address else address
 
 
 def bound_address(target: str) -> str:
@@ -118,12 +113,21 @@ class Southbound(Database):
                     unserved.append(text)
         return unserved
 
-    def free_port(self, address: str) -> int:
-        """A port on which the server can listen for hosts."""
+    def _address_to_bind(self, address: str, listeners: list[str]) -> str:
+        """The address of a new listener for connections to `address`. It is `address` itself if that was given, or if one of the existing
+        `listeners` is restricted to it. Otherwise it is the wildcard address of its IP version.
+        """
+        if "db-sb-addr" in self.settings.given or address in map(bound_address, listeners):
+            return address
+        return "::" if ":" in address else "0.0.0.0"
+
+    def free_port(self, address: str, listeners: list[str]) -> int:
+        """A port on which the server can listen for hosts at `address`, besides the existing `listeners`."""
         first = number_of(self.settings, "db-sb-port", 65535)
         for port in (first,) if "db-sb-port" in self.settings.given else (first, SECOND_PORT):
             try:
-                invitation_server.listen(address, port).close()
+                for each in (address, self._address_to_bind(address, listeners)):
+                    invitation_server.listen(each, port).close()
             except ServiceError as error:
                 failure = error
             else:
@@ -167,11 +171,8 @@ class Southbound(Database):
         return key, certificate
 
     def listen(self, address: str, port: int, listeners: list[str]) -> None:
-        """Add a connection for hosts, and wait until the server listens there. It accepts only connections to `address` if that was given,
-        or if one of the existing `listeners` is restricted to it.
-        """
-        is_restricted = "db-sb-addr" in self.settings.given or address in map(bound_address, listeners)
-        target = f"pssl:{port}:{bracketed(address)}" if is_restricted else f"pssl:{port}"
+        """Add a connection for hosts, and wait until the server listens at `address`."""
+        target = f"pssl:{port}:{bracketed(self._address_to_bind(address, listeners))}".removesuffix(":0.0.0.0")
         create = "--id=@c", "create", "Connection", f'target="{target}"', f"role={ROLE}"
         self.ctl("--", *create, "--", "add", "SB_Global", ".", "connections", "@c")
         give_up_at = time.monotonic() + TIMEOUT_S

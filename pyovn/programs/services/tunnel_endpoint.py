@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 
+from pyovn.core.remote import RemoteError, parse_remote
 from pyovn.packet.address_list import is_loopback, is_unicast, parse_ip
 from pyovn.programs.services.commands import ServiceError
 
@@ -15,9 +16,8 @@ ANY_OTHER_HOSTS = ("198.51.100.1", "2001:db8::1")
 def check_options(remotes: str, addresses: str, types: str) -> None:
     """Refuse values with which the host could not join. Each is a list separated by commas, and may be empty."""
     for remote in _listed(remotes):
-        kind, _, target = remote.partition(":")
-        if kind not in ("tcp", "ssl", "unix", "cid") or not target:
-            raise ServiceError(f"{remote} is not a remote such as tcp:IP:PORT, ssl:IP:PORT or unix:FILE")
+        if not _is_remote(remote):
+            raise ServiceError(f"{remote} is not a remote such as tcp:IP:PORT, ssl:IP:PORT, ssl:[IPV6]:PORT or unix:FILE")
     for address in _listed(addresses):
         if "/" in address or parse_ip(address) is None:
             raise ServiceError(f"--encap-ip: {address} is not an IP address")
@@ -26,6 +26,14 @@ def check_options(remotes: str, addresses: str, types: str) -> None:
     for kind in _listed(types):
         if kind not in ("geneve", "vxlan"):
             raise ServiceError(f"--encap-type: {kind} is neither geneve nor vxlan")
+
+
+def _is_remote(text: str) -> bool:
+    """Whether `text` is a remote to connect to, or the cluster id in a list of remotes."""
+    try:
+        return bool(text.removeprefix("cid:")) if text.startswith("cid:") else not parse_remote(text).passive
+    except RemoteError:
+        return False
 
 
 def check_own(addresses: str) -> None:
