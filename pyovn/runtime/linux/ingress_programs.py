@@ -67,14 +67,13 @@ def detach_elsewhere(program: int) -> None:
     for namespace in other_namespaces():
         with suppress(OSError), within(namespace):
             for ifindex, _ in socket.if_nameindex():
-                # A device may be deleted during the search.
-                with suppress(OSError):
-                    _detach_sharing(ifindex, maps)
+                _detach_sharing(ifindex, maps)
 
 
 def _detach_sharing(ifindex: int, maps: set[int]) -> None:
     if bpf.attached(ifindex, bpf.INGRESS):
-        with _programs(ifindex) as (ours, _):
+        # The device may be deleted meanwhile, which must not end the search.
+        with suppress(OSError), _programs(ifindex) as (ours, _):
             for each in (each for each in ours if not maps.isdisjoint(bpf.map_ids(each))):
                 bpf.detach(each, ifindex)
 
