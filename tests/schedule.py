@@ -35,6 +35,7 @@ LONG = (
     "tests/diagnostics/reach/test_lab.py",
     "tests/diagnostics/why/test_across_hosts.py",
     "tests/diagnostics/why/test_changes.py",
+    "tests/diagnostics/why/test_cluster.py",
     "tests/diagnostics/why/test_forging.py",
     "tests/diagnostics/why/test_mistakes.py",
     "tests/diagnostics/why/test_preview.py::test_frames_change_only",

@@ -50,7 +50,7 @@ if TYPE_CHECKING:
 class Target:
     """The connection options of a command line: which server, time-outs and TLS files."""
 
-    __slots__ = ("database", "leader_only", "remotes", "retry", "shuffle", "timeout_s", "tls")
+    __slots__ = ("database", "leader_only", "must_be_current", "remotes", "retry", "shuffle", "timeout_s", "tls")
 
     def __init__(
         self,
@@ -58,6 +58,7 @@ class Target:
         database: str,
         *,
         leader_only: bool = True,
+        must_be_current: bool = False,
         shuffle: bool = True,
         retry: bool = False,
         timeout_s: int = 0,
@@ -67,6 +68,8 @@ class Target:
         """Remotes separated by commas: unix:FILE, tcp:HOST:PORT, ssl:HOST:PORT."""
         self.database = database
         self.leader_only = leader_only
+        self.must_be_current = must_be_current
+        """Refuse a server that is cut off from its cluster even if it is the only remote, because its data may be old."""
         self.shuffle = shuffle
         self.retry = retry
         """Retry until the server is reachable."""

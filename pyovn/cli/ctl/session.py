@@ -61,7 +61,7 @@ class Session:
         self.warned = 1
         """The sequence number of the last log line. It starts at 1, the number of the entry that quotes the command line."""
         self.options: Options
-        self.calls: list[Call]
+        self.calls: list[Call] = []
         self.client: Client
         self.schema: Schema
 
@@ -166,6 +166,7 @@ def target_of(session: Session) -> Target:
         named,
         program.database,
         leader_only=options.leader_only,
+        must_be_current=bool(options.preview or options.check) or any(call.command.name == "problems" for call in session.calls),
         shuffle=options.shuffle,
         retry=options.retry,
         timeout_s=options.timeout_s,

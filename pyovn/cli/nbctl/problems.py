@@ -76,7 +76,7 @@ def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -
     remote = nb.env.get("OVN_SB_DB") or f"unix:{nb.env.get('OVN_RUNDIR') or '/var/run/ovn'}/ovnsb_db.sock"
     assert nb.connect is not None
     try:
-        client = nb.connect(Target(remote, sb.SCHEMA, leader_only=False, tls=dict(nb.tls)))
+        client = nb.connect(Target(remote, sb.SCHEMA, leader_only=False, must_be_current=True, tls=dict(nb.tls)))
     except Unreachable:
         return []
     try:

@@ -119,7 +119,8 @@ class QuestionRun:
         """Connect to a database. The connection stays open until `close` is called."""
         tls, leader_only = {name: value for name, value in self.options.items() if name in TLS}, "no-leader-only" not in self.options
         remotes, timeout_s = remote or self.remote(database), self.seconds("timeout")
-        self._clients.append(self._connect(Target(remotes, database, leader_only=leader_only, retry=retry, timeout_s=timeout_s, tls=tls)))
+        target = Target(remotes, database, leader_only=leader_only, must_be_current=True, retry=retry, timeout_s=timeout_s, tls=tls)
+        self._clients.append(self._connect(target))
         return ServedDatabase(self._clients[-1], database)
 
     def close(self) -> None:

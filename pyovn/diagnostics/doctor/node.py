@@ -17,6 +17,7 @@ from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 SWITCH, NORTHBOUND, SOUTHBOUND = "Open_vSwitch", "OVN_Northbound", "OVN_Southbound"
 TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert"}
 """Maps each TLS command-line option to its column in the SSL table."""
+_SHORT_TLS_OPTIONS = {"-p": "private-key", "-c": "certificate", "-C": "ca-cert"}
 _SEQUENCE_NUMBERS = {SWITCH: (SWITCH, "next_cfg"), NORTHBOUND: ("NB_Global", "nb_cfg"), SOUTHBOUND: ("SB_Global", "nb_cfg")}
 _BINDING = "logical_port type datapath tunnel_key chassis additional_chassis options mac nat_addresses tag"
 _INTERFACE = "name type ofport error admin_state link_state mtu options external_ids bfd_status"
@@ -79,9 +80,7 @@ class Node:
     @property
     def has_southbound_server(self) -> bool:
         """Whether the southbound server that is checked runs on this machine, with its control socket in OVN's run directory."""
-        return (
-            self.expects_northd and self.remote(SOUTHBOUND).startswith("unix:") and self.system.exists(f"{self._ovn_rundir}/ovnsb_db.ctl")
-        )
+        return self.expects_northd and self.remote(SOUTHBOUND).startswith("unix:") and self.system.exists(f"{self._ovn_rundir}/ovnsb_db.ctl")
 
     @property
     def is_central(self) -> bool:
@@ -135,10 +134,14 @@ class Node:
     def tls_options(self, daemon: str) -> dict[str, str]:
         """The TLS files on a daemon's command line; empty if it does not run."""
         try:
-            options = (word.removeprefix("--").partition("=") for word in self.system.command_line(daemon))
-            return {name: value for name, _, value in options if name in TLS_OPTIONS and not value.startswith("db:")}
+            words = self.system.command_line(daemon)
         except CannotCheck:
             return {}
+        files = {}
+        for word, following in zip(words, [*words[1:], ""]):
+            name, _, value = word[2:].partition("=") if word.startswith("--") else (_SHORT_TLS_OPTIONS.get(word[:2], ""), "", word[2:])
+            files[name] = value or following
+        return {name: path for name, path in files.items() if name in TLS_OPTIONS and not path.startswith("db:")}
 
     # Cached state of the local Open vSwitch
 

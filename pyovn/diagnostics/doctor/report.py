@@ -16,6 +16,7 @@ HOST: dict[str, Check] = {
     "ovn-controller": daemons.controller,
     "identity": tunnels.identity,
     "tunnels": tunnels.endpoint,
+    "transport zones": tunnels.transport_zones,
     "bridge mappings": physical.mappings,
     "uplinks": physical.uplinks,
     "flows": physical.flows,

@@ -11,8 +11,9 @@ from ipaddress import ip_address
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.hosts import share_zone
 from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.trace.network import Row
+from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.diagnostics.why.notes import MORE_FOR_IPV6, OVERHEAD
 from pyovn.diagnostics.why.words import atom, command, some_of, vsctl
 from pyovn.packet.address_list import is_loopback
@@ -76,6 +77,30 @@ def _wrong_types(node: Node) -> Iterator[Finding]:
     if own.isdisjoint(usable):
         fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-type={usable[0]}")
         yield Finding("this host has no tunnel type that other hosts use", f"ovn-encap-type is {text or 'not set'}", fix)
+
+
+def transport_zones(node: Node) -> Iterator[Finding]:
+    """Check that the host has a transport zone in common with each host that its VMs can reach only through a tunnel."""
+    rows = {row["_uuid"]: row for row in node.rows(SOUTHBOUND, "Chassis", "name transport_zones")}
+    if (own := rows.get(node.chassis["_uuid"])) is None:
+        return
+    apart = {uuid for uuid, row in rows.items() if not share_zone(own, row)}
+    switches = {row["datapath"] for row in node.bound_ports if row["type"] == ""} - node.localnets.keys() if apart else set()
+    vms = {only(row["chassis"]): row["logical_port"] for row in node.ports_on(switches) if row["type"] == ""}
+    for other in sorted((rows[uuid] for uuid in apart & vms.keys()), key=lambda row: row["name"]):
+        # Suggest changing the host that has fewer tunnel peers to lose.
+        odd, usual = sorted((own, other), key=lambda row: sum(share_zone(row, each) for each in rows.values()))
+        zones = _zones(usual)
+        change = ("set", f"external_ids:ovn-transport-zones={atom(zones)}") if zones else ("remove", "external_ids", "ovn-transport-zones")
+        yield Finding(
+            f"there is no tunnel to {other['name']}, because it has no transport zone in common with this host",
+            f"its VM {vms[other['_uuid']]} is on the same switch as a VM of this host; its zones are {_zones(other) or 'not set'}",
+            f"{vsctl(change[0], 'Open_vSwitch', '.', *change[1:])}  # on {odd['name']}",
+        )
+
+
+def _zones(chassis: Row) -> str:
+    return ",".join(as_list(chassis["transport_zones"]))
 
 
 def _wrong_endpoints(node: Node) -> Iterator[Finding]:

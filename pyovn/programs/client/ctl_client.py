@@ -19,6 +19,7 @@ RETRY_S = 1
 FOREVER_S = 3600.0
 NEVER = float("inf")
 NOT_THE_LEADER = "not the leader"
+CUT_OFF = "the server is cut off from its cluster, so its data may be out of date"
 
 
 class CtlClient:
@@ -102,21 +103,27 @@ def reach(target: Target, until: float = NEVER) -> CtlClient:
 
 
 def first_contact(target: Target, remote: str, secure: Secure | None, *, alone: bool) -> CtlClient:
-    """Connect to one remote; `ConnectError` if that server is unsuitable. The check is skipped if it is the only remote (`alone`)."""
+    """Connect to one remote; `ConnectError` if that server is unsuitable. If it is the only remote (`alone`), it is checked only with
+    `target.must_be_current`.
+    """
     client = CtlClient(target.remotes, connect(remote, secure=secure))
-    if alone or not (problem := unsuitable(client, target)):
+    if (alone and not target.must_be_current) or not (problem := unsuitable(client, target, alone=alone)):
         return client
     client.close()
     raise ConnectError(problem)
 
 
-def unsuitable(client: CtlClient, target: Target) -> str:
-    """The reason to try another server (this one is not the leader, or has no current copy of the database); empty if it is suitable."""
-    select = ops.select("Database", [["name", "==", target.database]], ["leader", "connected"])
+def unsuitable(client: CtlClient, target: Target, *, alone: bool) -> str:
+    """The reason to try another server (this one is not the leader, or has no current copy of the database); empty if it is suitable.
+    The only remote (`alone`) is suitable unless it is cut off from its cluster.
+    """
+    select = ops.select("Database", [["name", "==", target.database]], ["leader", "connected", "model"])
     try:
         rows = client.call("transact", ["_Server", select])[0]["rows"]
     except ServerError:
         return ""
+    if alone:
+        return CUT_OFF if any(row["model"] == "clustered" and not row["connected"] for row in rows) else ""
     if target.leader_only and not all(row["leader"] for row in rows):
         return NOT_THE_LEADER
     return "" if rows and all(row["connected"] for row in rows) else "the database is not available there"

@@ -106,6 +106,14 @@ def test_certificate_is_reported_30_days_before_it_expires(system, end, fault):
     assert (status, f"fault: the certificate /host.pem {fault}" in text) == (int(bool(fault)), bool(fault))
 
 
+@pytest.mark.parametrize(
+    "words", ["-p /k -c /c -C /a", "-p/k -c/c -C/a", "--private-key /k --certificate /c --ca-cert=/a", "-p /k -vconsole:off -c /c -C /a db"]
+)
+def test_tls_files_are_found_in_every_form_of_option(system, words):
+    system.arguments = ["ovn-controller", *words.split()]
+    assert Node(system, {}, {}).tls_options("ovn-controller") == {"private-key": "/k", "certificate": "/c", "ca-cert": "/a"}
+
+
 @pytest.mark.parametrize(("later", "status"), [(7, 0), (90, 1)])
 def test_only_a_rising_count_of_lost_packets_is_a_fault(system, later, status):
     system.replies["dpctl/show"] = [f"lookups: hit:5 missed:9 lost:{count}" for count in (7, later)]
@@ -137,6 +145,11 @@ FAULTS = {
     "misspelled tunnel type": (f"{SETTING}ovn-encap-type=geneva", "no tunnel type", f"{SETTING}ovn-encap-type=geneve"),
     "other tunnel type": (f"{SETTING}ovn-encap-type=vxlan", "no tunnel type", f"{SETTING}ovn-encap-type=geneve"),
     "tunnel address": (f"{SETTING}ovn-encap-ip=192.168.0.7", "not an address", f"{SETTING}ovn-encap-ip=192.168.0.2"),
+    "transport zone": (
+        f"{SETTING}ovn-transport-zones=edge",
+        "no transport zone in common",
+        "ovs-vsctl remove Open_vSwitch . external_ids ovn-transport-zones  # on node2",
+    ),
     "provider flows": (
         "ovs-ofctl del-flows br-ex",
         "br-ex has no flows",
