@@ -61,8 +61,18 @@ def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str
         return "Nothing would change.\n" if trial.preview else "", ""
     northbound = scratch(nb, as_insertions(nb, trial.tables))
     prefix = next((row.options.get("mac_prefix") for row in northbound.rows(nb.NBGlobal).values()), None)
+    if not northbound.rows(nb.NBGlobal):
+        # Both the transaction and the copy's ovn-northd create a missing NB_Global row, and ovn-northd comes first.
+        trial = trial._replace(operations=list(map(_updating_root, trial.operations)))
     hosts = southbound(prefix, tables_of(sb).keys() - {"Logical_Flow"})
     return _judged(trial, expectations, Preview(northbound, scratch(sb, hosts)), () if hosts else (NO_HOSTS,))
+
+
+def _updating_root(operation: dict[str, Any]) -> dict[str, Any]:
+    """The same operation, except that an insertion into NB_Global becomes an update of its row."""
+    if (operation["op"], operation.get("table")) != ("insert", "NB_Global"):
+        return operation
+    return {"op": "update", "table": "NB_Global", "where": [], "row": operation["row"]}
 
 
 def on_compiler(compiler: Northd, southbound: str, request: str) -> str:

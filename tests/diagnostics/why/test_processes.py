@@ -71,6 +71,13 @@ def test_why_prints_the_same_via_northd_via_the_database_servers_and_from_files(
     assert [central.ask(json.dumps(each)) for each in declined] == [""] * 4
 
 
+def test_preview_works_on_a_file_without_an_nb_global_row(central):
+    switch = """'["OVN_Northbound", {"op": "insert", "table": "Logical_Switch", "row": {"name": "old"}}]'"""
+    central.sh(f"python -m pyovn.schemas schemas; ovsdb-tool create new.db schemas/ovn-nb.ovsschema; ovsdb-tool transact new.db {switch}")
+    done = central.sh("pyovn preview --nb=new.db lsp-add old new")
+    assert done.returncode == 0 and "+ Logical_Switch_Port new" in done.stdout, done.stderr
+
+
 def test_check_watch_continues_after_a_database_server_restart(central):
     (central.folder / "expected").write_text("must web db tcp/5432\nmust vm1 vm3\n")
     command = ["timeout", "300", BIN / "pyovn", "check", "--watch", "--no-hosts", "--json", central.folder / "expected"]
