@@ -26,6 +26,7 @@ Stop with Ctrl-C. You need access to the switch's control socket, usually as roo
 
 SRC, DST and TRAFFIC are as in `pyovn why`: a port, switch, @group, address or subnet,
 `internet`, `any`, or a list such as any,-web; then icmp, tcp/443, all except udp/53.
+Filters apply after NAT and load balancing, so name the VMs behind a VIP or floating IP.
 
 OPTIONS
   --dropped           only drops

@@ -80,7 +80,9 @@ class Node:
     @property
     def has_southbound_server(self) -> bool:
         """Whether the southbound server that is checked runs on this machine, with its control socket in OVN's run directory."""
-        return self.expects_northd and self.remote(SOUTHBOUND).startswith("unix:") and self.system.exists(f"{self._ovn_rundir}/ovnsb_db.ctl")
+        return (
+            self.expects_northd and self.remote(SOUTHBOUND).startswith("unix:") and self.system.exists(f"{self._ovn_rundir}/ovnsb_db.ctl")
+        )
 
     @property
     def is_central(self) -> bool:

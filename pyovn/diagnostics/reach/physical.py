@@ -193,9 +193,17 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
         if network.segment(port) == network.segment(localnet):
             boxes = subtract(divide(outside, context.receiver.dimension, machines)[0], entering.get(port, ()))
             entering[port] = entering.get(port, []) + boxes
-    # If hosts are ignored, do not enter the sending switch again: it has already delivered the frame to all of its own ports.
-    own = localnet.datapath if packets.fields[HOST] == NO_HOST else ""
+    # A frame from an unbound port need not enter the sending switch again, which has already delivered it to all of its own ports.
+    # The exception is a router whose gateway is bound, because it accepts the frame only on that host.
+    own = localnet.datapath if packets.fields[HOST] == NO_HOST and not _has_bound_gateway(network, localnet.datapath) else ""
     return Distribution([(port, boxes) for port, boxes in entering.items() if boxes and port.datapath != own], outside)
+
+
+@remembered
+def _has_bound_gateway(network: ReadNetwork, switch: str) -> bool:
+    """Whether a router is attached to a switch by a distributed gateway port that is bound to a host."""
+    names = (PortOptions.chassis_redirect_port(port.options) for port, _ in network.routers(switch))
+    return any(network.host_of(gateway) > NO_HOST for name in names if name and (gateway := network.port(name)))
 
 
 def _is_external_next_hop(network: ReadNetwork, address: Bits, *, ipv6: bool) -> bool:

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
 from pyovn.diagnostics.why.leases import fits_switch, is_equivalent
 from pyovn.ovsdb.change import Change, changed_columns
@@ -90,6 +91,7 @@ def dependencies(after: Store, southbound: Store, network: ReadNetwork, changes:
     """The dependencies of `changes`. `after` is the northbound database with these changes applied, and `network` is its network."""
     found = [each for change in _by_name(changes) for each in _of_columns(after, southbound, network, change)]
     found += [each for change in _by_name(changes) for each in _of_way_out(after, change)]
+    found += [each for change in changes for each in _of_health_checks(network, change)]
     return sorted(set(found), key=lambda each: (each.table, each.row, each.column, each.sentence))
 
 
@@ -226,6 +228,21 @@ def _ports(after: Store, row: Any) -> Iterable[str]:
         return [port.name for port in switches if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)]
     groups = {each.uuid for each in after.rows(nb.HAChassisGroup).values() if row.uuid in (each.uuid, *each.ha_chassis)}
     return [port.name for port in routers if row.uuid in port.gateway_chassis or port.ha_chassis_group in groups]
+
+
+def _of_health_checks(network: ReadNetwork, change: Change) -> Iterator[Dependency]:
+    """The backends whose health checks would newly come from outside their subnet. They send the replies to their router, so they go
+    offline.
+    """
+    if not isinstance(row := change.new, nb.LoadBalancer) or not row.health_check:
+        return
+    known = change.old.ip_port_mappings.values() if isinstance(change.old, nb.LoadBalancer) and change.old.health_check else ()
+    for name, _, text in (mapping.partition(":") for mapping in row.ip_port_mappings.values() if mapping not in known):
+        port, source = network.port(name), parse_address(text)
+        own = [address for _, address in network.routers(port.datapath) if not address.ipv6] if port else []
+        if own and source and not source.ipv6 and not any(address.covers(source) for address in own):
+            sentence = f"{name} must answer health checks from {source} directly, although that is outside the subnet"
+            yield Dependency("Load_Balancer", _name(row), "ip_port_mappings", sentence, (name,))
 
 
 def _of_way_out(after: Store, change: Change) -> Iterator[Dependency]:

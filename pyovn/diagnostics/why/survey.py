@@ -108,9 +108,7 @@ class Reachability:
         return _real(subtract(subtract(boxes, subtract(boxes, tried)), (box for each in others for box in each.answered)))
 
     def assumed(self) -> set[tuple[str, str]]:
-        """The addresses that are assumed to exist, each with the port that leads to it: next hops, and targets behind VMs with
-        `unknown` addresses.
-        """
+        """The addresses that are assumed to exist, each with the port that leads to it: next hops, and targets behind VMs."""
         found = ((hop, each.ipv6) for passage in self.passages for each in passage.arrivals for hop in each.assumed)
         hops = {(text_of(address, ipv6=ipv6), port) for (address, port), ipv6 in found if isinstance(address, int)}
         return hops | {each for passage in self.passages for each in _behind_vms(passage)}
@@ -161,12 +159,14 @@ class Reachability:
 
 
 def _behind_vms(passage: Passage) -> Iterator[tuple[str, str]]:
-    """The addresses whose traffic ends at a VM only because its port accepts unknown addresses, each with that port."""
+    """The addresses whose traffic ends at a VM that does not have them, each with its port. Such a VM is a next hop, or has `unknown`
+    addresses.
+    """
     network, receiver = passage.context.network, passage.context.receiver
     for each in passage.arrivals:
         outport = each.fields[OUTPORT]
         port = network.port_at(outport) if isinstance(outport, int) else None
-        if port and port.kind in MACHINES and "unknown" in port.addresses and not each.is_echo_reply:
+        if port and port.kind in MACHINES and not each.is_echo_reply:
             strangers = owned(passage.context, port, each.copy(divide(each.boxes, TARGET, receiver.portless)[0]))[1]
             yield from ((text_of(address, ipv6=each.ipv6), port.name) for address, _ in cases(each.destination, strangers))
 

@@ -368,6 +368,33 @@ def test_nbctl_check_refuses_a_nat_address_or_vip_that_another_machine_or_router
     assert gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.77 10.0.2.77").status == 0
 
 
+@pytest.mark.parametrize("line", ["a new", "new 172.16.0.22", "new 172.16.0.23"])
+def test_vm_on_a_provider_network_that_has_not_started_reaches_the_routers_there(lab, line):
+    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.2 -- lr-nat-add r1 dnat_and_snat 172.16.0.23 10.0.1.3 c 02:00:00:00:09:02")
+    change(lab, "lsp-add outside new -- lsp-set-addresses new '02:00:00:00:09:09 172.16.0.77'")
+    for command in (f"pyovn why --no-hosts {line}", f"echo must {line} | pyovn check --no-hosts -"):
+        assert (done := lab.sh("node1", command)).status == 0, done.out
+
+
+def test_nbctl_check_refuses_a_running_vm_that_takes_the_address_of_the_next_hop(lab):
+    change(lab, "lsp-add outside new -- lsp-set-addresses new '02:00:00:00:09:09 172.16.0.77'")
+    lab.must("node2", "ovs-vsctl add-port br-int new -- set Interface new type=internal external_ids:iface-id=new")
+    lab.wait(2)
+    assert gate(lab, "must a internet", "--dry-run lsp-set-addresses new '02:00:00:00:09:09 172.16.0.77 172.16.0.78'").status == 0
+    refused = gate(lab, "must a internet", "lsp-set-addresses new '02:00:00:00:09:09 172.16.0.77 172.16.0.1'")
+    assert refused.status == 1 and "behind new" in refused.err, refused.err
+
+
+@pytest.mark.parametrize(("source", "status"), [("10.0.2.250", 0), ("10.9.2.250", 1)])
+def test_nbctl_check_refuses_health_checks_from_outside_the_subnet_of_the_backend(lab, source, status):
+    change(lab, "lb-add web 10.96.0.1:80 10.0.2.2:80 -- ls-lb-add blue web")
+    check = """-- --id=@c create Load_Balancer_Health_Check 'vip="10.96.0.1:80"' -- set Load_Balancer web health_check=@c"""
+    change(lab, f"{check} ip_port_mappings:10.0.2.2=b:10.0.2.251")
+    lab.wait(20)
+    outcome = gate(lab, "must b 10.96.0.1 tcp/80", f"set Load_Balancer web ip_port_mappings:10.0.2.2=b:{source}")
+    assert (outcome.status, "outside the subnet" in outcome.err) == (status, bool(status)), outcome.err
+
+
 def test_nbctl_check_does_not_rely_on_logical_flows_that_upstream_northd_lacks(lab, ordinary_only):
     change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3 c 02:00:00:00:09:02 -- lb-add forward 172.16.0.23:80 10.0.1.3:80")
     line, backend = "must internet 172.16.0.22 tcp/80", "lr-lb-add r1 forward"
