@@ -179,8 +179,10 @@ def _compare(wires, network, part, question):
         return "wrong yes of must" if must and not real and not answer.reached else "unknown", line
     if not answer.reached and not real and goal.key in wires.on_vlans:
         # The databases do not show whether the physical router is on the target's VLAN, so a *no* must be right in both cases.
+        # Connect twice: until the physical switch has learned the target's MAC address, it floods the request, and conntrack on the
+        # gateway's host then accepts a reply that it drops in every later connection.
         wires.routes_vlans = True
-        real, wires.routes_vlans = is_answered(), False
+        real, wires.routes_vlans = is_answered() and is_answered(), False
     if answer.reached != must:
         return f"wrong: must says {must}, packets {real}", line
     if must and holds(part.at_risk, _point(*question)):
