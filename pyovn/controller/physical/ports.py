@@ -8,7 +8,7 @@ from typing import NamedTuple
 from pyovn.controller.addresses import first_mac
 from pyovn.controller.binding.ha import members_of
 from pyovn.controller.binding.local_datapaths import datapath_key, datapath_name, is_local, peer_of, port_ref
-from pyovn.controller.binding.ports import is_here, parent_name
+from pyovn.controller.binding.ports import is_here, is_main, parent_name
 from pyovn.controller.facts import zone_number
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.interfaces import PATCHES, TUNNELS_TO, VTEP, interface_of, ofport
@@ -172,8 +172,9 @@ def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
     plug = plug_of(db, ref)
     if plug:
         yield from _plugged(db, ref, keys, plug)
-        # During a migration, packets for the port go to both hosts.
-        yield from _tunnelled(db, keys, remote_bindings(db, ref) if row.additional_chassis else ())
+        # During a migration, packets for the port go to both hosts. The target must not wait until `additional_chassis` names it.
+        is_migrating = bool(row.additional_chassis) or (is_here(db, ref) and not is_main(db, ref))
+        yield from _tunnelled(db, keys, remote_bindings(db, ref) if is_migrating else ())
     elif row.type == PATCH or (row.type == L3GATEWAY and is_here(db, ref)):
         yield from _peered(db, ref, keys)
     elif row.type == REDIRECT:

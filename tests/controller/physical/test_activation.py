@@ -8,11 +8,13 @@ import pytest
 
 from pyovn.controller.facts import Activated, Fact
 from pyovn.controller.physical.activation import activation_rules
+from pyovn.controller.physical.ports import port_rules
 from pyovn.controller.tables import OFTable
+from pyovn.openflow.action import Output
 from pyovn.openflow.text.match_text import format_match
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
-from tests.controller.rows import BRIDGE, feed, host, uuid
+from tests.controller.rows import BRIDGE, chassis, feed, host, tunnel, uuid
 
 DATAPATH, PORT, TAP = uuid(1), uuid(2), uuid(3)
 MAC = "02:00:00:00:00:01"
@@ -82,3 +84,10 @@ def test_unknown_activation_strategy_is_logged(caplog: pytest.LogCaptureFixture)
     with caplog.at_level(logging.WARNING, "physical"):
         assert signs(moving(options=options("telepathy"))) == []
     assert caplog.messages == ["Unknown activation strategy defined for port p: telepathy"]
+
+
+def test_migration_target_tunnels_to_the_source_before_the_database_lists_it_as_an_additional_chassis() -> None:
+    db = moving(options=options("rarp"), chassis=uuid(0x10))
+    chassis(db, 0x10, "hv2", "192.0.2.2")
+    tunnel(db, 0x110, "hv2", "192.0.2.2", 9)
+    assert any(rule.table == OFTable.REMOTE_OUTPUT and Output(9) in rule.actions for rule in port_rules(db, PORT))
