@@ -34,7 +34,7 @@ from pyovn.controller.host.ownership import Ownership
 from pyovn.controller.host.patch import MISSING as MISSING_PATCHES
 from pyovn.controller.host.patch import patch_operations
 from pyovn.controller.host.qos import qos_operations
-from pyovn.controller.host.settings import bridge_name, chassis_name, integration_bridge, open_vswitch
+from pyovn.controller.host.settings import bridge_name, integration_bridge, missing_settings, open_vswitch, settings_to_keep
 from pyovn.controller.lflow.groups import METERS, group_mod, meter_mod
 from pyovn.controller.lflow.names import PORTS_BY_KEY
 from pyovn.controller.lflow.numbers import take_back
@@ -58,7 +58,7 @@ from pyovn.query.declared import Declared
 from pyovn.query.edits.writer import OPERATIONS, Unit, Writer
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
-from pyovn.schemas.vswitch_settings import BridgeIds, InterfaceIds
+from pyovn.schemas.vswitch_settings import BridgeIds, HostIds, InterfaceIds
 
 log = logging.getLogger("main")
 binding_log = logging.getLogger("binding")
@@ -231,8 +231,12 @@ class Controller:
 
     # The steps of a tick
 
+    def _take_host_changes(self) -> list[Change]:
+        changes = self.ovs.store.take_changes()
+        return [*changes, *settings_to_keep(self.db, changes)]
+
     def _feed(self) -> None:
-        host_changes = self.ovs.store.take_changes()
+        host_changes = self._take_host_changes()
         self._apply([*self.interest.take_changes(host_changes, self._now), *host_changes], is_complete=self.interest.is_complete)
 
     def _apply(self, changes: list[Change], *, is_complete: bool) -> None:
@@ -259,7 +263,7 @@ class Controller:
 
     def _take_in(self) -> Iterator[None]:
         """Read changes and update the queries, yielding between slices if there are many."""
-        host_changes = self.ovs.store.take_changes()
+        host_changes = self._take_host_changes()
         if len(host_changes) > CHANGES_A_TURN:
             yield
         changes, is_complete = [*self.interest.take_changes(host_changes, self._now), *host_changes], self.interest.is_complete
@@ -287,7 +291,7 @@ class Controller:
 
     def _log_problems(self) -> None:
         """Log newly found configuration problems. If the host has no chassis name, log only the missing name."""
-        nameless = self.ovs.store.synced and chassis_name(self.db) is None
+        nameless = self.ovs.store.synced and HostIds.system_id in missing_settings(self.db)
         if nameless and not self._nameless:
             log.warning("'system-id' in Open_vSwitch database is missing.")
         self._nameless = nameless

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -42,6 +43,15 @@ class HostDatabase(NamedTuple):
 
 
 HOST_DATABASE = "database"
+
+
+class LastSettings(NamedTuple):
+    """The latest `external_ids` of the Open_vSwitch row that had the chassis name and a tunnel endpoint."""
+
+    external_ids: Mapping[str, str]
+
+
+LAST_SETTINGS = "settings"
 
 
 class Conditional(NamedTuple):

@@ -25,6 +25,7 @@ from pyovn.controller.host.settings import (
     chassis_name,
     encapsulations,
     listed,
+    missing_settings,
     raw_setting,
     setting,
     shares_tunnels,
@@ -72,7 +73,7 @@ def _port_option(port: str, pair: str) -> str:
 def tunnel_problems(db: Engine, _: str = "") -> Iterator[Problem]:
     """Problems with this host's tunnel settings."""
     ips, types = listed(setting(db, HostIds.ovn_encap_ip)), listed(setting(db, HostIds.ovn_encap_type))
-    if not ips or not types:
+    if {HostIds.ovn_encap_ip, HostIds.ovn_encap_type} & set(missing_settings(db)):
         yield Problem("chassis", logging.INFO, "Need to specify an encap type and ip", "ovn-ctl join --encap-ip=ADDRESS")
     for kind in types:
         if kind not in TUNNEL_TYPES:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pyovn.controller.controller import Controller
 from pyovn.controller.host.chassis import chassis_operations, chassis_ref, own_encapsulations
 from pyovn.controller.host.encaps import is_neighbor
-from pyovn.controller.host.settings import bridge_name, chassis_name, encap_ips, setting
+from pyovn.controller.host.settings import bridge_name, encap_ips, missing_settings, setting
 from pyovn.controller.network import foreign_version
 from pyovn.controller.problems import tunnel_problems
 from pyovn.core.management import CHASSIS_FAILED, CHASSIS_READY, CHASSIS_UNREGISTERED
@@ -33,7 +33,7 @@ def chassis_status(machine: Controller, *, is_connected: bool) -> str:
 
 def _failure(db: Engine) -> str:
     """A description of the setting that keeps this host from registering, or other hosts from reaching it; empty if there is none."""
-    if not chassis_name(db):
+    if HostIds.system_id in missing_settings(db):
         return "external_ids:system-id is not set"
     if (version := foreign_version(db)) is not None:
         return f"ovn-match-northd-version is set, and ovn-northd has version {version}"

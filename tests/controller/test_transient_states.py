@@ -2,12 +2,15 @@
 
 import pytest
 
+from pyovn.controller.binding.ports import is_here
 from pyovn.controller.facts import Fact
 from pyovn.controller.host.grace import GRACE_S
+from pyovn.controller.registration import chassis_status
 from pyovn.controller.routing import SPEAKERS
+from pyovn.core.management import CHASSIS_FAILED, CHASSIS_READY
 from pyovn.openflow.message import CtFlush, CtFlushZone
 from pyovn.ovsdb.operation import EVERY, Delete, Insert, Named, Update, by_uuid
-from pyovn.schemas import sb
+from pyovn.schemas import sb, vswitch
 from tests.controller import rows
 from tests.controller.host import Host
 from tests.controller.test_monitor_conditions import Far, binding_of, commit, stall, unanswered
@@ -195,3 +198,19 @@ def test_deleted_igmp_group_rows_are_written_again(deleted):
     host.network(*(Delete(table, EVERY) for table in deleted))
     host.run(1)
     assert [(row.address, row.chassis) for row in host.sb.rows(sb.IGMPGroup).values()] == [(before.address, *host.sb.rows(sb.Chassis))]
+
+
+@pytest.mark.parametrize("keys", [("system-id",), ("ovn-encap-ip",), ("ovn-encap-type",), ("system-id", "ovn-encap-ip", "ovn-encap-type")])
+def test_gateway_keeps_its_tunnels_and_connections_while_its_name_or_tunnel_endpoint_is_missing(gateway, keys):
+    encap = Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.2", "chassis_name": "hv2"}, uuid_name="e")
+    gateway.network(Insert(sb.Chassis, {"name": "hv2", "encaps": (Named("e"),)}), encap)
+    gateway.run()
+    ports, zones = set(gateway.ovs.rows(vswitch.Port)), dict(gateway.agent.zones.of)
+    (settings,) = (row.external_ids for row in gateway.ovs.rows(vswitch.OpenvSwitch).values())
+    gateway.switch.heard.clear()
+    for ids, status in (({key: settings[key] for key in settings.keys() - keys}, CHASSIS_FAILED), (settings, CHASSIS_READY)):
+        gateway.configure(Update(vswitch.OpenvSwitch, EVERY, {"external_ids": ids}))
+        gateway.run(2 * GRACE_S)
+        assert (set(gateway.ovs.rows(vswitch.Port)), gateway.agent.zones.of, flushes(gateway)) == (ports, zones, [])
+        assert all(is_here(gateway.agent.db, ref) for ref in gateway.sb.rows(sb.PortBinding))
+        assert chassis_status(gateway.agent, is_connected=True).startswith(status)

@@ -1,13 +1,17 @@
 """The host's settings in Open_vSwitch.external_ids (ovn-controller(8)), read one by one. A key with `-` and the chassis name appended
-applies to that chassis only and takes precedence."""
+applies to that chassis only and takes precedence.
+
+While the chassis name or the tunnel endpoint is missing, as when a tool rewrites the settings, missing keys keep their last values.
+Otherwise the host would delete its tunnels and flush its connections.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
-from pyovn.controller.facts import process
-from pyovn.query import Engine, index, query
+from pyovn.controller.facts import LAST_SETTINGS, Fact, LastSettings, process
+from pyovn.query import Change, Engine, index, query
 from pyovn.schemas import vswitch
 from pyovn.schemas.sb_settings import EncapOptions
 from pyovn.schemas.setting import Flag
@@ -25,10 +29,32 @@ def open_vswitch(db: Engine) -> str | None:
     return next(iter(db.every(vswitch.OpenvSwitch)), None)
 
 
+def _missing(db: Engine, ids: Mapping[str, str]) -> tuple[str, ...]:
+    name = process(db).chassis_name or ids.get(HostIds.system_id)
+    keys = [key for key in (HostIds.ovn_encap_ip, HostIds.ovn_encap_type) if not listed(ids.get(f"{key}-{name}", ids.get(key)))]
+    return tuple(keys) if name else (HostIds.system_id, *keys)
+
+
+@query
+def missing_settings(db: Engine) -> tuple[str, ...]:
+    """The keys for the chassis name and the tunnel endpoint that the host's database lacks."""
+    row = db.get(vswitch.OpenvSwitch, open_vswitch(db) or "")
+    return _missing(db, row.external_ids if row else {})
+
+
+def settings_to_keep(db: Engine, host_changes: Iterable[Change]) -> list[Fact]:
+    """The change of `LastSettings` that follows from changes of the host's database."""
+    last = db.get(LastSettings, LAST_SETTINGS)
+    found = [LastSettings(change.new.external_ids) for change in host_changes if isinstance(change.new, vswitch.OpenvSwitch)]
+    return [Fact(LastSettings, LAST_SETTINGS, last, new) for new in found[-1:] if new != last and not _missing(db, new.external_ids)]
+
+
 def _settings(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     row = db.get(vswitch.OpenvSwitch, ref)
     if row:
-        yield from row.external_ids.items()
+        last = db.get(LastSettings, LAST_SETTINGS) if _missing(db, row.external_ids) else None
+        kept = {key: value for key, value in last.external_ids.items() if not row.external_ids.get(key)} if last else {}
+        yield from {**row.external_ids, **kept}.items()
 
 
 SETTINGS = index((vswitch.OpenvSwitch, _settings))
