@@ -16,7 +16,7 @@ from pyovn.controller import stopwatches
 from pyovn.controller.binding.additional import companion_operations
 from pyovn.controller.binding.claims import Claims
 from pyovn.controller.binding.ha import bfd_operations
-from pyovn.controller.binding.ports import CLAIMED, UNBOUND, UNMARKED, Binding, Marked, binding_operation
+from pyovn.controller.binding.ports import CLAIMED, NO_PORT, UNBOUND, UNMARKED, Binding, Marked, binding_operation
 from pyovn.controller.binding.progress import Progress
 from pyovn.controller.binding.unbound import Collisions
 from pyovn.controller.evpn.tunnels import evpn_tunnel_operations, held_tunnels
@@ -369,11 +369,15 @@ class Controller:
             self._is_computing = self.switch.is_sending or (was_busy and not self.switch.is_busy)
             if not was_busy:
                 with stopwatches.PORT_PROGRESS:
-                    self.progress.follow(*self.db.take(CLAIMED), self.interest.is_current)
+                    self.progress.follow(*self.db.take(CLAIMED), self._is_current)
                 wanted = None if self._awaits_ports() else self.interest.nb_cfg
         if self.switch.connected:
             with stopwatches.SEQUENCE_NUMBERS:
                 self.progress.confirm(wanted, now)
+
+    def _is_current(self, datapath: str) -> bool:
+        """Whether the computed flows are those of the datapath's newest rows. A tunnel needs those of all the gateway's routers."""
+        return self.interest.is_current(datapath) and not (datapath == NO_PORT[0] and self.interest.is_joining)
 
     def _awaits_ports(self) -> bool:
         """Whether ovs-vswitchd has yet to add some tunnel or patch ports. Flows for these ports need their OpenFlow port numbers."""

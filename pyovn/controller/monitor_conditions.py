@@ -25,7 +25,21 @@ from pyovn.controller.binding.local_datapaths import LOCAL, local_levels, neighb
 from pyovn.controller.facts import CONDITIONAL, PROCESS, Conditional, Copied, Fact, Process
 from pyovn.controller.held_changes import HeldChanges
 from pyovn.controller.host.settings import is_on, open_vswitch
-from pyovn.controller.needs import HOST, NEEDS, NOBODY, PARTICULAR, READ, RESTLESS, Clause, Restless, all_rows, names_sets, wider
+from pyovn.controller.needs import (
+    HOST,
+    NEEDS,
+    NOBODY,
+    PARTICULAR,
+    READ,
+    RESTLESS,
+    Clause,
+    Restless,
+    all_rows,
+    names_sets,
+    own_groups,
+    ports_of_group,
+    wider,
+)
 from pyovn.controller.subscription import Subscription
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.store import Store
@@ -83,6 +97,9 @@ class MonitorConditions:
         self._configurations: deque[tuple[int, int]] = deque()
         """The values of `nb_cfg` for which rows may be missing, each with the reply count when it arrived."""
         self._nb_cfg: int | None = None
+        self._is_gateway = False
+        self._joining: list[str] = []
+        """Those of the host's first HA chassis groups whose rows have not arrived yet. Later groups do not prolong the wait."""
         self.reconnections = 0
         """The number of times that the replica has resynchronized with a server."""
         self._is_cut_off = False
@@ -108,6 +125,11 @@ class MonitorConditions:
         return bool(self._loading or self._held.subjects) or any(reason == NOBODY for reason, _ in self._subscription.missing)
 
     @property
+    def is_joining(self) -> bool:
+        """Whether the host has become a gateway, as after a clean restart, and still lacks the rows of some of its routers."""
+        return bool(self._joining) and not self._everything
+
+    @property
     def nb_cfg(self) -> int | None:
         """The latest `nb_cfg` whose rows have all arrived; None without a connection."""
         return self._nb_cfg if self._store.connected else None
@@ -116,7 +138,7 @@ class MonitorConditions:
         """Whether ovn-controller has the datapath's newest rows."""
         return self._store.connected and self.is_complete and datapath not in self._held.subjects
 
-    def take_changes(self, host_changes: list[Change], now: float) -> list[AnyChange]:
+    def take_changes(self, host_changes: list[AnyChange], now: float) -> list[AnyChange]:
         """Given the changes of the host's database, request the missing rows. Returns the changes of rows and facts to pass on."""
         changes, is_answered = self._store.take_changes(), self._subscription.take_answer()
         self.reconnections += self._is_cut_off and self._store.connected
@@ -133,9 +155,24 @@ class MonitorConditions:
         # An in-process database replies immediately, so check for the reply right away.
         if self._subscription.ask() and self._subscription.take_answer():
             is_answered = True
-        released = self._release(changes) if changes or is_answered or is_news else []
+        released = []
+        if changes or is_answered or is_news:
+            released = self._release(changes)
+            self._follow_groups()
         facts, self._facts = self._facts, []
         return [*released, *facts, *self._held.postpone_ports()]
+
+    def _follow_groups(self) -> None:
+        """Note the HA chassis groups that make this host a gateway, and forget each one when its rows have arrived."""
+        was_gateway, self._is_gateway = self._is_gateway, any(own_groups(self._db))
+        if self._is_gateway is not was_gateway:
+            self._joining = list(own_groups(self._db))
+        if self._joining:
+            self._joining = [group for group in self._joining if self._lacks_rows(group)]
+
+    def _lacks_rows(self, group: str) -> bool:
+        ports = (self._db.get(sb.PortBinding, ref) for ref in self._db.find(sb.PortBinding, "ha_chassis_group", group))
+        return ports_of_group(group) in self._subscription.missing or any(port and port.datapath in self._loading for port in ports)
 
     def _follow_links(self, now: float) -> bool:
         """Temporarily monitor all ports that link datapaths, if a datapath has waited more than `ANSWERS_A_LINK` replies for its peer

@@ -141,10 +141,19 @@ def _of_nested(db: Engine, ref: str) -> Iterator[Need]:
         yield _equal(NOBODY, sb.PortBinding, "parent_port", row.logical_port)
 
 
-def _of_host_gateways(db: Engine, _: str) -> Iterator[Need]:
-    """The monitor clauses for the ports of the HA chassis groups that this host is a member of."""
+def own_groups(db: Engine) -> Iterator[str]:
+    """The HA chassis groups that this host is a member of."""
     for member in db.find(sb.HAChassis, "chassis", ours) if (ours := chassis_ref(db)) else ():
-        yield from (_equal(NOBODY, sb.PortBinding, "ha_chassis_group", ref) for ref in db.find(sb.HAChassisGroup, "ha_chassis", member))
+        yield from db.find(sb.HAChassisGroup, "ha_chassis", member)
+
+
+def ports_of_group(group: str) -> Need:
+    """The monitor clause for the ports of an HA chassis group."""
+    return _equal(NOBODY, sb.PortBinding, "ha_chassis_group", group)
+
+
+def _of_host_gateways(db: Engine, _: str) -> Iterator[Need]:
+    yield from map(ports_of_group, own_groups(db))
 
 
 def _has_many_links(db: Engine, datapath: str) -> Iterator[tuple[str, bool]]:

@@ -12,6 +12,7 @@ from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import Host
 from tests.controller.rows import OURS, chassis, feed, host, tunnel, uuid
+from tests.controller.test_monitor_conditions import Far, binding_of, commit, has_flow, unanswered
 
 GROUP = uuid(0xF0)
 
@@ -164,3 +165,37 @@ def test_returning_gateway_waits_for_its_flows_although_it_is_active_for_a_route
     assert bfd_operations(db) == []
     db.feed([Fact(Ready, interface, None, Ready(0, NO_PORT)) for interface in db.items(AWAITING_FLOWS)])
     assert len(bfd_operations(db)) == 2
+
+
+def add_group(far: Far, name: str, peer: str, datapath: str | None) -> None:
+    """Add an HA chassis group that lacks the host's Chassis row, and a gateway port on `datapath` if there is one."""
+    port = {"logical_port": f"cr-{name}", "type": "chassisredirect", "tunnel_key": 9, "ha_chassis_group": Named("g"), "chassis": peer}
+    commit(
+        far,
+        Insert(sb.HAChassis, {"priority": 20}, uuid_name="a"),
+        Insert(sb.HAChassis, {"chassis": peer, "priority": 10}, uuid_name="b"),
+        Insert(sb.HAChassisGroup, {"name": name, "ha_chassis": (Named("a"), Named("b"))}, uuid_name="g"),
+        *([Insert(sb.PortBinding, {**port, "datapath": datapath})] if datapath else []),
+    )
+
+
+def test_returning_gateway_that_has_a_vm_behind_one_router_waits_for_the_flows_of_its_other_routers() -> None:
+    far = Far()
+    far.run()
+    ours = next(iter(far.sb.rows(sb.Chassis)))
+    encap = Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.2", "chassis_name": "hv2"}, uuid_name="e")
+    commit(far, Insert(sb.Chassis, {"name": "hv2", "encaps": (Named("e"),)}), encap)
+    (peer,) = far.sb.rows(sb.Chassis).keys() - {ours}
+    for name in "ab":
+        add_group(far, name, peer, binding_of(far, f"vm-{name}").datapath)
+    add_group(far, "unused", peer, None)
+    far.near.plug("tap", "vm-a", 5)
+    far.run()
+    far.near.configure(Update(vswitch.Interface, [Condition("type", "==", "geneve")], {"ofport": 7}))
+    far.run()
+    with unanswered():
+        commit(far, Update(sb.HAChassis, [Condition("priority", "==", 20)], {"chassis": ours}))
+        far.run()
+        assert has_flow(far, 1) and not has_flow(far, 2) and not runs_bfd(far.near)
+    far.run()
+    assert has_flow(far, 2) and runs_bfd(far.near)

@@ -88,7 +88,8 @@ def _awaiting_flows(db: Engine, ref: str) -> Iterator[str]:
 AWAITING_FLOWS = each((vswitch.Port, _awaiting_flows))
 """The tunnel interfaces whose BFD session starts when ovs-vswitchd has confirmed the flows that are wanted now (the fact `Ready`).
 
-The rows of one HA chassis group are enough, so new routers cannot delay a session forever.
+The rows of one HA chassis group are enough, so new routers cannot delay a session forever. A host that has just become a gateway also
+waits for the routers that it had at that time (`MonitorConditions.is_joining`).
 """
 
 
