@@ -105,7 +105,9 @@ class Controller:
         self.paused = False
         self.progress = Progress(self.db, self.switch, wall_ms)
         self._whole = False
-        """Whether the initial southbound rows have arrived. Only then may unknown flows and ports be removed from the bridge."""
+        """Whether the initial southbound rows have arrived, and the host has had its name and tunnel endpoint. Only then may unknown flows
+        and ports be removed from the bridge.
+        """
         self._claims = Claims(self.db)
         self.ownership = Ownership(self.db)
         self._leaving = False
@@ -241,7 +243,7 @@ class Controller:
 
     def _apply(self, changes: list[Change], *, is_complete: bool) -> None:
         self.db.feed(changes)
-        self._whole = self._whole or is_complete
+        self._whole = self._whole or (is_complete and not missing_settings(self.db))
         if (schema := self.ovs.store.schema) is not self._host_schema:
             self._host_schema = schema
             self.know(HostDatabase, HOST_DATABASE, HostDatabase(max_prefixes(schema)))

@@ -200,8 +200,9 @@ def test_deleted_igmp_group_rows_are_written_again(deleted):
     assert [(row.address, row.chassis) for row in host.sb.rows(sb.IGMPGroup).values()] == [(before.address, *host.sb.rows(sb.Chassis))]
 
 
+@pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("keys", [("system-id",), ("ovn-encap-ip",), ("ovn-encap-type",), ("system-id", "ovn-encap-ip", "ovn-encap-type")])
-def test_gateway_keeps_its_tunnels_and_connections_while_its_name_or_tunnel_endpoint_is_missing(gateway, keys):
+def test_gateway_keeps_its_tunnels_and_connections_while_its_name_or_tunnel_endpoint_is_missing(gateway, keys, restarts):
     encap = Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.2", "chassis_name": "hv2"}, uuid_name="e")
     gateway.network(Insert(sb.Chassis, {"name": "hv2", "encaps": (Named("e"),)}), encap)
     gateway.run()
@@ -210,7 +211,11 @@ def test_gateway_keeps_its_tunnels_and_connections_while_its_name_or_tunnel_endp
     gateway.switch.heard.clear()
     for ids, status in (({key: settings[key] for key in settings.keys() - keys}, CHASSIS_FAILED), (settings, CHASSIS_READY)):
         gateway.configure(Update(vswitch.OpenvSwitch, EVERY, {"external_ids": ids}))
+        is_waiting = restarts and status == CHASSIS_FAILED
+        if is_waiting:
+            gateway.start()
         gateway.run(2 * GRACE_S)
-        assert (set(gateway.ovs.rows(vswitch.Port)), gateway.agent.zones.of, flushes(gateway)) == (ports, zones, [])
-        assert all(is_here(gateway.agent.db, ref) for ref in gateway.sb.rows(sb.PortBinding))
+        assert (set(gateway.ovs.rows(vswitch.Port)), flushes(gateway)) == (ports, [])
+        assert is_waiting or gateway.agent.zones.of == zones
+        assert is_waiting or all(is_here(gateway.agent.db, ref) for ref in gateway.sb.rows(sb.PortBinding))
         assert chassis_status(gateway.agent, is_connected=True).startswith(status)
