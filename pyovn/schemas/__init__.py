@@ -46,6 +46,13 @@ def classes_for(schema: DatabaseSchema) -> Mapping[str, type[Table]]:
     return tables_for(schema)
 
 
+def declared_schema(database: str) -> DatabaseSchema:
+    """The schema of a database in this release."""
+    from pyovn.ovsdb.row import schema_of
+
+    return schema_of(importlib.import_module(f"{__name__}.{MODULES[database]}"))
+
+
 def settings_for(database: str) -> dict[str, type[Settings]]:
     """The settings of a database's map columns, keyed by `Table.column`. It imports only the settings module, so command-line tools start
     quickly.

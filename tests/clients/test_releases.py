@@ -46,3 +46,16 @@ def test_doctor_reports_only_the_missing_northd_with_the_schemas_of_older_ovn_re
     checks = json.loads(sh("pyovn doctor --json").stdout)["checks"]
     assert {check["name"]: check["status"] for check in checks if check["status"] != "passed"} == {"central daemons": "failed"}, checks
     assert all("ovn-northd" in fault["problem"] for check in checks for fault in check["faults"])
+
+
+def test_columns_that_an_older_schema_lacks_have_their_defaults(sh):
+    acls = "ls-add new -- acl-add new to-lport 1 tcp drop -- acl-add new to-lport 2 udp drop -- acl-list new"
+    policies = "lr-add new -- lr-policy-add new 1 tcp drop -- lr-policy-add new 2 udp drop -- lr-policy-del new 1 tcp"
+    done = sh(f"ovn-nbctl show && pyovn preview {acls} -- {policies}")
+    assert done.returncode == 0 and "+ ACL" in done.stdout, done
+
+
+def test_preview_refuses_a_value_for_a_column_that_an_older_schema_lacks(sh):
+    has_tiers = sh("ovn-nbctl --columns=tier list ACL").returncode == 0
+    done = sh("pyovn preview ls-add new -- --tier=1 acl-add new to-lport 1 tcp drop")
+    assert (done.returncode == 0, "its table ACL has no column tier" in done.stderr) == (has_tiers, not has_tiers), done

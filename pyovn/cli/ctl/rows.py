@@ -2,6 +2,8 @@
 
 Only the rows and columns that are needed are fetched. The results of look-ups and the old values of replaced columns must still hold at
 commit: `operations` adds RFC 7047 `wait` operations, and if one fails the command line runs again.
+
+A column that the server's older schema lacks has its default value, and can be given no other.
 """
 
 from __future__ import annotations
@@ -55,7 +57,7 @@ class Row:
         if column in self.written:
             return self.written[column]
         if column not in self.base:
-            if self.inserted:
+            if self.inserted or not self.table.has(column):
                 self.base[column] = default(self.table.column(column))
             else:
                 self.rows.fetch([self], (column,))
@@ -83,7 +85,8 @@ class Row:
     def _mutate(self, column: str, mutator: str, members: Any) -> None:
         self.rows.touch(self)
         described = self.table.column(column)
-        if column in self.written or self.inserted or (described.type.max == 1 and not described.type.is_map):
+        is_single = described.type.max == 1 and not described.type.is_map
+        if column in self.written or self.inserted or is_single or not self.table.has(column):
             self.written[column] = mutated(described, self[column], mutator, members)
         else:
             self.mutations.setdefault(column, []).append((mutator, members))
@@ -91,6 +94,19 @@ class Row:
     def delete(self) -> None:
         self.rows.touch(self)
         self.gone = True
+
+    def to_store(self) -> dict[str, Any]:
+        """The replaced columns that the server has. Raises `CommandError` if any other has a value."""
+        table = self.table
+        for column, value in self.written.items():
+            if not table.has(column) and value != default(table.column(column)):
+                raise CommandError(f"the server's schema is too old: its table {table.name} has no column {column}")
+        return {column: value for column, value in self.written.items() if table.has(column)}
+
+
+def selected(table: Table, columns: Iterable[str]) -> list[str]:
+    """The columns to ask the server for: `_uuid`, and those of `columns` that it has."""
+    return list(dict.fromkeys(["_uuid", *filter(table.has, columns)]))
 
 
 def mutated(column: Column, value: Any, mutator: str, members: Any) -> Any:
@@ -207,7 +223,7 @@ class Rows:
         """All rows of a table, with the columns `fetch` prefetched."""
         description = self.schema.tables[table]
         known = self._scans.get(table)
-        if known is None or (known and not all(column in known[0].base for column in fetch)):
+        if known is None or (known and not all(column in known[0].base for column in selected(description, fetch))):
             known = [self._absorb(description, wire) for wire in self._select(description, [], fetch)[0]]
             self._scans[table] = known
         fresh = [row for row in self._touched.get(table, {}).values() if row.inserted]
@@ -239,6 +255,7 @@ class Rows:
 
     def fetch(self, rows: Sequence[Row], columns: Sequence[str]) -> None:
         """Fetch these columns for the rows that lack them, and mark rows that no longer exist as gone."""
+        columns = list(filter(rows[0].table.has, columns)) if rows else ()
         wanting = [row for row in rows if not row.inserted and not all(column in row.base for column in columns)]
         if not wanting:
             return
@@ -304,7 +321,7 @@ class Rows:
             return []
         if row.gone:
             return [ops.delete(row.table.name, where)]
-        changed = {c: v for c, v in row.written.items() if row.base.get(c, MISSING) != v}
+        changed = {c: v for c, v in row.to_store().items() if row.base.get(c, MISSING) != v}
         operations: list[Any] = []
         if changed:
             wire = {c: self._wire(row.table.column(c), v) for c, v in changed.items()}
@@ -315,7 +332,7 @@ class Rows:
         return operations
 
     def _insertion(self, row: Row) -> Any:
-        wire = {c: self._wire(row.table.column(c), v) for c, v in row.written.items()}
+        wire = {c: self._wire(row.table.column(c), v) for c, v in row.to_store().items()}
         return ops.insert(row.table.name, wire, name=symbol(row.uuid) if self.is_named(row.uuid) else "", uuid=row.uuid)
 
     def _wire(self, column: Column, value: Any) -> Any:
@@ -343,7 +360,7 @@ class Rows:
             operations.append(ops.wait(table, where, ["_uuid"], rows))
         for table_rows in self._touched.values():
             for row in table_rows.values():
-                columns = [c for c in row.written if c in row.base and not row.inserted and not row.gone]
+                columns = [c for c in row.written if c in row.base and row.table.has(c) and not row.inserted and not row.gone]
                 if columns:
                     before = {c: self._wire(row.table.column(c), row.base[c]) for c in columns}
                     operations.append(ops.wait(row.table.name, [["_uuid", "==", ["uuid", row.uuid]]], columns, [before]))
@@ -373,7 +390,7 @@ class Rows:
         """Look up `values` in one round trip. The values after the first are prefetches for later commands. They are sent only for a
         `name` column, where any string is valid, because those commands have not validated their arguments yet.
         """
-        described, wanted = table.column(column), list(dict.fromkeys(["_uuid", *fetch]))
+        described, wanted = table.column(column), selected(table, fetch)
         values = list(dict.fromkeys(values if column == "name" else values[:1]))
         answers = self._transact(
             [ops.select(table.name, [[column, function, self._condition(described, value)]], wanted) for value in values]
@@ -405,11 +422,10 @@ class Rows:
         return value
 
     def _select(self, table: Table, where: list[Any], columns: Sequence[str]) -> list[list[Any]]:
-        wanted = list(dict.fromkeys(["_uuid", *columns]))
-        return self._transact([ops.select(table.name, where, wanted)])
+        return self._transact([ops.select(table.name, where, selected(table, columns))])
 
     def _select_each(self, table: Table, uuids: list[str], columns: Sequence[str]) -> list[list[Any]]:
-        wanted = list(dict.fromkeys(["_uuid", *columns]))
+        wanted = selected(table, columns)
         return self._transact([ops.select(table.name, [["_uuid", "==", ["uuid", u]]], wanted) for u in uuids])
 
     def _transact(self, operations: list[Any]) -> list[list[Any]]:
