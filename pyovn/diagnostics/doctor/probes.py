@@ -9,7 +9,7 @@ from contextlib import suppress
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, stale, uplinks_of, wire_vlan
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
-from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, blocked, largest_vm, overhead, remote_of, tunnels, underlay_device
+from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, UDP_PORTS, blocked, largest_vm, overhead, remote_of, tunnels, underlay_device
 from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list
@@ -31,7 +31,7 @@ def tunnel_traffic(node: Node) -> Iterator[Finding]:
     A tunnel endpoint answers nothing by itself, so the probe is a ping from a local VM to its router, injected into the tunnel. The
     other host's instance of the router answers, and the VM receives one unsolicited echo reply.
     """
-    wanted = [tunnel for tunnel in tunnels(node) if not tunnel["bfd_status"] and not only(tunnel["error"])]
+    wanted = [tunnel for tunnel in _to_probe(node) if not tunnel["bfd_status"] and not only(tunnel["error"])]
     pings = dict(_pings(node, wanted)) if wanted else {}
     silent = [tunnel for tunnel in wanted if tunnel["name"] in pings][:MAX_PEERS]
     unprobed = [remote_of(tunnel) for tunnel in wanted if tunnel not in silent]
@@ -48,6 +48,14 @@ def tunnel_traffic(node: Node) -> Iterator[Finding]:
         raise CannotCheck(
             f"{some_of(unprobed)}: a probe needs a routed switch with VMs on both hosts, and at most {MAX_PEERS} hosts get one"
         )
+
+
+def _to_probe(node: Node) -> list[Row]:
+    """The tunnels to other hosts. Raises `CannotCheck` if one interface serves all of them."""
+    found = tunnels(node)
+    if not found and any(row["type"] in UDP_PORTS and remote_of(row) == "flow" for row in node.bridges.get(node.integration_bridge, ())):
+        raise CannotCheck("flow-based tunnels are not probed")
+    return found
 
 
 def _received(node: Node) -> dict[int, int]:
@@ -92,7 +100,7 @@ def _packet_out(tunnel: Row, frame: bytes, keys: tuple[int, int, int]) -> str:
 
 def path_mtus(node: Node) -> Iterator[Finding]:
     """Check that the underlay network carries the largest packets of the tunnels."""
-    vm, unanswered = largest_vm(node) if tunnels(node) else None, []
+    vm, unanswered = largest_vm(node) if _to_probe(node) else None, []
     for tunnel in tunnels(node)[:MAX_PEERS] if vm else ():
         assert vm is not None
         peer, size = remote_of(tunnel), min(vm[1] + overhead(tunnel), underlay_device(node, tunnel)["mtu"])

@@ -38,7 +38,8 @@ def rivals(node: Node) -> list[Row]:
 def identity(node: Node) -> Iterator[Finding]:
     """Check that the host is registered under its `system-id`, and that no other chassis has its tunnel endpoint."""
     name = HostIds.system_id(node.settings)
-    for row in rivals(node):
+    # If the endpoint is not this host's address, the other chassis is its rightful owner.
+    for row in rivals(node) if rivals(node) and not any(_wrong_endpoints(node)) else ():
         problem = f"chassis {row['name']} has this host's tunnel endpoint; has the host's system-id changed?"
         restore = vsctl("set", "Open_vSwitch", ".", f"external_ids:system-id={atom(row['name'])}")
         yield Finding(problem, f"system-id is {name or 'not set'}", f"{restore}  # or {command('ovn-sbctl', 'chassis-del', row['name'])}")

@@ -11,7 +11,7 @@ from pyovn.diagnostics.reach.headers import AS_SENT, AS_TRACKED
 from pyovn.diagnostics.reach.hosts import is_linked, is_mapped
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, PAIRED
 from pyovn.diagnostics.reach.packets import PacketSet
-from pyovn.diagnostics.reach.physical import by_localnet, distribute, host_pairs, loses_inport
+from pyovn.diagnostics.reach.physical import by_localnet, distribute, host_pairs, loses_inport, misdirected
 from pyovn.diagnostics.reach.space import Box, Divided, subtract, tidy
 from pyovn.diagnostics.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, same_host, within, write
 from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, effect
@@ -158,6 +158,9 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
         cut_off = (some for one, other, some in pairs if {one, other} & absent or not is_linked(walk.network, datapath, one, other))
         _lose(walk, packets, [box for some in cut_off for box in some])
     by_vxlan = [] if host == ANY_HOST else loses_inport(walk.network, packets, host)
+    if by_vxlan and walk.context.on_hosts and (lost := misdirected(walk.network, packets, outport, by_vxlan)):
+        by_vxlan = subtract(by_vxlan, lost)
+        _lose(walk, packets, lost)
     fields[OUTPORT], fields[HOST] = outport, near if host == ANY_HOST else host
     fields[slot.REG0 : slot.REG0 + 10] = [0] * 10
     packets.pipeline, packets.table = Pipeline.EGRESS, 0

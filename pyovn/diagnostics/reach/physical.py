@@ -31,6 +31,9 @@ from pyovn.packet import slot
 from pyovn.schemas.nb_settings import GlobalOptions, SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 
+MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY = 4095, 2048
+"""The highest tunnel keys that work over VXLAN. Its port key 2048 means the flood group, so a port with that key still gets its packets."""
+
 _DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
 
 
@@ -75,7 +78,22 @@ def loses_inport(network: ReadNetwork, packets: PacketSet, far: Bits) -> list[Bo
     """The packets that go to their host by VXLAN, which has no room for the input port."""
     if packets.fields[HOST] == ANY_HOST or not _has_vxlan(network):
         return []
-    return [box for one, other, boxes in host_pairs(packets, far) if one != other and _is_vxlan(network, one, other) for box in boxes]
+    return [box for one, other, boxes in host_pairs(packets, far) if one != other and is_vxlan(network, one, other) for box in boxes]
+
+
+def misdirected(network: ReadNetwork, packets: PacketSet, outport: Bits, by_vxlan: list[Box]) -> list[Box]:
+    """The packets of `by_vxlan` whose datapath or output port has a tunnel key that VXLAN cannot carry."""
+    if packets.datapath.key > MAX_VXLAN_DATAPATH_KEY:
+        return by_vxlan
+    return within(outport, _beyond_vxlan(network, packets.datapath.uuid), by_vxlan)[0]
+
+
+@remembered
+def _beyond_vxlan(network: ReadNetwork, datapath: str) -> Sequence[tuple[int, int]]:
+    """The ports of a datapath whose tunnel keys VXLAN cannot carry."""
+    rows = network.southbound.where("Port_Binding", "datapath", datapath)
+    names = (row["logical_port"] for row in rows if row["tunnel_key"] > MAX_VXLAN_PORT_KEY)
+    return merge((number, number) for number in map(network.port_number, names))
 
 
 @remembered
@@ -84,7 +102,7 @@ def _has_vxlan(network: ReadNetwork) -> bool:
 
 
 @remembered
-def _is_vxlan(network: ReadNetwork, near: int, far: int) -> bool:
+def is_vxlan(network: ReadNetwork, near: int, far: int) -> bool:
     """Whether two hosts use VXLAN. They prefer Geneve if both support it."""
     one, other = network.chassis(near), network.chassis(far)
     return one is not None and other is not None and network.tunnel_types(one) & network.tunnel_types(other) == {"vxlan"}

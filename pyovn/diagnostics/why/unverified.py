@@ -17,7 +17,7 @@ from pyovn.diagnostics.reach.physical import distributed_addresses
 from pyovn.diagnostics.reach.space import Box, subtract
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, equal, within
 from pyovn.diagnostics.reach.walk import ROUTING, Step
-from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.trace.network import LogicalPort, Row
 from pyovn.diagnostics.why.dhcp import doubtful_routers
 from pyovn.diagnostics.why.entry import balanced
 from pyovn.diagnostics.why.words import called
@@ -34,7 +34,8 @@ _ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distribu
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
     of_requests = (_committing_routers, _bridged_hairpin, _ambiguous_vip) if journey.is_request else ()
-    for find in (_ports, _actions, _learned_routes, *of_requests, _replaced_macs, _switches, _contested, doubtful_routers):
+    of_hosts = _replaced_macs, _unreplaced_macs
+    for find in (_ports, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _contested, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
 
@@ -177,7 +178,34 @@ def _replaced_macs(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
         entering = [box for each, port in later if port and port.kind == "localnet" for box in each.boxes]
         for host, boxes in cases(step.fields[HOST], subtract(step.boxes, subtract(step.boxes, entering))) if entering else ():
             chassis, name = network.chassis(host), PortOptions.network_name(outport.options)
-            mappings = ChassisConfig.ovn_chassis_mac_mappings(chassis["other_config"]) if chassis else ""
-            if name in (entry.partition(":")[0] for entry in mappings.split(",")):
+            if chassis and _has_own_mac(chassis, name):
                 fact = f"the host of {inport.name} has ovn-chassis-mac-mappings for {name}"
                 yield f"{fact}, so its gateway router may get no ARP replies", boxes
+
+
+def _unreplaced_macs(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report hosts without `ovn-chassis-mac-mappings` that send to a gateway chassis with `redirect-type=bridged`.
+
+    Their frames have the router's MAC address as both source and destination, and a learning switch may drop them.
+    """
+    for step, port in _router_ports(network, journey, OUTPORT):
+        name = _redirect_network(network, port)
+        for host, boxes in cases(step.fields[HOST], step.boxes) if name else ():
+            if (chassis := network.chassis(host)) and host != network.host_of(port) and not _has_own_mac(chassis, name):
+                fact = f"router {called(step.datapath)} has redirect-type=bridged, but {chassis['name']} has no"
+                yield f"{fact} ovn-chassis-mac-mappings for {name}, so a learning switch may drop its frames to the gateway", boxes
+
+
+def _redirect_network(network: ReadNetwork, port: LogicalPort) -> str:
+    """The physical network of a chassisredirect port with `redirect-type=bridged`; empty for any other port."""
+    if port.kind != "chassisredirect" or PortOptions.redirect_type(port.options) != "bridged":
+        return ""
+    gateway = network.port(PortOptions.distributed_port(port.options))
+    side = network.peer(gateway) if gateway else None
+    return next((PortOptions.network_name(each.options) for each in network.localnets(side.datapath)), "") if side else ""
+
+
+def _has_own_mac(chassis: Row, physical_network: str) -> bool:
+    """Whether a host's `ovn-chassis-mac-mappings` has a MAC address for a physical network."""
+    mappings = ChassisConfig.ovn_chassis_mac_mappings(chassis["other_config"])
+    return physical_network in (entry.partition(":")[0] for entry in mappings.split(","))

@@ -9,6 +9,7 @@ from pyovn.cli import doctor
 from pyovn.cli.why.servers import fetch_through
 from pyovn.diagnostics.doctor.daemons import SETTLING_S, central_daemons, certificates, local_northd
 from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.probes import path_mtus, tunnel_traffic
 from pyovn.diagnostics.doctor.system import CannotCheck, NoAnswer
 from tests.diagnostics.why.small_network import in_lab
 
@@ -321,3 +322,17 @@ def test_certificate_of_northd_is_checked(system):
     system.replies["openssl x509 -noout -enddate -in /northd.pem"] = "notAfter=Jan 11 00:00:00 2027 GMT\n"
     (finding,) = certificates(Node(system, {}, {}))
     assert finding.problem.startswith("the certificate /northd.pem expires in")
+
+
+def test_flow_based_tunnels_are_reported_as_not_probed(system):
+    system.lab.must("node2", f"{SETTING}ovn-enable-flow-based-tunnels=true")
+    system.lab.wait(1)
+    for probe in (tunnel_traffic, path_mtus):
+        with pytest.raises(CannotCheck, match="flow-based tunnels are not probed"):
+            list(probe(Node(system, {}, {})))
+
+
+def test_tunnel_endpoint_of_another_host_is_not_blamed_on_the_system_id(system):
+    system.lab.must("node2", f"{SETTING}ovn-encap-ip=192.168.0.1")
+    text = run(system)[1]
+    assert "is not an address of this host" in text and "chassis-del" not in text

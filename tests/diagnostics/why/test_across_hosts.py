@@ -416,3 +416,32 @@ def test_nbctl_check_does_not_rely_on_logical_flows_that_upstream_northd_lacks(l
 def test_analysis_lists_every_logical_flow_that_upstream_northd_lacks():
     # The flows that solicit IPv6 next hops do not affect the analysis.
     assert OUR_FLOWS.keys() - {("lr_in_arp_request", 200)} == OWN_FLOWS
+
+
+@pytest.mark.parametrize(("row", "key"), [("Logical_Switch_Port c options", 3000), ("Logical_Switch red other_config", 5000)])
+def test_tunnel_key_that_is_too_large_for_vxlan_blocks_traffic_between_hosts(lab, row, key):
+    change(lab, f"set NB_Global . options:vxlan_mode=false -- set {row}:requested-tnl-key={key}")
+    assert verdicts(lab, "a", "10.0.1.3") == (True, True, True)
+    for host in ("node1", "node2"):
+        lab.must(host, "ovs-vsctl set open . external_ids:ovn-encap-type=vxlan")
+    lab.wait(1)
+    change(lab, "sync")
+    assert verdicts(lab, "a", "10.0.1.3") == (False, False, False)
+    assert f"has the tunnel key {key}, which is too large for the VXLAN tunnel" in lab.sh("node1", "pyovn why a c").out
+
+
+def test_fix_for_different_tunnel_types_changes_the_host_that_differs_from_the_rest():
+    lab = load(TENANTS.replace("hosts: 2", "hosts: 3"))
+    lab.must("node1", "ovs-vsctl set open . external_ids:ovn-encap-type=vxlan")
+    lab.wait(1)
+    assert "ovn-encap-type=geneve  # on node1" in lab.sh("node1", "pyovn why a c").out
+
+
+def test_verdict_is_unknown_for_a_bridged_redirect_from_a_host_without_a_chassis_mac(lab):
+    lab.must("node1", "echo must c internet > expected")
+    assert lab.sh("node1", "ovn-nbctl --check=expected lrp-set-redirect-type r1-outside bridged").status == 1
+    change(lab, "lrp-set-redirect-type r1-outside bridged")
+    assert [lab.sh("node1", f"pyovn why {vm} internet").status for vm in "ac"] == [0, 2]
+    lab.must("node2", "ovs-vsctl set open . external_ids:ovn-chassis-mac-mappings=outside:1e:00:00:00:00:02")
+    change(lab, "sync")
+    assert lab.sh("node1", "pyovn why c internet").status == 0

@@ -26,7 +26,11 @@ WORKING = {
         "acl-add web from-lport 5 'tcp.dst == 81' allow-related -- acl-add web from-lport 4 'ip4.src == 10.0.1.2' drop",
         "vm1 10.0.9.9 tcp/81", GET.replace(":80", ":81"),
     ),
-    "bridged redirect": ("lrp-set-redirect-type r1-outside bridged", "vm2 internet", "node2# ip netns exec vm2 ping -c 2 -W 1 1.1.1.1"),
+    "bridged redirect": (
+        "node2# ovs-vsctl set Open_vSwitch . external_ids:ovn-chassis-mac-mappings=physnet1:1e:00:00:00:00:02\n"
+        "lrp-set-redirect-type r1-outside bridged",
+        "vm2 internet", "node2# ip netns exec vm2 ping -c 2 -W 1 1.1.1.1",
+    ),
     "joined switches": (
         "ls-add leaf -- lsp-del vm2 -- lsp-add leaf vm2 -- lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.2.2' -- lsp-add db down -- "
         "lsp-add leaf up -- lsp-set-type down switch peer=up -- lsp-set-type up switch peer=down",

@@ -7,6 +7,7 @@ from itertools import pairwise
 
 from pyovn.diagnostics.reach.hosts import is_bfd_down, is_mapped, share_zone
 from pyovn.diagnostics.reach.network import ANY_HOST, MAPPINGS, bridge_mappings
+from pyovn.diagnostics.reach.physical import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY, is_vxlan
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
@@ -16,7 +17,7 @@ from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.path import host_name
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
-from pyovn.diagnostics.why.words import atom, called, nbctl, on_host, set_port, some_of, vsctl
+from pyovn.diagnostics.why.words import atom, called, nbctl, on_host, place, set_port, some_of, vsctl
 from pyovn.packet.address_list import is_loopback
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
@@ -30,6 +31,7 @@ def host_faults(question: Question, leg: Leg) -> Iterator[Cause]:
         checked = tunnels(question, question.there) if question.there and leg is question.back else []
         for near, far in tunnels(question, leg):
             yield from () if (far, near) in checked else _tunnel(question, near, far)
+        yield from _large_keys(question, leg)
 
 
 def _gateways(question: Question, leg: Leg) -> Iterator[Cause]:
@@ -84,8 +86,31 @@ def _enters_from_localnet(question: Question, before: TraceStep, after: TraceSte
 
 def tunnels(question: Question, leg: Leg) -> list[tuple[int, int]]:
     """The pairs of hosts between which a packet crosses a tunnel."""
+    return [(one.host, other.host) for one, other in _around_tunnels(question, leg)]
+
+
+def _around_tunnels(question: Question, leg: Leg) -> list[tuple[TraceStep, TraceStep]]:
+    """The tables before and after each tunnel that a packet crosses."""
     moves = ((one, other) for one, other in pairwise(leg.tables) if one.host and other.host and one.host != other.host)
-    return [(one.host, other.host) for one, other in moves if not _enters_from_localnet(question, one, other)]
+    return [(one, other) for one, other in moves if not _enters_from_localnet(question, one, other)]
+
+
+def _large_keys(question: Question, leg: Leg) -> Iterator[Cause]:
+    """Causes for tunnel keys that VXLAN cannot carry. ovn-northd keeps those that it has assigned for Geneve."""
+    for before, after in _around_tunnels(question, leg):
+        datapath, port = after.datapath, question.network.port_at(after.packet[OUTPORT])
+        table = "Logical_Router" if datapath.is_router else "Logical_Switch"
+        if datapath.key > MAX_VXLAN_DATAPATH_KEY:
+            name, key, column = question.record(datapath), datapath.key, "options" if datapath.is_router else "other_config"
+            subject = place(datapath)
+        elif port is not None and port.key > MAX_VXLAN_PORT_KEY:
+            table, name, key, column, subject = f"{table}_Port", port.name, port.key, "options", port.name
+        else:
+            continue
+        if is_vxlan(question.network, before.host, after.host):
+            ends = " and ".join(host_name(question, step.host) for step in (before, after))
+            fact = f"{subject} has the tunnel key {key}, which is too large for the VXLAN tunnel between {ends}"
+            yield Cause(fact, Row(table, name, column), (nbctl("set", table, name, f"{column}:requested-tnl-key=KEY"),))
 
 
 def _crossings(question: Question, leg: Leg) -> Iterator[tuple[int, list[LogicalPort]]]:
@@ -163,8 +188,11 @@ def _tunnel(question: Question, near: int, far: int) -> Iterator[Cause]:
     kinds = [sorted(network.tunnel_types(row)) for row in (first, second)]
     if set(kinds[0]).isdisjoint(kinds[1]):
         details = " and ".join(f"{name} has {'/'.join(kind)}" for name, kind in zip(names, kinds))
-        remedy = _setting(names[1], "ovn-encap-type", ",".join(kinds[0]))
-        yield Cause(f"no tunnel between {names[0]} and {names[1]}: {details}", Row("Chassis", names[1], "encaps"), (remedy,))
+        # Suggest changing the host that has fewer tunnel peers to lose.
+        peers = [sum(not network.tunnel_types(row).isdisjoint(kind) for row in question.southbound.where("Chassis")) for kind in kinds]
+        odd = int(peers[1] <= peers[0])
+        remedy = _setting(names[odd], "ovn-encap-type", ",".join(kinds[1 - odd]))
+        yield Cause(f"no tunnel between {names[0]} and {names[1]}: {details}", Row("Chassis", names[odd], "encaps"), (remedy,))
     if not share_zone(first, second):
         zones = [as_list(row["transport_zones"]) for row in (first, second)]
         details = " and ".join(f"{name} is in {'/'.join(zone) or 'none'}" for name, zone in zip(names, zones))
