@@ -142,3 +142,16 @@ def test_status_of_northd_reports_its_expiring_certificate(central, tmp_path):
         assert f"{certificate} expires at" in central.ctl("status_northd", "--ovn-manage-ovsdb=no").stdout
     finally:
         central.must("stop_northd", "--ovn-manage-ovsdb=no")
+
+
+def test_hosts_can_renew_after_the_central_node_has_changed_its_address(tmp_path):
+    with running_central(tmp_path / "central") as central:
+        central.invite("host")
+        central.must("stop_sb_ovsdb")
+        central.must("cancel-invitation", "host")
+        (server,) = central.invitations.folder.glob("server-*")
+        server.rename(server.with_name(server.name.replace("127.0.0.1", "192.0.2.9")))
+        central.start_server("sb")
+        done = central.run("ovn-ctl", "renew-central", f"--invite-port={central.ports[1]}")
+        assert done.returncode == 0, done.stderr
+        assert central.is_listening()

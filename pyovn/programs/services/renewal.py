@@ -21,7 +21,7 @@ from pyovn.programs.services.invitation_server import Record
 from pyovn.programs.services.invite import MAX_VALID_S, address_for_hosts, given_address
 from pyovn.programs.services.open_invitations import NO_RENEWAL, Invitations
 from pyovn.programs.services.southbound import ROLE, Southbound, number_of
-from pyovn.programs.services.tunnel_endpoint import hosts_in
+from pyovn.programs.services.tunnel_endpoint import hosts_in, is_own
 from pyovn.runtime import pki
 from pyovn.runtime.certificates import Certificate, is_revoked, read_certificate
 from pyovn.runtime.io.folders import make_folders
@@ -44,10 +44,12 @@ def renew_central(settings: Settings, folders: Folders) -> None:
             raise ServiceError("the southbound database does not use TLS; `ovn-ctl invite` enables it")
         key, certificate, trusted = files
         # Listen at the addresses of earlier invitations, because hosts look for the renewal server at the address of their southbound
-        # remote.
+        # remote. If this node has none of them any more, hosts use its new address.
         known = sorted({known for known, _ in invitation_server.known_ends(invitations)})
+        if not address and not any(map(is_own, known)):
+            known.append(address_for_hosts(southbound.tls_listeners(ROLE)))
         make_folders(folders.logs)
-        for each in [address] if address else known or [address_for_hosts(southbound.tls_listeners(ROLE))]:
+        for each in [address] if address else known:
             invitation_server.start(invitations, (each, port), Record(key, certificate), folders.logs, is_resumed=not address)
         before = authorities.ca_cert(HOSTS).read_text()
         for kind in (CENTRAL, HOSTS):
