@@ -97,6 +97,15 @@ def is_tap(name: str) -> bool:
     return False
 
 
+def is_unused_tap(name: str) -> bool:
+    """Whether a TAP device with this name exists and no process has it open. Only an open TAP device has a carrier, so this needs no
+    access to /dev/net/tun.
+    """
+    with suppress(OSError), closing(Netlink()) as netlink:
+        return is_tap(name) and read_attributes(netlink, name).get(links.IFLA_CARRIER) == b"\0"
+    return False
+
+
 def hardware_type(name: str) -> int:
     """The device's ARPHRD type, which identifies its link-layer header; raises `OSError` if the device does not exist."""
     return int(struct.unpack_from("H", _ioctl(_SIOCGIFHWADDR, name), 16)[0])

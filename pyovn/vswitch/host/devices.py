@@ -258,7 +258,7 @@ def open_tap(name: str) -> Tap:
     try:
         fd = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
     except OSError as error:
-        raise refusal(error) from None
+        raise NetdevError(f"/dev/net/tun: {error.strerror}") from None
     try:
         fcntl.ioctl(fd, _TUNSETIFF, struct.pack("16sH22x", name_field(name), _IFF_TAP | _IFF_NO_PI | _IFF_VNET_HDR))
         _take_long_frames(fd)

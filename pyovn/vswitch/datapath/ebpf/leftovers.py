@@ -10,7 +10,7 @@ from __future__ import annotations
 import os
 import re
 import socket
-from contextlib import closing, suppress
+from contextlib import suppress
 from itertools import starmap
 from mmap import mmap
 
@@ -25,7 +25,6 @@ from pyovn.vswitch.datapath.ebpf.kernel import UPCALL_TAP_NAME
 from pyovn.vswitch.datapath.ebpf.program.connections import CONNECTIONS, ZONES, Connection, Zone
 from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS, Settings
 from pyovn.vswitch.datapath.module.vports import delete_device
-from pyovn.vswitch.host.devices import open_tap
 
 UPCALL_TAP_NAMES = UPCALL_TAP_NAME, "ovs-ebpf"
 """The names of the upcall TAP device: the current name, and the name in map layout 1."""
@@ -36,7 +35,7 @@ class Leftovers:
     """The eBPF datapath state left in this network namespace. Empty while another ovs-vswitchd has the upcall TAP device open."""
 
     def __init__(self, now: float) -> None:
-        self._upcall_taps = [name for name in UPCALL_TAP_NAMES if _is_abandoned(name)]
+        self._upcall_taps = [name for name in UPCALL_TAP_NAMES if netdev.is_unused_tap(name)]
         self._now = now
         self._tables: dict[str, bpf.Map] = {}
         self.limits: dict[int | None, int] = {}
@@ -100,10 +99,3 @@ class Leftovers:
             elif but < 0 or name != UPCALL_TAP_NAME:
                 delete_device(name)
         self._upcall_taps = []
-
-
-def _is_abandoned(name: str) -> bool:
-    if netdev.is_tap(name):
-        with suppress(NetdevError), closing(open_tap(name)):
-            return True
-    return False
