@@ -14,13 +14,13 @@ from pyovn.cli.services import ovn, ovs
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovn_defaults, ovs_defaults
 from pyovn.core.number import whole_number
-from pyovn.programs.services import commands, invitation_server, invite, renewal, service, systemd
-from pyovn.programs.services.command_line import check_restart, folders, own_folders, run_command, start, stop
+from pyovn.programs.services import commands, invitation_server, invite, keys, renewal, service, systemd
+from pyovn.programs.services.command_line import check_restart, folders, own_files, run_command, start, stop
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.database_files import check_backup, replace_file
 from pyovn.programs.services.exclusive import exclusive, uninterrupted
 from pyovn.programs.services.invitation import MAX_TOKEN, parse_token
-from pyovn.programs.services.join import Membership, external_id, redeem, vsctl
+from pyovn.programs.services.join import Membership, external_id, need_space, redeem, vsctl
 from pyovn.programs.services.plain_text import switch_listener_warnings
 from pyovn.programs.services.remove_host import remove_host
 from pyovn.programs.services.tunnel_endpoint import LOOPBACK, check_options, check_own, choose_endpoint
@@ -60,7 +60,7 @@ Certificates and hosts, on the central node:
 
 On a host:
   join TOKEN          join as the invited host, with a new key and certificate; - reads the token from standard input
-  renew-host          renew this host's certificates, after renew-central
+  renew-host          renew this host's certificates, after renew-central; --db-sb-addr=IP names the central node
 
 Options:
   --enable                            start_northd, start_controller, join: start it under systemd, now and at every boot
@@ -202,7 +202,7 @@ class Control:
             raise ServiceError(f"run_{what}: unknown command; the run commands are {', '.join(f'run_{name}' for name in SERVERS)}")
         options = {**self.settings.options, f"db-{SERVERS[what]}-detach": "no"}
         server = ovn.server(SERVERS[what], Settings(options, extra=self.settings.extra))
-        own_folders(server, self.ovn)
+        own_files(server, self.ovn)
         if server.name == SOUTHBOUND_SERVER:
             invitation_server.resume(self.ovn)
         service.become(server, say)
@@ -321,13 +321,16 @@ class Control:
         with contextlib.suppress(ServiceError):
             name = name or (external_id(self.settings, "ovn-remote") and external_id(self.settings, "system-id"))
         name = name or token.host
+        controller = ovn.controller(self.settings, self.ovn)
+        # Find the reasons why the rest of `join` would fail now, because the token works only once.
+        service.check_start(controller)
+        need_space(Path(self.ovn.settings), Path(self.ovs.settings), Path(self.ovs.databases))
         try:
-            membership = redeem(token, Path(self.ovn.settings).absolute(), name)
+            membership = redeem(token, Path(self.ovn.settings).absolute(), name, keys.owner_for(controller))
         except ServiceError as error:
             if name == token.host:
                 raise
             raise ServiceError(f"the token is for {token.host}, and this host is the chassis {name}: {error}") from None
-        service.hand_over(self.settings["ovn-user"], membership.tls_files[0])
         return name, membership
 
 

@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import time
 import uuid
+from collections.abc import Mapping
 from pathlib import Path
 from tempfile import NamedTemporaryFile, TemporaryDirectory
 
@@ -245,17 +246,36 @@ def renewed_authority(pki: Path, kind: str) -> str:
 
 def write(file: Path, text: str, *, is_private: bool) -> None:
     """Replace a file atomically and durably. A private file is readable only by its owner, even while it is being written."""
-    with NamedTemporaryFile("w", encoding="utf-8", dir=file.parent, prefix=".", delete=False) as new:
-        new.write(text)
-        new.flush()
-        os.fchmod(new.fileno(), 0o600 if is_private else 0o644)
-        os.fsync(new.fileno())
-    os.replace(new.name, file)
-    folder = os.open(file.parent, os.O_RDONLY)
+    write_all({file: text}, private=file if is_private else None)
+
+
+def write_all(texts: Mapping[Path, str], *, private: Path | None = None, owner: tuple[int, int] = (-1, -1)) -> None:
+    """Like `write`, for several files, none of which is replaced until all have been written. `owner` has the user and group ids for the
+    `private` one.
+    """
+    written: dict[Path, Path] = {}
     try:
-        os.fsync(folder)
+        for file, text in texts.items():
+            with NamedTemporaryFile("w", encoding="utf-8", dir=file.parent, prefix=".", delete=False) as new:
+                written[file] = Path(new.name)
+                new.write(text)
+                new.flush()
+                os.fchmod(new.fileno(), 0o600 if file == private else 0o644)
+                os.fchown(new.fileno(), *(owner if file == private else (-1, -1)))
+                os.fsync(new.fileno())
+        for file, temporary in written.items():
+            temporary.replace(file)
+    except OSError as error:
+        raise OSError(error.errno, error.strerror, str(file)) from None
     finally:
-        os.close(folder)
+        for temporary in written.values():
+            temporary.unlink(missing_ok=True)
+    for parent in {file.parent for file in texts}:
+        folder = os.open(parent, os.O_RDONLY)
+        try:
+            os.fsync(folder)
+        finally:
+            os.close(folder)
 
 
 def self_sign(name: str, *, force: bool) -> None:

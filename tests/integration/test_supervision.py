@@ -133,7 +133,7 @@ def test_daemon_raises_its_open_file_limit_to_the_hard_limit(tmp_path):
     assert re.search(r"Max open files +2000 +2000", Path(f"/proc/{(tmp_path / 'ovsdb-server.pid').read_text().strip()}/limits").read_text())
 
 
-AS_NOBODY = """
+PRIVATE_MACHINE = """
 mount -t tmpfs -o mode=755 none /run; ip link set lo up
 # Python and the package may be in a home folder that only its owner can enter.
 for closed in "$@"; do
@@ -142,6 +142,8 @@ for closed in "$@"; do
 done
 mkdir /run/dev; mknod -m 666 /run/dev/tun c 10 200; mount --bind /run/dev /dev/net
 for project in OVS OVN; do for kind in RUN LOG DB SYSCONF; do export "${project}_${kind}DIR=/run/$project/$kind"; done; done
+"""
+AS_NOBODY = """
 ovn-ctl --ovn-user=nobody:nogroup start_northd
 ovs-ctl --ovs-user=nobody:nogroup start
 ovn-ctl --ovn-user=nobody:nogroup join
@@ -173,16 +175,94 @@ def closed_folders():
     return sorted(str(folder) for folder in above if not folder.stat().st_mode & 1)
 
 
-def test_a_whole_network_runs_as_another_user():
+def on_private_machine(script):
+    """Run a script, which must succeed, in namespaces where other users can run the daemons; returns its output."""
     need("unshare", "mknod")
     private = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     env = {"PATH": f"{PROGRAMS}:{SYSTEM_PATH}", "PINGS": str(Path(__file__).with_name("pings.sh"))}
-    line = [*private, "sh", "-ec", AS_NOBODY, "sh", *closed_folders()]
+    line = [*private, "sh", "-ec", PRIVATE_MACHINE + script, "sh", *closed_folders()]
     done = subprocess.run(line, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=5 * PATIENCE_S, check=False)
-    assert done.returncode == 0 and "denied" not in done.stdout and "not permitted" not in done.stdout, done.stdout
-    found = {name: (uid, int(kept, 16)) for name, uid, kept in re.findall(r"^(\S+)\.pid (\d+) (\w+) \3$", done.stdout, re.M)}
+    assert done.returncode == 0, done.stdout
+    return done.stdout
+
+
+def test_a_whole_network_runs_as_another_user():
+    output = on_private_machine(AS_NOBODY)
+    assert "denied" not in output and "not permitted" not in output, output
+    found = {name: (uid, int(kept, 16)) for name, uid, kept in re.findall(r"^(\S+)\.pid (\d+) (\w+) \3$", output, re.M)}
     servers = dict.fromkeys(("ovnnb_db", "ovnsb_db", "ovn-northd", "ovsdb-server"), ("65534", 0x400))
     assert found == {**servers, "ovn-controller": ("65534", 0x1000), "ovs-vswitchd": ("65534", 0x203400)}
+
+
+WITHOUT_TUN = """
+chmod 600 /dev/net/tun
+ip netns add far
+ip link add wire up type veth peer name wire netns far
+ip address add 192.0.2.1/24 dev wire
+ip -n far -batch - <<END
+address add 192.0.2.2/24 dev wire
+link set wire up
+link add tunnel up type vxlan id 5 remote 192.0.2.1 dstport 4789
+address add 10.0.0.2/24 dev tunnel
+END
+ip netns add vm
+ip link add vm up type veth peer name eth0 netns vm
+ip -n vm ntable change name arp_cache dev eth0 mcast_probes 120
+ip -n vm link set eth0 up; ip -n vm address add 10.0.0.1/24 dev eth0
+ovs-ctl start
+ovs-vsctl set open . other_config:datapath-provider=ebpf -- add-br br0 -- add-port br0 vm \\
+    -- add-port br0 far -- set interface far type=vxlan options:remote_ip=192.0.2.2 options:key=5
+ip netns exec vm sh "$PINGS" 3 -i 0.2 10.0.0.2
+ovs-appctl dpif/show-provider
+ovs-ctl --ovs-user=nobody:nogroup restart
+ovs-appctl dpif/show-provider
+# With a new MAC address, the packets do not match the flows that the eBPF program has.
+ip -n vm link set eth0 address 02:00:00:00:00:01; ip -n far neigh flush dev tunnel
+ip netns exec vm sh "$PINGS" 3 -i 0.2 10.0.0.2
+chmod 666 /dev/net/tun
+ovs-ctl --ovs-user=nobody:nogroup restart
+ovs-appctl dpif/show-provider
+ip netns exec vm sh "$PINGS" 3 -i 0.2 10.0.0.2
+"""
+
+
+def test_python_datapath_takes_over_from_ebpf_if_the_new_user_cannot_create_tap_devices():
+    first, second, third = re.findall(r"^(?:eBPF|Python) \(.*", on_private_machine(WITHOUT_TUN), re.M)
+    if not first.startswith("eBPF"):
+        pytest.skip(first)
+    assert second.startswith("Python") and "/dev/net/tun: Permission denied" in second and third.startswith("eBPF")
+
+
+WITH_KEYS = """
+user=--ovn-user=nobody:nogroup
+invite() { (umask 077; ovn-ctl invite --db-sb-addr=127.0.0.1 --replace host1); }
+connected() { ovn-nbctl --timeout=60 --wait=hv sync; stat -c "$1: %U %a" $OVN_SYSCONFDIR/ovn/*-privkey.pem; }
+ovn-ctl start_northd
+ovs-ctl --ovs-user=nobody:nogroup start
+ovn-ctl join --timeout=60 "$(invite)"
+ovn-ctl $user restart_northd
+ovn-ctl $user restart_controller
+connected "changed user"
+ovn-ctl join --timeout=60 "$(invite)"
+connected "new key"
+ovn-ctl renew-central
+ovn-ctl renew-host
+ovn-ctl $user restart_northd
+ovn-ctl $user restart_controller
+connected renewed
+rm $OVN_SYSCONFDIR/ovn/host-*
+ovn-ctl join --timeout=60 "$(invite)"
+connected "first key"
+stat -c "CA: %U %a" $OVN_SYSCONFDIR/ovn/pki/*/private/cakey.pem
+"""
+
+
+def test_daemons_of_another_user_can_read_the_keys_of_invitations_and_renewals():
+    need("openssl")
+    output = on_private_machine(WITH_KEYS)
+    for step in ("changed user", "new key", "renewed", "first key"):
+        assert output.count(f"{step}: nobody 600\n") == 2, output
+    assert output.count("CA: root 600\n") == 2
 
 
 def test_user_option_gives_a_clear_error_if_that_user_cannot_read_the_installation(tmp_path):

@@ -2,9 +2,12 @@
 it expires.
 """
 
+import errno
 import json
+import os
 import shutil
 import socket
+import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -18,6 +21,7 @@ from pyovn.programs.services.open_invitations import UNKNOWN
 from pyovn.runtime import pki
 from tests.docs.pages import blocks
 from tests.runtime.central import Central, running_central
+from tests.runtime.processes import command
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl")
@@ -84,6 +88,60 @@ def test_invalid_token_or_certificate_request_is_refused_and_leaves_the_invitati
         stranger.sendall(b"GET / HTTP/1.0\r\n\r\n")
         assert list(tmp_path.iterdir()) == [] and central.files() == before
         assert redeem(token, tmp_path).remote == f"ssl:127.0.0.1:{central.ports[0]}"
+
+
+@pytest.fixture
+def small_disk(tmp_path):
+    (folder := tmp_path / "disk").mkdir()
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1M", "none", folder], capture_output=True, check=False).returncode:
+        pytest.skip("cannot mount a file system")
+    yield folder
+    subprocess.run(["umount", folder], check=True)
+
+
+def fill(folder):
+    with pytest.raises(OSError, match="No space left"):
+        (folder / "filler").write_bytes(bytes(2 << 20))
+
+
+def test_join_on_a_full_disk_keeps_the_token_and_the_old_certificate(central, small_disk):
+    first = redeem(central.invite("host1"), small_disk / "ovn")
+    token, host = central.invite("host1", "--replace"), Central(small_disk)
+    before = host.files()
+    fill(small_disk)
+    assert "No space left" in host.refusal("join", format_token(token))
+    assert host.files() == before and central.accepts(first)
+    (small_disk / "filler").unlink()
+    assert central.accepts(redeem(token, small_disk / "ovn"))
+
+
+def test_join_keeps_the_token_if_the_disk_of_the_hosts_database_is_full(central, small_disk, tmp_path):
+    token, host = central.invite("host1"), Central(tmp_path / "host")
+    fill(small_disk)
+    line = ["ovn-ctl", "join", "--timeout=0", format_token(token)]
+    done = subprocess.run([*command(line[0]), *line[1:]], env=host.env | {"OVS_DBDIR": str(small_disk)}, capture_output=True, check=False)
+    assert done.returncode == 1 and b"No space left" in done.stderr
+    assert central.accepts(redeem(token, tmp_path / "later"))
+
+
+def test_failed_write_keeps_the_old_file_and_leaves_no_other(small_disk):
+    pki.write(file := small_disk / "cert.pem", "old", is_private=False)
+    fill(small_disk)
+    with pytest.raises(OSError, match="No space left") as failure:
+        pki.write(file, "new", is_private=False)
+    assert sorted(os.listdir(small_disk)) == ["cert.pem", "filler"] and file.read_text() == "old" and "cert.pem" in str(failure.value)
+
+
+def test_host_is_told_if_the_disk_of_the_central_node_is_full(central, tmp_path, monkeypatch):
+    token, request = central.invite("host1"), request_for(tmp_path, "host1")
+
+    def fail(*_):
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "fsync", fail)
+        assert "No space left" in central.invitations.answer(Application(token.secret, request)).reason
+    assert pki.name_in(apply(token, request).certificate) == "host1"
 
 
 def test_an_invitation_expires(central, tmp_path, monkeypatch):

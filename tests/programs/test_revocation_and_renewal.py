@@ -155,3 +155,21 @@ def test_hosts_can_renew_after_the_central_node_has_changed_its_address(tmp_path
         done = central.run("ovn-ctl", "renew-central", f"--invite-port={central.ports[1]}")
         assert done.returncode == 0, done.stderr
         assert central.is_listening()
+
+
+def test_host_that_uses_only_relays_renews_at_the_node_that_invited_it(tmp_path, monkeypatch):
+    monkeypatch.setattr(join, "external_id", lambda *_: "ssl:127.0.0.2:6642")
+    with running_central(tmp_path / "central") as central:
+        host, renew = Central(tmp_path / "host"), ("renew-host", f"--invite-port={central.ports[1]}")
+        membership = redeem(central.invite("host"), host.folder / "ovn")
+        central.must("renew-central", *central.options)
+        before = read_certificate(membership.tls_files[1])
+        host.must(*renew)
+        assert read_certificate(membership.tls_files[1]).serial != before.serial and central.accepts(membership)
+
+        # An earlier release did not record the address.
+        (host.folder / "ovn/central-address").unlink()
+        assert "127.0.0.2" in (refusal := host.refusal(*renew)) and "--db-sb-addr" in refusal
+        assert "not an IP address" in host.refusal(*renew, "--db-sb-addr=x")
+        host.must(*renew, "--db-sb-addr=127.0.0.1")
+        host.must(*renew)

@@ -11,7 +11,7 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, parse
 from pyovn.cli.version import version_text
 from pyovn.core.paths import ovn_paths, ovs_paths
-from pyovn.programs.services import commands, service, systemd
+from pyovn.programs.services import commands, keys, service, systemd
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.database_files import check_file, need_folder
 from pyovn.runtime.io.folders import make_folders
@@ -28,8 +28,8 @@ def folders(env: Mapping[str, str]) -> tuple[Folders, Folders]:
 
 
 def start(daemon: Daemon, settings: Settings, place: Folders) -> None:
-    """Start a daemon, after making its user the owner of the directories that it writes to."""
-    own_folders(daemon, place)
+    """Start a daemon, after making its user the owner of the files that it needs."""
+    own_files(daemon, place)
     if settings["supervised"]:
         service.start_supervised(daemon, say)
     elif not systemd.start_unit(daemon, settings):
@@ -70,14 +70,15 @@ def _check_options(daemon: Daemon, settings: Settings) -> None:
         commands.run(*daemon.command, "--version")
 
 
-def own_folders(daemon: Daemon, place: Folders) -> None:
-    """Make the daemon's user the owner of the standard run, log and database directories. The operator must prepare any other
-    directories that options name.
+def own_files(daemon: Daemon, place: Folders) -> None:
+    """Make the daemon's user the owner of the standard run, log and database directories, and of the key from an invitation. The
+    operator must prepare any other directories and keys that options name.
     """
     if daemon.user:
         owned = (place.run, place.logs, *([place.databases] if daemon.file else []))
         make_folders(*owned)
         service.hand_over(daemon.user, *owned)
+        keys.hand_over(daemon, place)
 
 
 def run_command(

@@ -15,7 +15,7 @@ from pyovn.cli.services.settings import Folders, Settings
 from pyovn.core.remote import bracketed
 from pyovn.core.tls_settings import format_time
 from pyovn.packet.address_list import parse_ip
-from pyovn.programs.services import invitation_server
+from pyovn.programs.services import invitation_server, keys
 from pyovn.programs.services.authorities import CENTRAL, HOSTS, Authorities
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.invitation import HOST_NAME, PORT, Token, fingerprint_of, format_token
@@ -47,7 +47,8 @@ def invite(settings: Settings, folders: Folders) -> None:
     given = given_address(settings)
     southbound, authorities = Southbound(settings), Authorities.of(folders)
     invitations, hostnames = Invitations(authorities), southbound.hostnames()
-    make_folders(folders.settings, folders.logs)
+    with keys.readable_by_all():
+        make_folders(folders.settings, folders.logs)
     with authorities.locked():
         if authorities.ca_cert(HOSTS).exists():
             authorities.need_keys()

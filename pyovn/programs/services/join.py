@@ -2,19 +2,26 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import socket
 import ssl
+from contextlib import ExitStack
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from tempfile import TemporaryDirectory, TemporaryFile
 from typing import NamedTuple
 
 from pyovn.cli.services.settings import Settings
-from pyovn.programs.services import commands
+from pyovn.programs.services import commands, keys
 from pyovn.programs.services.commands import ServiceError
 from pyovn.programs.services.invitation import TIMEOUT_S, Application, Refusal, Token, Welcome, decode, fingerprint_of, receive, send
 from pyovn.runtime import pki
 from pyovn.runtime.io.folders import make_folders
+
+CENTRAL_ADDRESS = "central-address"
+"""The file with the address from which the host got its certificate. Renewals need it if the host's southbound servers are relays."""
+SPARE_FILES, SPARE_BYTES = 8, 1 << 15
+"""The number and the size of the files for which `join` needs space."""
 
 
 class Membership(NamedTuple):
@@ -40,20 +47,41 @@ def tls_files(folder: Path) -> list[Path]:
     return [folder / f"{name}.pem" for name in ("host-privkey", "host-cert", "central-cacert", "host-cacert")]
 
 
-def redeem(token: Token, folder: Path, name: str = "") -> Membership:
+def _nearest_existing(folder: Path) -> Path:
+    return next(place for place in (folder, *folder.parents) if place.exists())
+
+
+def _allocate_spare_files(folder: Path) -> None:
+    with ExitStack() as files:
+        for _ in range(SPARE_FILES):
+            os.posix_fallocate(files.enter_context(TemporaryFile(dir=folder)).fileno(), 0, SPARE_BYTES)
+
+
+def need_space(*folders: Path) -> None:
+    """Raise `ServiceError` if the file system of any of these directories, which need not exist yet, is full."""
+    for folder in folders:
+        try:
+            _allocate_spare_files(_nearest_existing(folder))
+        except OSError as error:
+            if error.errno in (errno.ENOSPC, errno.EDQUOT):
+                raise ServiceError(f"{folder}: {error.strerror}; the token has not been used") from None
+
+
+def redeem(token: Token, folder: Path, name: str = "", owner: tuple[int, int] = keys.SAME_OWNER) -> Membership:
     """Get a certificate for `name` (default: the token's host), and write it to a directory with its key and both CA certificates. If the
-    request is refused, nothing is written.
+    request is refused, nothing is written. `owner` has the user and group ids for the key.
     """
-    if not os.access(next(place for place in (folder, *folder.parents) if place.exists()), os.W_OK):
+    if not os.access(_nearest_existing(folder), os.W_OK):
         raise ServiceError(f"{folder}: Permission denied")
     with TemporaryDirectory() as scratch:
         pki.request(f"{scratch}/{name or token.host}", pki.BITS, force=False, is_unique=True)
         key, request = (Path(scratch, f"{name or token.host}-{part}.pem").read_text() for part in ("privkey", "req"))
     welcome = apply(token, request)
-    make_folders(str(folder))
+    with keys.readable_by_all():
+        make_folders(str(folder))
     files = tls_files(folder)
-    for file, text in zip(files, (key, welcome.certificate, welcome.central_authority, welcome.host_authority), strict=True):
-        pki.write(file, text, is_private=text is key)
+    texts = dict(zip(files, (key, welcome.certificate, welcome.central_authority, welcome.host_authority), strict=True))
+    pki.write_all(texts | {folder / CENTRAL_ADDRESS: f"{token.address}\n"}, private=files[0], owner=owner)
     return Membership(welcome.remote, tuple(map(str, files[:3])))
 
 

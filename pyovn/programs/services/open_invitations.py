@@ -92,6 +92,8 @@ class Invitations:
             return self._admit(application) if application.secret else self._renew(application.request, shown)
         except (pki.PkiError, ServiceError) as error:
             return Refusal(str(error))
+        except OSError as error:
+            return Refusal(f"the central node cannot issue the certificate: {error.strerror or error}")
 
     def _admit(self, application: Application) -> Welcome:
         if (invitation := _read(self._file(application.secret))) is None:

@@ -62,10 +62,14 @@ def renew_central(settings: Settings, folders: Folders) -> None:
 
 
 def renew_host(settings: Settings, folders: Folders) -> None:
-    """Renew this host's certificate and fetch the current CA certificates, from the first southbound server that has the CAs' keys."""
-    port = number_of(settings, "invite-port", 65535)
+    """Renew this host's certificate and fetch the current CA certificates, from the central node that has the CAs' keys. That is the node
+    in `--db-sb-addr`, or else one of the host's southbound servers or the node that issued its last certificate.
+    """
+    port, given = number_of(settings, "invite-port", 65535), given_address(settings)
     key, certificate, central_ca, host_ca = join.tls_files(Path(folders.settings).absolute())
-    if not certificate.exists() or not (servers := hosts_in(join.external_id(settings, "ovn-remote"), "ssl")):
+    record = certificate.with_name(join.CENTRAL_ADDRESS)
+    recorded = record.read_text().split() if record.exists() else []
+    if not certificate.exists() or not (servers := [given] if given else _southbound_servers(settings) + recorded):
         raise ServiceError("this host has not joined by an invitation")
     if not os.access(certificate.parent, os.W_OK):
         raise ServiceError(f"{certificate.parent}: Permission denied")
@@ -76,23 +80,30 @@ def renew_host(settings: Settings, folders: Folders) -> None:
     context.verify_mode = ssl.CERT_REQUIRED
     context.load_verify_locations(central_ca)
     context.load_cert_chain(certificate, key)
-    welcome = _ask_any(servers, port, context, Application("", pki.request_for(key, own.name)))
+    server, welcome = _ask_any(list(dict.fromkeys(servers)), port, context, Application("", pki.request_for(key, own.name)))
     _replace(central_ca, welcome.central_authority)
     _replace(host_ca, welcome.host_authority)
     _replace(certificate, welcome.certificate, key)
+    if [server] != recorded:
+        pki.write(record, f"{server}\n", is_private=False)
 
 
-def _ask_any(servers: list[str], port: int, context: ssl.SSLContext, application: Application) -> Welcome:
-    """Try each server until one renews the certificate, because only one member of a cluster has the CAs."""
+def _southbound_servers(settings: Settings) -> list[str]:
+    return hosts_in(join.external_id(settings, "ovn-remote"), "ssl")
+
+
+def _ask_any(servers: list[str], port: int, context: ssl.SSLContext, application: Application) -> tuple[str, Welcome]:
+    """Try each server until one renews the certificate, because only one has the CAs; returns that server and its answer."""
     failures = []
     for server in servers:
         try:
-            return join.exchange((server, port), context, application)
+            return server, join.exchange((server, port), context, application)
         except ConnectionRefusedError:
             continue
         except ServiceError as error:
             failures.append(str(error))
-    raise ServiceError("; ".join(failures) or NO_RENEWAL)
+    hint = f"This host asked {', '.join(servers)}; if the CAs are on another node, give its address with --db-sb-addr=IP"
+    raise ServiceError("; ".join(failures) or f"{NO_RENEWAL}. {hint}")
 
 
 def _replace(file: Path, certificate: str, key: str | Path = "") -> None:

@@ -18,7 +18,7 @@ from pyovn.cli.services.settings import Settings
 from pyovn.core.management import REVOCATION_FILE
 from pyovn.core.number import whole_number
 from pyovn.core.remote import RemoteError, bracketed, parse_remote
-from pyovn.programs.services import commands, invitation_server, service
+from pyovn.programs.services import commands, invitation_server, keys, service
 from pyovn.programs.services.authorities import CENTRAL, HOSTS, Authorities
 from pyovn.programs.services.commands import ServiceError
 from pyovn.programs.services.invitation import TIMEOUT_S
@@ -149,6 +149,7 @@ class Southbound(Database):
             raise ServiceError(f"the southbound database uses TLS with CAs other than those in {authorities.folder}")
         return []
 
+    @keys.readable_by_all()
     def enable_tls(self, authorities: Authorities) -> tuple[str, str]:
         """Enable TLS on the server, creating the CAs, key and certificate if they are missing. Returns the paths of the key and
         certificate.

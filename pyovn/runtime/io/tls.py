@@ -151,12 +151,12 @@ def _expiry_times(settings: TlsSettings) -> Iterator[tuple[str, int]]:
 
 
 def _stamp(name: str) -> object:
-    """A file's inode, modification time and size, for detecting changes; None if it is missing."""
+    """A file's inode, modification time, size and permissions, for detecting changes; None if it is missing."""
     try:
         status = os.stat(name)
     except OSError:
         return None
-    return status.st_ino, status.st_mtime_ns, status.st_size
+    return status.st_ino, status.st_mtime_ns, status.st_size, status.st_uid, status.st_gid, status.st_mode
 
 
 def _contexts(settings: TlsSettings, bootstrapping: bool) -> tuple[ssl.SSLContext | None, ssl.SSLContext | None]:
