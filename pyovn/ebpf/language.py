@@ -69,6 +69,7 @@ def separate(function: Function) -> Function:
     """Compile the function as a BPF subprogram instead of inlining it, so that the verifier checks it only once.
 
     It takes up to five numbers or Structs, and returns a number. Such calls nest at most eight deep, and share 512 bytes of stack.
+    A call is costly on CPUs with mitigations for return prediction, so code that runs for every packet should make few.
     """
     SEPARATE.add(function)
     return function

@@ -302,7 +302,6 @@ def _send(skb: Skb, packet: Packet, ifindex: int) -> int:
     return GO_ON
 
 
-@separate
 def _tunnel(skb: Skb, packet: Packet, how: Encap, device: int) -> int:
     """Output to a tunnel. Returns AGAIN if ovs-vswitchd must send the frame, or must tell the sender that the frame is too long."""
     length = _longest(skb, packet) + encap.overhead(how) - sizeof(Ethernet)

@@ -165,7 +165,6 @@ def find(ends: Tuple, but_slot: int) -> int:
     return NOWHERE
 
 
-@separate
 def _is_at(ends: Tuple, place: int) -> bool:
     return CONNECTIONS[place >> 1].tuples[place & 1] == ends
 

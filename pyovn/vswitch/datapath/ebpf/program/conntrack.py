@@ -69,7 +69,6 @@ def track(packet: Packet, ct: Ct) -> int:
     return AGAIN
 
 
-@separate
 def _set_wanted(packet: Packet, zone: int, is_inverted: int) -> bool:
     """Set the lookup tuple to the packet's tuple or its inverse; False if the packet cannot be tracked. An ICMP error uses the inverse of
     the quoted packet's tuple.
@@ -144,7 +143,6 @@ def _has_ct_state(tracked: Tracked, original: Tuple, direction: int) -> bool:
     return (recorded.sport == original.sport and recorded.dport == original.dport) or is_icmp(original.protocol)
 
 
-@separate
 def _advance(packet: Packet, connection: Connection, direction: int, zone: int) -> int:
     """Update a connection's state and timeout for a packet. Returns the new stage combined with outcome flags of `tcp`, such as
     `RENEWS`.
@@ -271,7 +269,6 @@ def _fill(packet: Packet, ct: Ct, slot: int, stage: int) -> None:
     connection.state.change(BUSY, _state_after(outcome, 0, ct.zone, packet.now))
 
 
-@separate
 def _set_ct_state(packet: Packet, ct: Ct, connection: Connection, direction: int, state: int) -> None:
     """Set the flow key's ct fields from the packet's connection, and apply its NAT. As in Linux, only a commit translates a new packet."""
     tracked = packet.current.key.ct

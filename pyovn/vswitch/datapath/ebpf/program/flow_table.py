@@ -106,7 +106,6 @@ def _probe(packet: Packet, mask_number: int) -> bool:
     return False
 
 
-@separate
 def _take(packet: Packet, mask: Mask, mask_number: int, number: int) -> bool:
     key = view(packet.current.key, Words)
     flow = FLOWS[number]

@@ -82,7 +82,6 @@ def _reset(packet: Packet) -> None:
     clear(packet.current)
 
 
-@separate
 def _begin(skb: Skb, packet: Packet) -> int:
     """Start a packet's first pass through the flow table."""
     settings = SETTINGS[0]

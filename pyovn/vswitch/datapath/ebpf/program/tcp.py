@@ -166,7 +166,6 @@ def take_over(tcp: Conversation) -> None:
     tcp.sides[1].options = SELECTS | MAX_SCALE
 
 
-@separate
 def advance(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
     """Update the state for a segment with valid flags, and return the outcome. `status` describes the connection before the segment."""
     kind = segment.kind
@@ -230,7 +229,6 @@ def _reject(tcp: Conversation, kind: int, direction: int, status: int) -> int:
 # Stage transitions
 
 
-@separate
 def next_stage(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
     """The next stage, possibly combined with `_TRUSTS`; or else REJECTS, REOPENS or `_IGNORES`."""
     kind = segment.kind

@@ -72,7 +72,6 @@ def validate(skb: Skb, packet: Packet) -> None:
         packet.validity = _INVALID
 
 
-@separate
 def _read_segment(segment: Segment, header: _Bytes, size: int, payload: int) -> None:
     fixed = view(header, Tcp)
     flags = fixed.flags & 0xFF
@@ -88,7 +87,6 @@ def _read_segment(segment: Segment, header: _Bytes, size: int, payload: int) -> 
         _read_options(segment, header, size)
 
 
-@separate
 def _read_options(segment: Segment, header: _Bytes, size: int) -> None:
     at = tcp.HEADER
     for _ in range(tcp.LONGEST_HEADER - tcp.HEADER):
