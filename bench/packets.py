@@ -1,6 +1,6 @@
 """Measure traffic between two VMs through our ovs-vswitchd, through Open vSwitch's userspace datapath, and through the kernel alone.
 
-    sudo .venv/bin/python bench/packets.py [--only NAME ...] [--seconds S] [--rounds N] [--internal] [--json]
+    sudo .venv/bin/python bench/packets.py [--only NAME ...] [--seconds S] [--rounds N] [--internal] [--baseline PROGRAM] [--json]
 
 The VMs are on two logical switches with stateful ACLs and a router between them. They run first on one host, and then on two hosts
 with a tunnel over a link with an MTU of 1,500. The benchmark needs root and a C compiler. Everything runs in network namespaces that
@@ -23,7 +23,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from forwarding.figures import FIGURES, Way, has_switch
-from forwarding.peers import networks, peers, put_first
+from forwarding.peers import networks, peers, put_first, with_baselines
 from forwarding.report import Measured, table
 
 from tests.integration.needs import missing
@@ -77,6 +77,7 @@ def main() -> None:
         "--rounds", type=int, default=5, help="how often each measurement is repeated; the table shows the median (default: 5)"
     )
     parser.add_argument("--internal", action="store_true", help="attach the VMs through ports of type internal instead of veth pairs")
+    parser.add_argument("--baseline", type=Path, metavar="PROGRAM", help="compare with the ovs-vswitchd of another version of pyovn")
     parser.add_argument("--json", action="store_true", help="print every value of every round")
     options = parser.parse_args()
     if reason := missing("ping", "ethtool", "nft", "cc"):
@@ -89,6 +90,8 @@ def main() -> None:
     for place in chosen(PLACES, options.only):
         hosts = PLACES[place]
         wanted = {name: available[name] for name in chosen(available, options.only) if hosts in available[name].hosts}
+        if options.baseline:
+            wanted = with_baselines(wanted, options.baseline)
         print_progress(f"{place}: {', '.join(wanted)}")
         figures = chosen(FIGURES, options.only)
         if options.internal and "restart" not in options.only:

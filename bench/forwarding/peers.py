@@ -6,12 +6,13 @@ import atexit
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from startup import find_program
 
+from forwarding.report import BASELINE, OURS
 from tests.integration.network import Network, network
 
 REFERENCE = Path(os.environ.get("PYOVN_REFERENCE") or Path(__file__).resolve().parents[2] / ".venv/debian/usr")
@@ -54,6 +55,17 @@ def peers() -> dict[str, Peer]:
     offloads = {"OFFLOADS": "on", "SWITCH_CONFIG": "userspace-tso-enable=true"}
     available["ovs-tso"] = Peer("Open vSwitch, TSO", settings=open_vswitch() | offloads)
     return available
+
+
+def with_baselines(wanted: dict[str, Peer], program: Path) -> dict[str, Peer]:
+    """Follow each of pyovn's implementations by a copy that runs `program` as its ovs-vswitchd."""
+    extended = {}
+    for name, peer in wanted.items():
+        extended[name] = peer
+        if name in OURS:
+            settings = peer.settings | {"VSWITCHD": str(program.resolve())}
+            extended[BASELINE + name] = replace(peer, title=f"{peer.title}, baseline", settings=settings)
+    return extended
 
 
 def put_first(network: Network | None = None) -> None:

@@ -7,6 +7,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 OURS = ("ebpf", "vxlan", "python")
+BASELINE = "baseline-"
+"""The prefix for one of `OURS` when it runs another version's ovs-vswitchd."""
 
 Measured = dict[str, dict[str, list[float]]]
 """The value of each round, by row name and implementation name."""
@@ -100,7 +102,7 @@ def medians(found: dict[str, list[float]]) -> dict[str, float]:
 
 def standing(row: str, peer: str, values: dict[str, float]) -> str:
     """Text that compares one of pyovn's figures with the fastest other implementation and with its target."""
-    others = {name: value for name, value in values.items() if name not in OURS}
+    others = {name: value for name, value in values.items() if name.removeprefix(BASELINE) not in OURS}
     remarks = []
     if ROWS[row].comparable and others and peer in values:
         fastest = (min if ROWS[row].less_is_better else max)(others, key=others.__getitem__)
@@ -109,6 +111,15 @@ def standing(row: str, peer: str, values: dict[str, float]) -> str:
     if target and peer in values and (judged := target.judge(values[peer], others)):
         remarks = [judged] if remarks and judged.startswith(remarks[0]) else [*remarks, judged]
     return "; ".join(remarks)
+
+
+def change(found: dict[str, list[float]], peer: str) -> str:
+    """Text that compares one of pyovn's figures with its baseline: the median and the quartiles of the rounds' ratios."""
+    ratios = [value / baseline for value, baseline in zip(found.get(peer, []), found.get(BASELINE + peer, [])) if baseline]
+    if len(ratios) < 2:
+        return ""
+    low, median, high = statistics.quantiles(ratios, method="inclusive")
+    return f"{median:.2f} ({low:.2f} to {high:.2f}) × baseline"
 
 
 def cell(values: list[float] | None) -> str:
@@ -129,7 +140,7 @@ def table(measured: Measured, hosts: int, titles: dict[str, str]) -> Iterator[st
     for row in ROWS:
         if row in measured:
             values = medians(measured[row])
-            comparisons = [standing(row, name, values) for name in ours]
+            comparisons = ["; ".join(filter(None, (change(measured[row], name), standing(row, name, values)))) for name in ours]
             lines.append([ROWS[row].title, *(cell(measured[row].get(name)) for name in titles), *comparisons])
     widths = [max(map(len, column)) for column in zip(*lines)]
     for line in lines:
