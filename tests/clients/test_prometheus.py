@@ -11,7 +11,7 @@ import yaml
 
 from tests.clients.roots import Layer
 from tests.docs.pages import ROOT, blocks
-from tests.integration.needs import DEBIAN, SYSTEM_PATH, need
+from tests.integration.needs import DEBIAN, OVSDB_SERVER, SYSTEM_PATH, need
 from tests.waiting import PATIENCE_S
 
 PAGE = "docs/guides/monitoring.md"
@@ -28,6 +28,9 @@ CASES = {
     "OvnDaemonDown": ({DAEMON: "1x10 0x9"}, {DAEMON: "1x19 0"}),
     "OvnDaemonGone": ({DAEMON: "1x10 stale", "up": "1x20"}, {DAEMON: "1x17 stale", "up": "1x17 0 0 0"}),
     "OvnDatabaseUnavailable": ({"ovn_database_connected": "1x10 0x9"}, {"ovn_database_connected": "1x19 0"}),
+    "OvnClusterMemberAbsent": ({"ovn_cluster_member_connected": "1x10 0x9"}, {"ovn_cluster_member_connected": "1x16 0x3"}),
+    "OvnSecondCluster": ({"ovn_cluster_id_conflict": "0x10 1x9"}, {"ovn_cluster_id_conflict": "0x19 1"}),
+    "OvnReplicationStopped": ({"ovn_replication_connected": "1x10 0x9"}, {"ovn_replication_connected": "1x19 0"}),
     "OvnControllerDisconnected": ({"ovn_controller_connected": "1x10 0x9"}, {"ovn_controller_connected": "1x19 0"}),
     "OvnHostUnusable": tuple({"ovn_controller_ready": ready, "ovn_controller_connected": "1x20"} for ready in ("0x20", "1x18 0 0")),
     "OvnNorthdLagging": ({NORTH: "1+1x20", SOUTH: "5x20"}, {NORTH: "10+10x20", SOUTH: "9+10x20"}),
@@ -45,7 +48,8 @@ CASES = {
 SCRAPE = """
 mount -t tmpfs none /run; ip link set lo up; ip address add 192.0.2.1/32 dev lo; ip address add 192.0.2.11/32 dev lo
 for project in OVS OVN; do for kind in RUN LOG DB SYSCONF; do export "${{project}}_${{kind}}DIR=/run/$project/$kind"; done; done
-ovn-ctl start_northd
+ovn-ctl start_northd --cluster-server={server} --db-sb-cluster-local-proto=unix --db-sb-cluster-local-addr=/run/raft
+ovn-ctl start_sb_relay_ovsdb --db-sb-relay-remote=unix:/run/OVN/RUN/ovnsb_db.sock
 ovn-ctl join
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=host1 -days 10 -keyout /run/key.pem -out /run/cert.pem
 ovs-vsctl set-ssl /run/key.pem /run/cert.pem /run/cert.pem
@@ -106,10 +110,10 @@ def test_host_that_keeps_its_nb_cfg_from_before_a_restore_fires_the_lagging_aler
 
 
 def test_prometheus_scrapes_real_daemons_and_alerts_on_an_expiring_certificate(path, tmp_path):
-    need("unshare", "openssl")
+    need("unshare", "openssl", OVSDB_SERVER)
     (config,) = blocks(PAGE, "Set up Prometheus", language="yaml")
     (tmp_path / "prometheus.yml").write_text(f"global: {{scrape_interval: 5s, evaluation_interval: 1s}}\n{config}")
-    script = SCRAPE.format(guide="".join(blocks(PAGE, "Set up Prometheus", "Make lag visible")), tries=2 * PATIENCE_S)
+    script = SCRAPE.format(guide="".join(blocks(PAGE, "Set up Prometheus", "Make lag visible")), tries=2 * PATIENCE_S, server=OVSDB_SERVER)
     private = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     done = subprocess.run(
         [*private, "sh", "-ec", script],
@@ -127,7 +131,7 @@ def test_prometheus_scrapes_real_daemons_and_alerts_on_an_expiring_certificate(p
     used = {name for rule in RULES.values() for name in re.findall(r"\bov[ns]_\w+", rule["expr"])}
     assert used <= {each["metric"]["__name__"] for each in series}
     states = [each for each in series if each["metric"]["__name__"] in ("ovn_daemon_up", "ovn_collector_success")]
-    assert {each["value"][1] for each in states} == {"1"} and len({each["metric"].get("daemon") for each in states} - {None}) == 6
+    assert {each["value"][1] for each in states} == {"1"} and len({each["metric"].get("daemon") for each in states} - {None}) == 7
 
 
 def test_metrics_unit_serves_metrics_after_a_reboot(machine):

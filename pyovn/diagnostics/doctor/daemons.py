@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import calendar
 import math
-import re
+import operator
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
 
 from pyovn.core.tls_settings import EXPIRY_WARNING_S
-from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
+from pyovn.diagnostics.doctor.node import NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer
 from pyovn.diagnostics.why.words import command, counted, some_of
 from pyovn.schemas.sb_settings import GlobalOptions
@@ -20,7 +20,6 @@ from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 SETTLING_S = 0.5
 """The number of seconds that a daemon gets to catch up before it is reported as behind."""
 DAY_S = 86400
-_SERVERS = {NORTHBOUND: "ovnnb_db", SOUTHBOUND: "ovnsb_db"}
 
 
 def _failure(read: Callable[[], object]) -> str:
@@ -151,15 +150,9 @@ def _not_applied(names: list[str], comparison: str) -> Finding:
     return Finding(problem, f"its Chassis_Private.nb_cfg is {comparison}", f"ovn-ctl restart_controller  # on {hosts}")
 
 
-def cluster_fault(node: Node, database: str) -> str:
-    """The status of the local server of a clustered database, if it is not connected to its cluster; otherwise empty. Such a server still
-    answers queries, from its last copy.
-    """
-    if node.has_northbound_server and database in _SERVERS:
-        with suppress(CannotCheck):
-            status = re.search(r"^Status: (.*)", node.system.ask(_SERVERS[database], "cluster/status", database), re.M)
-            return status[1] if status and status[1] != "cluster member" else ""
-    return ""
+def _cluster_fault(node: Node, database: str) -> str:
+    status = node.settled_clusters.get(database)
+    return status.fault if status else ""
 
 
 def central_daemons(node: Node) -> Iterator[Finding]:
@@ -167,7 +160,7 @@ def central_daemons(node: Node) -> Iterator[Finding]:
     for database, table, short in ((NORTHBOUND, "NB_Global", "nb"), (SOUTHBOUND, "SB_Global", "sb")):
         if reason := _failure(lambda database=database, table=table: node.rows(database, table, "")):  # type: ignore[misc]
             yield Finding(f"the database {database} does not answer", reason, f"ovn-ctl restart_{short}_ovsdb")
-        elif status := cluster_fault(node, database):
+        elif status := _cluster_fault(node, database):
             problem = f"this machine's server of {database} is not connected to its cluster"
             fix = f"ovn-ctl status_{short}_ovsdb  # on the other members; a majority must run, and reach each other's cluster ports"
             yield Finding(problem, f"its cluster/status is `{status}`", fix)
@@ -189,12 +182,12 @@ def _northd_connections(node: Node) -> Iterator[Finding]:
         return False
 
     for database, short, name in ((NORTHBOUND, "nb", "northbound"), (SOUTHBOUND, "sb", "southbound")):
-        if is_disconnected(short) and not cluster_fault(node, database):
-            node.system.sleep(SETTLING_S)
-            if is_disconnected(short):
-                evidence = f"its {short}-connection-status is `not connected`, and its log has the reason"
-                fix = f"ovn-ctl restart_northd --ovn-northd-{short}-db=REMOTES  # with its other options; for a cluster, list all members"
-                yield Finding(f"ovn-northd is not connected to the {name} database", evidence, fix)
+        # In a cluster, ovn-northd has to find the new leader after each election.
+        seconds = RECOVERY_S if database in node.settled_clusters else SETTLING_S
+        if not _cluster_fault(node, database) and node.settled(partial(is_disconnected, short), operator.not_, seconds):
+            evidence = f"its {short}-connection-status is `not connected`, and its log has the reason"
+            fix = f"ovn-ctl restart_northd --ovn-northd-{short}-db=REMOTES  # with its other options; for a cluster, list all members"
+            yield Finding(f"ovn-northd is not connected to the {name} database", evidence, fix)
 
 
 def local_northd(node: Node) -> Finding | None:
@@ -211,8 +204,18 @@ def certificate_files(node: Node) -> list[str]:
     """The certificate files of the local daemons and of their CA."""
     users = [("ovn-controller", SWITCH)] * node.is_host + [("ovnnb_db", NORTHBOUND), ("ovnsb_db", SOUTHBOUND)] * node.has_northbound_server
     settings = [*(node.tls_files(daemon, database) for daemon, database in users), node.tls_options("ovn-northd")]
+    settings += [_relay_files(node)] if node.has_relay else []
     files = (path for each in settings for option, path in each.items() if option != "private-key")
     return sorted(set(files) - {"none"})
+
+
+def _relay_files(node: Node) -> dict[str, str]:
+    """The relay's TLS files. Its table SSL is a copy of the source's, so the files that it names need not exist on this machine."""
+    rows = []
+    with suppress(CannotCheck):
+        rows = node.relay_rows(SOUTHBOUND, "SSL", " ".join(TLS_OPTIONS.values()))
+    files = {option: row[column] for row in rows for option, column in TLS_OPTIONS.items() if node.system.exists(row[column])}
+    return files | node.tls_options(RELAY)
 
 
 def certificate_end(node: Node, path: str) -> tuple[str, int]:

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.redundancy import conflicting_cluster
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.trace.network import Row
 from pyovn.diagnostics.why.words import command, some_of
@@ -23,6 +24,8 @@ _PORT_NOTE = "  # with the port in the hosts' external_ids:ovn-remote"
 
 def southbound_listeners(node: Node) -> Iterator[Finding]:
     """Check that the southbound database listens on the network if there are other hosts, and that at least one of them is registered."""
+    if (status := node.settled_clusters.get(SOUTHBOUND)) and conflicting_cluster(node, SOUTHBOUND, status):
+        raise CannotCheck("hosts must not connect to this server while it forms a second cluster")
     targets, local = list(_network_targets(node)), _local_names(node)
     others = sorted(row["name"] for row in node.all_chassis if row["name"] not in local and "is-remote" not in row["other_config"])
     if others and targets:

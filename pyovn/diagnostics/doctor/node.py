@@ -3,24 +3,45 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
+from datetime import datetime
 from functools import cached_property
-from typing import Any
+from typing import Any, TypeVar
 
 from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
 from pyovn.diagnostics.doctor.system import CannotCheck, System
 from pyovn.diagnostics.reach.rows import Fetch, only
 from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.ovsdb.client.cluster_status import ClusterStatus, parse_cluster_status
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 
 SWITCH, NORTHBOUND, SOUTHBOUND = "Open_vSwitch", "OVN_Northbound", "OVN_Southbound"
+SERVERS, RELAY = {NORTHBOUND: "ovnnb_db", SOUTHBOUND: "ovnsb_db"}, "ovnsb_relay_db"
+"""The names of the database servers' files in OVN's run directory."""
+RECOVERY_S, RECOVERY_STEP_S = 10, 0.5
+"""How long an election, or a restart of a server and the reconnection to it, may take before it is reported."""
+RECENT_S, RECENT_LINES = 60, 200
+_State = TypeVar("_State")
 TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert"}
 """Maps each TLS command-line option to its column in the SSL table."""
 _SHORT_TLS_OPTIONS = {"-p": "private-key", "-c": "certificate", "-C": "ca-cert"}
 _SEQUENCE_NUMBERS = {SWITCH: (SWITCH, "next_cfg"), NORTHBOUND: ("NB_Global", "nb_cfg"), SOUTHBOUND: ("SB_Global", "nb_cfg")}
 _BINDING = "logical_port type datapath tunnel_key chassis additional_chassis options mac nat_addresses tag"
 _INTERFACE = "name type ofport error admin_state link_state mtu options external_ids bfd_status"
+
+
+def _conditions(column: str, values: Iterable[Any]) -> list[list[Any]]:
+    return [[column, "==", value] for value in values] if column else [[]]
+
+
+def _time_of(line: str) -> float:
+    """The Unix time of a line of a log; 0 if it has none."""
+    try:
+        return datetime.fromisoformat(line.partition("|")[0]).timestamp()
+    except ValueError:
+        return 0
 
 
 class Node:
@@ -32,8 +53,8 @@ class Node:
         self._default_southbound, self._rundir = default_sb_db(env), ovs_paths(env).rundir
         self._ovn_rundir = str(paths_of("ovn-", env).rundir).rstrip("/")
         self.ovn_directory = f"{paths_of('ovn-', env).sysconfdir}/ovn"
-        self._northbound_file = f"{paths_of('ovn-', env).dbdir}/ovnnb_db.db"
-        self._connections: dict[str, Fetch | CannotCheck] = {}
+        self._database_directory = paths_of("ovn-", env).dbdir
+        self._connections: dict[tuple[str, str], Fetch | CannotCheck] = {}
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
 
     @cached_property
@@ -59,7 +80,7 @@ class Node:
         """Whether this machine has the northbound database's file, and still runs or uses a local southbound server. A stopped server
         leaves no socket, and the file alone may be left from a former central node.
         """
-        if self._options.get("nb") or not self.system.exists(self._northbound_file):
+        if self._options.get("nb") or not self.system.exists(self.database_file(NORTHBOUND)):
             return False
         if self.system.exists(self._default_southbound.removeprefix("unix:")):
             return True
@@ -80,14 +101,79 @@ class Node:
     @property
     def has_southbound_server(self) -> bool:
         """Whether the southbound server that is checked runs on this machine, with its control socket in OVN's run directory."""
-        return (
-            self.expects_northd and self.remote(SOUTHBOUND).startswith("unix:") and self.system.exists(f"{self._ovn_rundir}/ovnsb_db.ctl")
-        )
+        return self.expects_northd and self.remote(SOUTHBOUND).startswith("unix:") and SOUTHBOUND in self.servers
 
     @property
     def is_central(self) -> bool:
         """Whether to check the whole network: the northbound database is on this machine, or `--nb` names it."""
         return self.has_northbound_server or bool(self._options.get("nb"))
+
+    # The local database servers
+
+    def control_socket(self, server: str) -> str:
+        return f"{self._ovn_rundir}/{server}.ctl"
+
+    def database_file(self, database: str) -> str:
+        return f"{self._database_directory}/{SERVERS[database]}.db"
+
+    @cached_property
+    def servers(self) -> dict[str, str]:
+        """Those of `SERVERS` that run here, or have crashed."""
+        return {database: server for database, server in SERVERS.items() if self.system.exists(self.control_socket(server))}
+
+    @cached_property
+    def has_relay(self) -> bool:
+        """Whether a relay of the southbound database runs here, or has crashed."""
+        return self.system.exists(self.control_socket(RELAY))
+
+    def relay_rows(self, database: str, table: str, columns: str, column: str = "", values: Iterable[Any] = ()) -> list[Row]:
+        """Like `rows`, from the local relay."""
+        return self._rows_at(f"unix:{self._ovn_rundir}/{RELAY}.sock", database, table, columns, _conditions(column, values))
+
+    def clusters(self) -> dict[str, ClusterStatus]:
+        """The current status of each local server that is a cluster member and answers, keyed by its database."""
+        found = {}
+        for database, server in self.servers.items():
+            with suppress(CannotCheck):
+                found[database] = parse_cluster_status(self.system.ask(server, "cluster/status", database))
+        return found
+
+    @cached_property
+    def settled_clusters(self) -> dict[str, ClusterStatus]:
+        """Like `clusters`, after waiting for an election to end and for absent members to return."""
+
+        def is_complete(status: ClusterStatus) -> bool:
+            return bool(status.leader) and not status.fault and not any(member.absence for member in status.members)
+
+        return self.settled(self.clusters, lambda found: all(map(is_complete, found.values())))
+
+    def settled(self, read: Callable[[], _State], is_healthy: Callable[[_State], bool], seconds: float = RECOVERY_S) -> _State:
+        """Read a state until it is healthy, for at most `seconds`; returns the last one."""
+        state = read()
+        for _ in range(round(seconds / RECOVERY_STEP_S)):
+            if is_healthy(state):
+                break
+            self.system.sleep(RECOVERY_STEP_S)
+            state = read()
+        return state
+
+    # The command lines and logs of the local daemons
+
+    def arguments(self, daemon: str) -> Sequence[str]:
+        """A daemon's command line; empty if it does not run."""
+        try:
+            return self.system.command_line(daemon)
+        except CannotCheck:
+            return ()
+
+    def recent_log(self, daemon: str) -> str:
+        """The last lines that a daemon has logged within `RECENT_S`; empty unless its command line names a log file that can be read."""
+        files = [word.partition("=")[2] for word in self.arguments(daemon) if word.startswith("--log-file=")]
+        try:
+            lines = self.system.run("tail", "-n", str(RECENT_LINES), "--", files[-1]).splitlines() if files else []
+        except CannotCheck:
+            return ""
+        return "\n".join(line for line in lines if _time_of(line) > self.system.now() - RECENT_S)
 
     # Access to the three databases
 
@@ -101,19 +187,20 @@ class Node:
 
     def rows(self, database: str, table: str, columns: str, column: str = "", values: Iterable[Any] = ()) -> list[Row]:
         """All rows of a table, or those that have one of the values in `column`."""
-        if database not in self._connections:
+        return self._rows_at(self.remote(database), database, table, columns, _conditions(column, values))
+
+    def _rows_at(self, remote: str, database: str, table: str, columns: str, conditions: list[list[Any]]) -> list[Row]:
+        if (key := (remote, database)) not in self._connections:
             try:
-                remote = self.remote(database)
-                self._connections[database] = self.system.database(database, remote, self._tls() if "ssl:" in remote else {})
+                self._connections[key] = self.system.database(database, remote, self._tls() if "ssl:" in remote else {})
             except CannotCheck as error:
-                self._connections[database] = error
-        if isinstance(fetch := self._connections[database], CannotCheck):
+                self._connections[key] = error
+        if isinstance(fetch := self._connections[key], CannotCheck):
             raise fetch
-        conditions: list[list[Any]] = [[column, "==", value] for value in values] if column else [[]]
         try:
             return [row for some in fetch(table, conditions, ("_uuid", *columns.split())) for row in some]
         except CannotCheck as error:
-            self._connections[database] = error
+            self._connections[key] = error
             raise
 
     def sequence_number(self, database: str) -> tuple[int, float]:
@@ -135,11 +222,7 @@ class Node:
 
     def tls_options(self, daemon: str) -> dict[str, str]:
         """The TLS files on a daemon's command line; empty if it does not run."""
-        try:
-            words = self.system.command_line(daemon)
-        except CannotCheck:
-            return {}
-        files = {}
+        words, files = self.arguments(daemon), {}
         for word, following in zip(words, [*words[1:], ""]):
             name, _, value = word[2:].partition("=") if word.startswith("--") else (_SHORT_TLS_OPTIONS.get(word[:2], ""), "", word[2:])
             files[name] = value or following

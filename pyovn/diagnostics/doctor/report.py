@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from pyovn.diagnostics.doctor import daemons, datapath, listeners, physical, ports, probes, tunnels
+from pyovn.diagnostics.doctor import daemons, datapath, listeners, physical, ports, probes, redundancy, tunnels
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 
@@ -32,7 +32,10 @@ CENTRAL: dict[str, Check] = {
     "gateways": tunnels.gateways,
 }
 SOUTHBOUND_SERVER: dict[str, Check] = {"southbound listeners": listeners.southbound_listeners}
-BOTH: dict[str, Check] = {"MAC bindings": physical.mac_bindings, "certificates": daemons.certificates}
+CLUSTER_MEMBER: dict[str, Check] = {"cluster": redundancy.clusters}
+BACKUP_OR_RELAY: dict[str, Check] = {"replication": redundancy.replication}
+BOTH: dict[str, Check] = {"MAC bindings": physical.mac_bindings}
+ALL: dict[str, Check] = {"certificates": daemons.certificates}
 PROBES: dict[str, Check] = {"tunnel probes": probes.tunnel_traffic, "path MTUs": probes.path_mtus, "next hops": probes.next_hops}
 
 
@@ -46,14 +49,16 @@ class Result(NamedTuple):
 
 
 def examine(node: Node, *, probe: bool) -> list[Result]:
-    """Run the checks that apply to the node. There are none if it runs neither an Open vSwitch configured for OVN nor a northbound
-    database.
+    """Run the checks that apply to the node. There are none if it runs neither an Open vSwitch configured for OVN, nor a northbound
+    database, nor a cluster member, backup server or relay.
     """
-    checks = (CENTRAL if node.is_central else {}) | (SOUTHBOUND_SERVER if node.has_southbound_server else {})
+    checks = (CLUSTER_MEMBER if node.settled_clusters else {}) | (BACKUP_OR_RELAY if node.has_relay or redundancy.copies(node) else {})
+    checks |= (CENTRAL if node.is_central else {}) | (SOUTHBOUND_SERVER if node.has_southbound_server else {})
     checks |= HOST if node.is_host else {}
-    checks |= (BOTH if checks else {}) | (PROBES if probe and node.is_host else {})
-    if checks:
+    if node.is_central or node.is_host:
+        checks |= BOTH
         daemons.read_sequence_numbers(node)
+    checks |= (ALL if checks else {}) | (PROBES if probe and node.is_host else {})
     return [result_of(name, check, node) for name, check in checks.items()]
 
 

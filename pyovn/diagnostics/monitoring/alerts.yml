@@ -38,6 +38,28 @@ groups:
         annotations:
           summary: "{{ $labels.database }} on {{ $labels.instance }} does not answer, or is not connected to a majority of its cluster."
 
+      # Only the leader notices every kind of absence, so one alert combines the views of all members.
+      - alert: OvnClusterMemberAbsent
+        expr: min by (job, database, server, address) (ovn_cluster_member_connected) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The server {{ $labels.server }} of {{ $labels.database }} at {{ $labels.address }} is absent, but still counts toward the majority."
+
+      - alert: OvnSecondCluster
+        expr: ovn_cluster_id_conflict == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The server of {{ $labels.database }} on {{ $labels.instance }} has formed a second cluster. Run pyovn doctor there."
+
+      - alert: OvnReplicationStopped
+        expr: ovn_replication_connected == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup server or relay {{ $labels.daemon }} on {{ $labels.instance }} does not follow its source."
+
       - alert: OvnControllerDisconnected
         expr: ovn_controller_connected == 0
         for: 2m

@@ -7,9 +7,10 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, LEFT_OUT
-from pyovn.diagnostics.doctor.daemons import certificate_end, certificate_files, cluster_fault
+from pyovn.diagnostics.doctor.daemons import certificate_end, certificate_files
 from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
-from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
+from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SOUTHBOUND, SWITCH, Node
+from pyovn.diagnostics.doctor.redundancy import conflicting_cluster, copies
 from pyovn.diagnostics.doctor.system import CannotCheck
 from pyovn.diagnostics.map.metrics import Metric, configuration_numbers, connections, exposition, host_progress, traffic
 from pyovn.schemas.sb_settings import GlobalOptions
@@ -29,7 +30,8 @@ def _local_daemons(node: Node) -> list[str]:
     return (
         ["ovsdb-server", "ovs-vswitchd"] * node.has_switch
         + ["ovn-controller"] * node.is_host
-        + ["ovnnb_db", "ovnsb_db", "ovn-northd"] * node.has_northbound_server
+        + (["ovnnb_db", "ovnsb_db", "ovn-northd"] if node.has_northbound_server else [*node.servers.values()])
+        + [RELAY] * node.has_relay
     )
 
 
@@ -59,15 +61,32 @@ def databases(node: Node) -> Iterator[Metric]:
     """Whether the node's databases answer and, if they are clustered, are connected to their clusters. On a host, the southbound database
     is not queried; `controller` reports that connection.
     """
+    cut_off = {database for database, status in node.clusters().items() if status.fault}
 
     def answers(database: str, table: str) -> bool:
         with suppress(CannotCheck):
             node.rows(database, table, "")
-            return not cluster_fault(node, database)
+            return database not in cut_off
         return False
 
     tables = [(SWITCH, SWITCH)] * node.has_switch + [(NORTHBOUND, "NB_Global"), (SOUTHBOUND, "SB_Global")] * node.is_central
     yield connections({database: answers(database, table) for database, table in tables})
+
+
+def clusters(node: Node) -> Iterator[Metric]:
+    """For each local cluster member: which members it is in touch with, and whether it has taken the place of another cluster's member."""
+    found = node.clusters().items()
+    members = ((database, member) for database, status in found for member in status.members)
+    samples = [({"database": database, "server": each.id, "address": each.address}, not each.absence) for database, each in members]
+    yield Metric("ovn_cluster_member_connected", "gauge", "Whether the local server is in touch with this member of its cluster.", samples)
+    samples = [({"database": database}, bool(conflicting_cluster(node, database, status))) for database, status in found]
+    yield Metric("ovn_cluster_id_conflict", "gauge", "Whether another cluster has a member at the local server's address.", samples)
+
+
+def replication(node: Node) -> Iterator[Metric]:
+    """Whether each local backup server or relay follows its source."""
+    samples = [({"daemon": copy.daemon, "database": copy.database}, not copy.failure) for copy in copies(node)]
+    yield Metric("ovn_replication_connected", "gauge", "Whether a backup server or relay follows its source.", samples)
 
 
 def certificates(node: Node) -> Iterator[Metric]:
@@ -132,16 +151,17 @@ def progress(node: Node) -> Iterator[Metric]:
 
 def _collectors(node: Node) -> Iterator[Collector]:
     yield from (daemons, databases, certificates)
+    yield from (clusters, replication) if node.servers or node.has_relay else ()
     yield from (datapath, conntrack, interfaces) if node.has_switch else ()
     yield from (controller, conntrack_zones) if node.is_host else ()
     yield from (progress,) if node.is_central else ()
 
 
 def collect(node: Node) -> str:
-    """All metrics as text, with a comment for each failed collector. Raises `CannotCheck` if the machine neither runs Open vSwitch nor
-    is a central node.
+    """All metrics as text, with a comment for each failed collector. Raises `CannotCheck` if the machine runs neither Open vSwitch nor
+    a database server of OVN.
     """
-    if not (node.has_switch or node.is_central):
+    if not (node.has_switch or node.is_central or node.servers or node.has_relay):
         raise CannotCheck("found neither a switch nor a northbound database; are the daemons started?")
     texts, outcomes = [], []
     for collector in _collectors(node):

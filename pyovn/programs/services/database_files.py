@@ -12,6 +12,7 @@ from itertools import chain, count
 from pyovn.cli.services.daemon import File
 from pyovn.core.number import whole_number
 from pyovn.programs.services.commands import ServiceError, run
+from pyovn.programs.services.first_member import refuse_second_cluster
 from pyovn.runtime.io.folders import make_folders
 
 CLUSTER_HEADER = b"OVSDB CLUSTER "
@@ -23,6 +24,8 @@ CLUSTER_S = 30.0
 def prepare_file(file: File, say: Callable[[str], object]) -> None:
     """Create or convert a file so that its server can start. Before a conversion, a copy of the old file is kept beside it."""
     make_folders(os.path.dirname(file.path))
+    if not _is_clustered(file.path):
+        refuse_second_cluster(file, say)
     if not os.path.exists(file.path):
         say(f"Creating {file.path}.")
         run("ovsdb-tool", *(file.cluster or ("create", file.path, file.schema)))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import socket
 import time
 from contextlib import suppress
@@ -18,6 +17,7 @@ from pyovn.cli.services.settings import Settings
 from pyovn.core.management import REVOCATION_FILE
 from pyovn.core.number import whole_number
 from pyovn.core.remote import RemoteError, bracketed, parse_remote
+from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 from pyovn.programs.services import commands, invitation_server, keys, service
 from pyovn.programs.services.authorities import CENTRAL, HOSTS, Authorities
 from pyovn.programs.services.commands import ServiceError
@@ -73,12 +73,12 @@ class Database:
     def members(self) -> list[str]:
         """The Raft addresses of the cluster's members, such as `tcp:192.0.2.1:6644`, with this server's first; empty without a cluster."""
         try:
-            status = service.ask(self.server, "cluster/status", self.schema)
+            status = parse_cluster_status(service.ask(self.server, "cluster/status", self.schema))
         except service.NoAnswer:
             raise
         except ServiceError:
             return []
-        return list(dict.fromkeys(re.findall(r"^Address: (\S+)", status, re.M) + re.findall(r"\(\w+ at (\S+)\)", status)))
+        return list(dict.fromkeys([status.address, *(member.address for member in status.members)]))
 
 
 class Southbound(Database):

@@ -1,0 +1,219 @@
+"""`pyovn doctor`, `pyovn metrics` and `ovn-ctl` when a cluster, backup server or relay loses its peers. Clusters run upstream's
+ovsdb-server, on loopback.
+"""
+
+import json
+import os
+import signal
+import socket
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from pyovn.core.remote import bracketed
+from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.redundancy import clusters
+from pyovn.programs.client.local_system import LocalSystem
+from tests.integration.needs import OVSDB_SERVER
+from tests.runtime.processes import Place
+from tests.waiting import PATIENCE_S, eventually
+
+pytestmark = [pytest.mark.integration, pytest.mark.slow]
+
+NORTHBOUND = "OVN_Northbound"
+PYOVN = str(Path(sys.executable).with_name("pyovn"))
+REFERENCE = os.environ.get("PYOVN_REFERENCE")
+SERVER = f"{REFERENCE}/sbin/ovsdb-server" if REFERENCE else OVSDB_SERVER
+
+
+def faults(place, check):
+    """The faults that one check of `pyovn doctor` finds. The check must have run."""
+    done = place.program([PYOVN, "doctor", "--json", "--timeout=60"])
+    (result,) = (each for each in json.loads(done.stdout)["checks"] if each["name"] == check)
+    assert not result["not_checked"]
+    return result["faults"]
+
+
+def metric(place, name):
+    """The values of a metric, in ascending order."""
+    lines = place.program([PYOVN, "metrics"]).stdout.splitlines()
+    return sorted(int(line.split()[-1]) for line in lines if line.startswith((f"{name}{{", f"{name} ")))
+
+
+def on_each(places, function):
+    with ThreadPoolExecutor() as pool:
+        return list(pool.map(function, places))
+
+
+class Member(Place):
+    """A machine with a server of the northbound cluster."""
+
+    def __init__(self, folder, host, port):
+        super().__init__(folder)
+        folder.mkdir()
+        self.host, self.port, self.address = host, port, f"tcp:{bracketed(host)}:{port}"
+
+    def options(self, which):
+        return f"--db-nb-cluster-{which}-addr={self.host}", f"--db-nb-cluster-{which}-port={self.port}"
+
+    def start_server(self, other=None):
+        joining = other.options("remote") if other else ()
+        return self.run("ovn-ctl", "start_nb_ovsdb", f"--cluster-server={SERVER}", "--no-monitor", *self.options("local"), *joining)
+
+    def create_cluster(self):
+        """Create the file of a new cluster without ovn-ctl, which would wait for the members of an existing one."""
+        words = ("--election-timer=2000", "create-cluster", "ovnnb_db.db", "/usr/share/pyovn/ovn-nb.ovsschema", self.address)
+        self.run("ovsdb-tool", *words).check_returncode()
+
+    def lose_disk(self):
+        self.run("ovn-ctl", "stop_nb_ovsdb")
+        (self.folder / "ovnnb_db.db").unlink()
+
+    def status(self):
+        return self.appctl("cluster/status", NORTHBOUND, target=f"{self.folder}/ovnnb_db.ctl")
+
+
+def has_members(members, count):
+    return all(member.status().count(" at tcp:") == count for member in members)
+
+
+@pytest.fixture
+def members(tmp_path, request):
+    if not Path(SERVER).exists():
+        pytest.skip(f"needs Open vSwitch's {SERVER}")
+    host = getattr(request, "param", "127.0.0.1")
+    with ExitStack() as stack:
+        found = []
+        for number in range(3):
+            holder = stack.enter_context(socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET))
+            holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            holder.bind((host, 0))
+            found.append(Member(tmp_path / str(number), host, holder.getsockname()[1]))
+            stack.callback(found[-1].run, "ovn-ctl", "stop_nb_ovsdb")
+        found[0].create_cluster()
+        for member in found:
+            member.start_server(None if member is found[0] else found[0]).check_returncode()
+        eventually(lambda: has_members(found, 3))
+        yield found
+
+
+def cluster_faults(members):
+    return on_each(members, lambda member: faults(member, "cluster"))
+
+
+@pytest.mark.parametrize("members", ["127.0.0.1", "::1"], indirect=True)
+def test_healthy_cluster_has_no_fault_even_while_its_leader_restarts(members, monkeypatch):
+    first, *others = members
+    assert cluster_faults(members) == [[], [], []]
+    first.run("ovn-ctl", "stop_nb_ovsdb")
+
+    class Restarting(LocalSystem):
+        """The election and the restart end while the check pauses."""
+
+        def sleep(self, seconds):
+            eventually(lambda: any("Role: leader" in member.status() for member in others))
+            first.start_server().check_returncode()
+            super().sleep(seconds)
+
+    monkeypatch.setenv("OVN_RUNDIR", str(others[0].folder))
+    assert not list(clusters(Node(Restarting(PATIENCE_S), os.environ, {})))
+    assert "is running" in first.run("ovn-ctl", "status_nb_ovsdb").stdout
+    for member in members:
+        eventually(lambda member=member: metric(member, "ovn_cluster_member_connected") == [1, 1, 1])
+        assert metric(member, "ovn_cluster_id_conflict") == [0]
+
+
+@pytest.mark.parametrize("members", ["127.0.0.1", "::1"], indirect=True)
+def test_first_member_that_lost_its_disk_does_not_create_a_second_cluster(members):
+    first = members[0]
+    first.lose_disk()
+    refused = first.start_server()
+    assert refused.returncode == 1 and f"cluster/kick {NORTHBOUND} {first.address}" in refused.stderr, refused.stderr
+    assert "--db-nb-cluster-remote-addr" in refused.stderr and not (first.folder / "ovnnb_db.db").exists()
+
+
+def test_second_cluster_at_the_address_of_a_member_is_reported_on_all_machines(members):
+    first, *others = members
+    first.lose_disk()
+    first.create_cluster()
+    first.start_server().check_returncode()
+    eventually(lambda: metric(first, "ovn_cluster_id_conflict") == [1])
+    (own,), *of_others = cluster_faults(members)
+    assert "second cluster" in own["problem"] and "--db-nb-cluster-remote-addr" in own["fix"]
+    for member, (fault,) in zip(others, of_others):
+        assert first.address in fault["problem"] and "cluster/kick" in fault["fix"]
+        assert metric(member, "ovn_cluster_member_connected") == [0, 1, 1]
+
+
+def test_old_server_of_a_replaced_member_is_reported_until_the_suggested_command_removes_it(members):
+    first, second, third = members
+    third.lose_disk()
+    third.start_server(first).check_returncode()
+    eventually(lambda: has_members(members, 4))
+    found = cluster_faults(members)
+    assert all(len(each) == 1 and "has been replaced" in each[0]["problem"] for each in found), found
+    assert metric(second, "ovn_cluster_member_connected") == [0, 1, 1, 1]
+    second.run(*found[1][0]["fix"].partition("#")[0].split()).check_returncode()
+    eventually(lambda: has_members(members, 3))
+    assert cluster_faults(members) == [[], [], []]
+
+
+def test_leader_reports_a_member_that_hangs_with_its_connections_open(members):
+    leader = eventually(lambda: next((member for member in members if "Role: leader" in member.status()), None))
+    hung = next(member for member in members if member is not leader)
+    pid = int((hung.folder / "ovnnb_db.pid").read_text())
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        eventually(lambda: metric(leader, "ovn_cluster_member_connected") == [0, 1, 1])
+        (fault,) = faults(leader, "cluster")
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    assert hung.address in fault["problem"] and "last message" in fault["evidence"]
+
+
+@pytest.fixture
+def pair(tmp_path):
+    """Two machines for standalone servers."""
+    places = [Place(tmp_path / name) for name in ("source", "copy")]
+    for place in places:
+        place.folder.mkdir()
+    yield places
+    for place in places:
+        place.run("ovn-ctl", "stop_ovsdb")
+        place.run("ovn-ctl", "stop_sb_relay_ovsdb")
+
+
+@pytest.mark.parametrize(
+    ("what", "options", "problem"),
+    [
+        ("sb_relay_ovsdb", "--db-sb-relay-remote=tcp:127.0.0.1:{}", "the relay is not connected to its source tcp:127.0.0.1:"),
+        ("sb_ovsdb", "--db-sb-sync-from-addr=127.0.0.1 --db-sb-sync-from-port={}", "the backup server of OVN_Southbound does not"),
+    ],
+)
+def test_relay_or_backup_server_without_its_source_is_reported(pair, reserved_port, what, options, problem):
+    source, copy = pair
+    source.run("ovn-ctl", "start_sb_ovsdb", "--db-sb-create-insecure-remote", "--db-sb-addr=127.0.0.1", f"--db-sb-port={reserved_port}")
+    copy.run("ovn-ctl", f"start_{what}", *options.format(reserved_port).split()).check_returncode()
+    assert faults(copy, "replication") == [] and metric(copy, "ovn_replication_connected") == metric(copy, "ovn_daemon_up") == [1]
+    assert metric(source, "ovn_replication_connected") == []
+    source.run("ovn-ctl", "stop_sb_ovsdb")
+    eventually(lambda: metric(copy, "ovn_replication_connected") == [0])
+    (fault,) = faults(copy, "replication")
+    assert fault["problem"].startswith(problem)
+
+
+def test_certificate_and_crash_of_a_relay_are_reported(pair):
+    relay = pair[1]
+    words = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=relay -days 10 -keyout key.pem -out cert.pem"
+    relay.program(["openssl", *words.split()]).check_returncode()
+    files = {"key": "key.pem", "cert": "cert.pem", "ca-cert": "cert.pem"}
+    tls = (f"--ovn-sb-relay-db-ssl-{option}={relay.folder}/{name}" for option, name in files.items())
+    relay.run("ovn-ctl", "start_sb_relay_ovsdb", "--db-sb-relay-remote=unix:nowhere", "--no-monitor", *tls).check_returncode()
+    assert "cert.pem expires in 9 days" in faults(relay, "certificates")[0]["problem"]
+    assert len(metric(relay, "ovn_certificate_expiry_timestamp_seconds")) == 1
+    os.kill(int((relay.folder / "ovnsb_relay_db.pid").read_text()), signal.SIGKILL)
+    eventually(lambda: metric(relay, "ovn_daemon_up") == [0])
+    assert [fault["problem"] for fault in faults(relay, "replication")] == ["the relay does not answer"]
