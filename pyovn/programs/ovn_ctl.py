@@ -14,6 +14,7 @@ from pyovn.cli.services import ovn, ovs
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovn_defaults, ovs_defaults
 from pyovn.core.number import whole_number
+from pyovn.core.remote import bracketed
 from pyovn.programs.services import commands, invitation_server, invite, keys, renewal, service, systemd
 from pyovn.programs.services.command_line import check_restart, folders, own_files, run_command, start, stop
 from pyovn.programs.services.commands import ServiceError, say, warn
@@ -23,6 +24,7 @@ from pyovn.programs.services.invitation import MAX_TOKEN, parse_token
 from pyovn.programs.services.join import Membership, external_id, need_space, redeem, vsctl
 from pyovn.programs.services.plain_text import switch_listener_warnings
 from pyovn.programs.services.remove_host import remove_host
+from pyovn.programs.services.southbound import Database
 from pyovn.programs.services.tunnel_endpoint import LOOPBACK, check_options, check_own, choose_endpoint
 from pyovn.runtime.io.folders import make_folders
 
@@ -236,19 +238,35 @@ class Control:
             return ""
         return f"{len(found)} problem{'s' if len(found) > 1 else ''}: `ovn-nbctl problems` lists them\n" if found else ""
 
+    def _store_source(self, name: str, *, is_backup: bool) -> None:
+        """Make a running server keep its new role when it starts again. Call this before the role changes, so that a failure in between
+        cannot make a server that has accepted writes a backup again.
+        """
+        daemon, prefix = ovn.server(name, self.settings), f"db-{name}-sync-from"
+        changes_role = (role_of(daemon) == "backup") != is_backup
+        options = (f"{prefix}-{part}" for part in ("proto", "addr", "port"))
+        values = {option: self.settings[option] if is_backup and option in self.settings.given else "" for option in options}
+        if not systemd.replace_options(daemon, self.settings, values) and changes_role:
+            outcome = "accept writes again" if is_backup else "become a backup again, and can lose its changes"
+            say(f"From now on, start {daemon.name} {'with' if is_backup else 'without'} --{prefix}-addr. Otherwise it will {outcome}.")
+
     def promote(self, what: str) -> int:
         """`promote_X`: make a backup database server active."""
+        self._store_source(ROLES[what], is_backup=False)
         service.ask(ovn.server(ROLES[what], self.settings), "ovsdb-server/disconnect-active-ovsdb-server")
         return 0
 
     def demote(self, what: str) -> int:
         """`demote_X`: make an active database server a backup."""
         name = ROLES[what]
-        address = ":".join(self.settings[f"db-{name}-sync-from-{part}"] for part in ("proto", "addr", "port"))
-        if not self.settings[f"db-{name}-sync-from-addr"]:
+        proto, host, port = (self.settings[f"db-{name}-sync-from-{part}"] for part in ("proto", "addr", "port"))
+        if not host:
             raise ServiceError(f"--db-{name}-sync-from-addr is missing")
+        if Database(self.settings, name).members:
+            raise ServiceError("a member of a cluster cannot be a backup server")
+        self._store_source(name, is_backup=True)
         daemon = ovn.server(name, self.settings)
-        service.ask(daemon, "ovsdb-server/set-active-ovsdb-server", address)
+        service.ask(daemon, "ovsdb-server/set-active-ovsdb-server", f"{proto}:{bracketed(host)}:{port}")
         service.ask(daemon, "ovsdb-server/connect-active-ovsdb-server")
         interval = self.settings[f"db-{name}-probe-interval-to-active"]
         service.ask(daemon, "ovsdb-server/set-active-ovsdb-server-probe-interval", interval)
@@ -309,8 +327,8 @@ class Control:
                 self.stop("controller")
         make_folders(self.ovs.settings)
         Path(self.ovs.settings, "system-id.conf").write_text(f"{name}\n")
-        if not self.settings.is_on("enable"):
-            systemd.store_option(ovn.controller(self.settings, self.ovn), self.settings, "ovn-controller-system-id")
+        if (given := self.settings["ovn-controller-system-id"]) and not self.settings.is_on("enable"):
+            systemd.replace_options(ovn.controller(self.settings, self.ovn), self.settings, {"ovn-controller-system-id": given})
 
     def _redeem(self, text: str, name: str) -> tuple[str, Membership]:
         """Exchange an invitation token for a certificate; returns the chassis name and the `Membership` (southbound remote and TLS

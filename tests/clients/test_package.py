@@ -241,3 +241,16 @@ def test_package_restarts_the_daemons_of_a_pip_installation(machine):
     assert machine.run("grep -l /opt/pyovn /proc/[0-9]*/maps").stdout == ""
     assert_supervised_by_systemd_alone(machine)
     machine.until(PING)
+
+
+def test_promoted_backup_server_stays_active_after_a_reload_and_a_reboot(machine):
+    is_active = "ovn-ctl status_ovnnb | grep -x running/active"
+    machine.install()
+    machine.sh("ovn-ctl --enable start_northd --db-nb-sync-from-addr=127.0.0.1 --db-nb-sync-from-port=6651")
+    machine.sh("ovn-ctl promote_ovnnb && ovn-nbctl ls-add after && systemctl reload ovn-central")
+    machine.until(is_active)
+    machine.reboot()
+    machine.until(f"{is_active} && ovn-nbctl ls-list | grep after")
+    machine.sh("ovn-ctl demote_ovnnb --db-nb-sync-from-addr=127.0.0.1 --db-nb-sync-from-port=6651")
+    machine.reboot()
+    machine.until("ovn-ctl status_ovnnb | grep -x running/backup")

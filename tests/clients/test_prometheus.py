@@ -33,6 +33,7 @@ CASES = {
     "OvnReplicationStopped": ({"ovn_replication_connected": "1x10 0x9"}, {"ovn_replication_connected": "1x19 0"}),
     "OvnControllerDisconnected": ({"ovn_controller_connected": "1x10 0x9"}, {"ovn_controller_connected": "1x19 0"}),
     "OvnHostUnusable": tuple({"ovn_controller_ready": ready, "ovn_controller_connected": "1x20"} for ready in ("0x20", "1x18 0 0")),
+    "OvnTunnelEndpointUnusable": ({"ovn_tunnel_endpoint_usable": "1x10 0x9"}, {"ovn_tunnel_endpoint_usable": "1x19 0"}),
     "OvnNorthdLagging": ({NORTH: "1+1x20", SOUTH: "5x20"}, {NORTH: "10+10x20", SOUTH: "9+10x20"}),
     "OvnHostLagging": ({SOUTH: "5x10 6x9", CHASSIS: "5x20"}, {SOUTH: "10+10x20", CHASSIS: "9+10x20"}),
     "OvnRowsRefused": ({"ovn_daemon_refused_rows": "0x10 1x9"}, {"ovn_daemon_refused_rows": "0x18 1 1"}),

@@ -1,16 +1,20 @@
 """ovn-ctl with a real server: started twice, with an old schema, with a damaged file, a port that is taken or a silent peer."""
 
 import json
+import os
+import signal
 import socket
 from pathlib import Path
 
 import pytest
 
+from pyovn.cli.services.units import options_in
 from pyovn.ovsdb.row import schema_of
 from pyovn.programs import ovn_ctl, ovs_ctl
 from pyovn.programs.services import service, systemd
 from pyovn.schemas import nb, sb, vswitch
 from tests.integration.needs import OVSDB_SERVER
+from tests.integration.test_redundancy import faults
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
 
@@ -117,6 +121,49 @@ def test_status_shows_the_role_of_a_backup(place):
     assert place.run("ovn-ctl", "status_ovnnb").stdout == "running/active\n"
 
 
+def test_promotion_and_demotion_survive_a_reload_of_the_unit(place, monkeypatch, reserved_port):
+    """The servers are real. systemd is replaced by the command with which it reloads a unit."""
+    file, old = place.folder / "ovn-central", Place(place.folder / "old")
+    old.folder.mkdir()
+    source = ["--db-nb-sync-from-addr=127.0.0.1", f"--db-nb-sync-from-port={reserved_port}"]
+    file.write_text(f"# Ours\nOVN_CTL_OPTS='{' '.join(source)} --db-sb-sync-from-addr=127.0.0.2'\n")
+    monkeypatch.setattr(systemd, "_unit_for", lambda daemon, settings: "ovn-ovsdb-server-nb")
+    monkeypatch.setattr(systemd, "_show", lambda unit, name: "active")
+    monkeypatch.setattr(systemd, "options_file", lambda group: str(file))
+
+    def role_after_reload():
+        place.run("ovn-ctl", "--supervised=ovsdb-server-nb", "restart_ovsdb", *options_in(file.read_text(), "ovn-central"))
+        return place.run("ovn-ctl", "status_ovnnb").stdout
+
+    try:
+        old.run("ovn-ctl", "start_nb_ovsdb", "--db-nb-create-insecure-remote", "--db-nb-addr=127.0.0.1", f"--db-nb-port={reserved_port}")
+        assert role_after_reload() == "running/backup\n"
+        assert ovn_ctl.run(["promote_ovnnb"], place.env) == 0
+        assert place.run("ovn-nbctl", "ls-add", "after").returncode == 0
+        assert role_after_reload() == "running/active\n" and "(after)" in place.run("ovn-nbctl", "ls-list").stdout
+        assert file.read_text() == '# Ours\nOVN_CTL_OPTS="--db-sb-sync-from-addr=127.0.0.2"\n'
+        assert ovn_ctl.run(["demote_ovnnb", *source], place.env) == 0
+        assert role_after_reload() == "running/backup\n"
+        eventually(lambda: "(after)" not in place.run("ovn-nbctl", "ls-list").stdout)
+    finally:
+        old.run("ovn-ctl", "stop_nb_ovsdb")
+
+
+def test_promotion_outside_systemd_says_how_to_keep_it_and_survives_a_crash(place):
+    place.run("ovn-ctl", "start_nb_ovsdb", "--db-nb-sync-from-proto=unix", "--db-nb-sync-from-addr=nobody")
+    assert "without --db-nb-sync-from-addr" in place.run("ovn-ctl", "promote_ovnnb").stdout
+    pidfile = place.folder / "ovnnb_db.pid"
+    os.kill(int(pid := pidfile.read_text()), signal.SIGABRT)
+    eventually(lambda: pid.strip() not in (text := place.run("ovn-ctl", "status_nb_ovsdb").stdout) and "is running" in text)
+    assert eventually(lambda: place.run("ovn-ctl", "status_ovnnb").stdout) == "running/active\n"
+
+
+def test_demotion_accepts_an_ipv6_address_without_brackets(place, reserved_port):
+    place.run("ovn-ctl", "start_nb_ovsdb")
+    place.run("ovn-ctl", "demote_ovnnb", "--db-nb-sync-from-addr=::1", f"--db-nb-sync-from-port={reserved_port}")
+    assert f"tcp:[::1]:{reserved_port}" in place.appctl("ovsdb-server/sync-status", target=f"{place.folder}/ovnnb_db.ctl")
+
+
 def test_a_daemon_gets_its_umask_and_oom_score(place):
     words = ("--no-ovs-vswitchd", "--system-id=h1", "--ovsdb-server-umask=0077", "--oom-score=123")
     assert "is not a umask" in place.run("ovs-ctl", "start", "--ovsdb-server-umask=9").stderr
@@ -167,6 +214,8 @@ def test_sb_cluster_state_reset_lets_the_daemons_connect_to_a_recreated_cluster(
     place.run("ovn-ctl", "start_sb_ovsdb", *member("sb"))
     eventually(lambda: all("behind another server" in (place.folder / f"{daemon}.log").read_text() for daemon in asks))
     assert all_are("not connected")
+    fixes = {fault["fix"].partition("  #")[0] for check in ("ovn-controller", "central daemons") for fault in faults(place, check)}
+    assert fixes >= {f"ovn-appctl -t {daemon} sb-cluster-state-reset" for daemon in asks}
     for daemon in asks:
         assert place.appctl("sb-cluster-state-reset", target=daemon) == ""
     eventually(lambda: all_are("connected"))

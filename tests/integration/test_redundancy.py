@@ -161,6 +161,11 @@ def test_old_server_of_a_replaced_member_is_reported_until_the_suggested_command
     assert cluster_faults(members) == [[], [], []]
 
 
+def test_member_cannot_be_demoted_to_a_backup_server(members):
+    refused = members[0].run("ovn-ctl", "demote_ovnnb", "--db-nb-sync-from-addr=127.0.0.1", f"--db-nb-sync-from-port={members[1].port}")
+    assert (refused.returncode, refused.stderr) == (1, "ovn-ctl: a member of a cluster cannot be a backup server\n")
+
+
 def test_leader_reports_a_member_that_hangs_with_its_connections_open(members):
     leader = eventually(lambda: next((member for member in members if "Role: leader" in member.status()), None))
     hung = next(member for member in members if member is not leader)

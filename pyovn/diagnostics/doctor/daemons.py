@@ -5,6 +5,7 @@ from __future__ import annotations
 import calendar
 import math
 import operator
+import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from datetime import datetime
@@ -20,6 +21,8 @@ from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 SETTLING_S = 0.5
 """The number of seconds that a daemon gets to catch up before it is reported as behind."""
 DAY_S = 86400
+_OLDER_DATA = re.compile(r"[^|\n]*(?:behind another server of its cluster|server has stale data).*")
+"""The log messages of pyovn's daemons and of upstream's."""
 
 
 def _failure(read: Callable[[], object]) -> str:
@@ -83,12 +86,21 @@ def controller(node: Node) -> Iterator[Finding]:
         fix = (
             "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE  # if the address is wrong; else check the server and the network"
         )
-        yield Finding(f"ovn-controller is not connected to the southbound database {remote}", evidence, fix)
+        problem = f"ovn-controller is not connected to the southbound database {remote}"
+        yield _older_cluster(node, "ovn-controller", "sb", problem) or Finding(problem, evidence, fix)
     elif reason := _registration_failure(node):
         yield Finding("ovn-controller cannot register this host as a chassis", reason, "ovn-ctl join  # with the corrected settings")
     else:
         yield from _refused_rows(node, "ovn-controller")
         yield from _late_hosts(node, [HostIds.system_id(node.settings)])
+
+
+def _older_cluster(node: Node, daemon: str, short: str, problem: str) -> Finding | None:
+    """The finding for a disconnected daemon that rejects a server because it has already seen newer data."""
+    if not (lines := _OLDER_DATA.findall(node.recent_log(daemon))):
+        return None
+    fix = f"ovn-appctl -t {daemon} {short}-cluster-state-reset  # if you recreated the cluster; else run pyovn doctor on its members"
+    return Finding(f"{problem}, because the server has older data than it has seen before", f"its log says `{lines[-1]}`", fix)
 
 
 def _refused_rows(node: Node, daemon: str) -> Iterator[Finding]:
@@ -187,7 +199,8 @@ def _northd_connections(node: Node) -> Iterator[Finding]:
         if not _cluster_fault(node, database) and node.settled(partial(is_disconnected, short), operator.not_, seconds):
             evidence = f"its {short}-connection-status is `not connected`, and its log has the reason"
             fix = f"ovn-ctl restart_northd --ovn-northd-{short}-db=REMOTES  # with its other options; for a cluster, list all members"
-            yield Finding(f"ovn-northd is not connected to the {name} database", evidence, fix)
+            problem = f"ovn-northd is not connected to the {name} database"
+            yield _older_cluster(node, "ovn-northd", short, problem) or Finding(problem, evidence, fix)
 
 
 def local_northd(node: Node) -> Finding | None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import suppress
+from ipaddress import ip_address
 
 from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster
@@ -37,6 +38,7 @@ def southbound_listeners(node: Node) -> Iterator[Finding]:
         evidence = f"{evidence}; the database listens at {some_of(targets)}"
         yield Finding("no other host is registered in the southbound database", evidence, "pyovn doctor  # on one of those hosts")
     elif evidence:
+        evidence += "; this machine has only IPv6 addresses" if _ip_versions(node) == {6} else ""
         yield Finding("the southbound database does not listen on the network, so other hosts cannot connect", evidence, _fix(node))
 
 
@@ -46,8 +48,16 @@ def _network_targets(node: Node) -> Iterator[str]:
     working = [row["target"] for row in rows if "bound_port" in row["status"] or "last_error" not in row["status"]]
     for target in (*working, *node.system.ask("ovnsb_db", "ovsdb-server/list-remotes").split()):
         method, _, end = target.partition(":")
-        if method in ("ptcp", "pssl") and not is_loopback(end.partition(":")[2].strip("[]")):
+        address = end.partition(":")[2].strip("[]")
+        # A listener without an address accepts only IPv4. One at `::` accepts both versions.
+        if method in ("ptcp", "pssl") and not is_loopback(address) and (":" in address or _ip_versions(node) != {6}):
             yield target
+
+
+def _ip_versions(node: Node) -> set[int]:
+    """The IP versions of the machine's addresses, apart from loopback and link-local ones."""
+    addresses = (ip_address(info["local"]) for device in node.devices.values() for info in device["addr_info"])
+    return {address.version for address in addresses if not address.is_loopback and not address.is_link_local}
 
 
 def _local_names(node: Node) -> set[str]:
@@ -89,6 +99,7 @@ def _certified_names(node: Node) -> set[str]:
 
 def _fix(node: Node) -> str:
     files = [f"{node.ovn_directory}/{name}.pem" for name in ("central-privkey", "central-cert", "pki/switchca/cacert")]
+    end = "PORT:[::]" if 6 in _ip_versions(node) else "PORT"
     if not all(map(node.system.exists, files)):
-        return f"ovn-sbctl set-connection ptcp:PORT{_PORT_NOTE}; for TLS, use set-ssl and pssl:PORT"
-    return command("ovn-sbctl", "set-ssl", *files, "--", "set-connection", "role=ovn-controller", "pssl:PORT") + _PORT_NOTE
+        return f"{command('ovn-sbctl', 'set-connection', f'ptcp:{end}')}{_PORT_NOTE}; for TLS, use set-ssl and pssl:{end}"
+    return command("ovn-sbctl", "set-ssl", *files, "--", "set-connection", "role=ovn-controller", f"pssl:{end}") + _PORT_NOTE

@@ -39,7 +39,7 @@ def identity(node: Node) -> Iterator[Finding]:
     """Check that the host is registered under its `system-id`, and that no other chassis has its tunnel endpoint."""
     name = HostIds.system_id(node.settings)
     # If the endpoint is not this host's address, the other chassis is its rightful owner.
-    for row in rivals(node) if rivals(node) and not any(_wrong_endpoints(node)) else ():
+    for row in rivals(node) if rivals(node) and not any(wrong_endpoints(node)) else ():
         problem = f"chassis {row['name']} has this host's tunnel endpoint; has the host's system-id changed?"
         restore = vsctl("set", "Open_vSwitch", ".", f"external_ids:system-id={atom(row['name'])}")
         yield Finding(problem, f"system-id is {name or 'not set'}", f"{restore}  # or {command('ovn-sbctl', 'chassis-del', row['name'])}")
@@ -66,7 +66,7 @@ def gateways(node: Node) -> Iterator[Finding]:
 def endpoint(node: Node) -> Iterator[Finding]:
     """Check that the host has its tunnel endpoint and a usable tunnel type, and that BFD is up wherever it runs."""
     # Check BFD only if the endpoints are right. A wrong endpoint also takes BFD down, which would be mistaken for a firewall.
-    yield from list(_wrong_endpoints(node)) or _broken_tunnels(node)
+    yield from list(wrong_endpoints(node)) or _broken_tunnels(node)
     yield from _wrong_types(node)
 
 
@@ -104,7 +104,8 @@ def _zones(chassis: Row) -> str:
     return ",".join(as_list(chassis["transport_zones"]))
 
 
-def _wrong_endpoints(node: Node) -> Iterator[Finding]:
+def wrong_endpoints(node: Node) -> Iterator[Finding]:
+    """Check that other hosts can use each tunnel endpoint to reach this host."""
     own = sorted({info["local"] for device in node.devices.values() for info in device["addr_info"] if info["scope"] == "global"})
     fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-ip={atom(own[0]) if len(own) == 1 else 'IP'}")
     for address in _endpoints(node) or [""]:

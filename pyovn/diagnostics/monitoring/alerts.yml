@@ -74,6 +74,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is not a usable chassis. Run ovn-appctl -t ovn-controller chassis-status there for the reason."
 
+      - alert: OvnTunnelEndpointUnusable
+        expr: ovn_tunnel_endpoint_usable == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The tunnel endpoint of {{ $labels.instance }} is not one of its addresses, so other hosts cannot reach its VMs."
+
       # A busy network always has a change in progress, so both rules compare with the number of two minutes ago.
       # A restore lowers the numbers, so they also compare with the lowest number since then.
       - alert: OvnNorthdLagging

@@ -12,7 +12,8 @@ from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster, copies
 from pyovn.diagnostics.doctor.system import CannotCheck
-from pyovn.diagnostics.map.metrics import Metric, configuration_numbers, connections, exposition, host_progress, traffic
+from pyovn.diagnostics.doctor.tunnels import wrong_endpoints
+from pyovn.diagnostics.map.metrics import Metric, Samples, configuration_numbers, connections, exposition, host_progress, traffic
 from pyovn.schemas.sb_settings import GlobalOptions
 
 Collector = Callable[[Node], Iterator[Metric]]
@@ -105,6 +106,12 @@ def controller(node: Node) -> Iterator[Metric]:
         yield Metric("ovn_controller_ready", "gauge", "Whether the host is a registered chassis that can bind ports.", [({}, is_ready)])
 
 
+def tunnel_endpoint(node: Node) -> Iterator[Metric]:
+    """Whether the host still has the addresses of its tunnel endpoints."""
+    samples: Samples = [({}, not any(wrong_endpoints(node)))]
+    yield Metric("ovn_tunnel_endpoint_usable", "gauge", "Whether each tunnel endpoint is an address of this host.", samples)
+
+
 def datapath(node: Node) -> Iterator[Metric]:
     """Each datapath's hit, missed and lost packets, and its number of megaflows."""
     found = _DATAPATH.findall(node.system.ask("ovs-vswitchd", "dpctl/show"))
@@ -153,7 +160,7 @@ def _collectors(node: Node) -> Iterator[Collector]:
     yield from (daemons, databases, certificates)
     yield from (clusters, replication) if node.servers or node.has_relay else ()
     yield from (datapath, conntrack, interfaces) if node.has_switch else ()
-    yield from (controller, conntrack_zones) if node.is_host else ()
+    yield from (controller, tunnel_endpoint, conntrack_zones) if node.is_host else ()
     yield from (progress,) if node.is_central else ()
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import stat
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from pyovn.cli.services.units import MEMBERS, options_file, options_in, units, w
 from pyovn.core.paths import ovn_paths, ovs_paths
 from pyovn.programs.services import commands, service
 from pyovn.programs.services.commands import ServiceError, say, warn
+from pyovn.runtime import pki
 
 UNIT_FOLDER, PACKAGED_UNITS = "/etc/systemd/system", "/lib/systemd/system"
 ALONE = "--job-mode=ignore-dependencies"
@@ -82,20 +84,24 @@ def _lacking_options(unit: str, settings: Settings) -> list[str]:
     return [*(f"--{name}={settings[name]}" for name in differing), *(word for word in settings.extra if word not in own.extra)]
 
 
-def store_option(daemon: Daemon, settings: Settings, name: str) -> None:
-    """Copy option `name` from the command line to the options file of a daemon's unit, if the unit's group is active or the file
-    already has that option.
+def replace_options(daemon: Daemon, settings: Settings, values: Mapping[str, str]) -> bool:
+    """Set options in the options file of a daemon's unit, and remove those whose value is empty. This is done if the unit's group is
+    active or the file already has one of the options. Returns whether it was done.
     """
-    if not settings[name] or not (unit := _unit_for(daemon, settings)):
-        return
+    if not (unit := _unit_for(daemon, settings)):
+        return False
     group = MEMBERS[unit].group
     file = Path(options_file(group))
     text = file.read_text() if file.exists() else ""
     options = options_in(text, group)
-    others = [word for word in options if not word.startswith(f"--{name}=")]
-    if others != options or _show(group, "ActiveState") == "active":
-        file.write_text(with_options(text, group, [f"--{name}={settings[name]}", *others]))
+    others = [word for word in options if not word.startswith(tuple(f"--{name}=" for name in values))]
+    if others == options and _show(group, "ActiveState") != "active":
+        return False
+    if (wanted := [*(f"--{name}={value}" for name, value in values.items() if value), *others]) != options:
+        is_private = file.exists() and not file.stat().st_mode & stat.S_IROTH
+        pki.write(file.resolve(), with_options(text, group, wanted), is_private=is_private)
         say(f"Wrote {file}.")
+    return True
 
 
 def check_restart(daemons: Iterable[Daemon], settings: Settings) -> None:

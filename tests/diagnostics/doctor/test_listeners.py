@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from pyovn.diagnostics.doctor.listeners import southbound_listeners
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.report import examine
 from pyovn.diagnostics.doctor.system import CannotCheck
@@ -69,6 +70,7 @@ class Central:
 
 
 LOCAL, REMOTE = chassis("host1", "192.0.2.1"), chassis("host2", "192.0.2.2")
+ONLY_IPV6 = {"ip -j address": json.dumps([{"ifname": "eth0", "addr_info": [{"local": "127.0.0.1"}, {"local": "2001:db8::1"}]}])}
 CASES = {
     "remote chassis": (REMOTE, NO_LISTENER),
     "loopback listener": (REMOTE | listener("ptcp:6642:127.0.0.1"), NO_LISTENER),
@@ -83,6 +85,10 @@ CASES = {
     "wrong port without names": (unbound() | listener("ptcp:6643"), NO_HOST),
     "healthy": (REMOTE | INVITED | listener("pssl:6652:[2001:db8::1]"), ""),
     "listener on the command line": (REMOTE | {"ovsdb-server/list-remotes": "ptcp:6642:0.0.0.0\n"}, ""),
+    "IPv4 listener on an IPv6 network": (REMOTE | ONLY_IPV6 | listener("pssl:6642"), NO_LISTENER),
+    "IPv4 listener on the command line": (REMOTE | ONLY_IPV6 | {"ovsdb-server/list-remotes": "ptcp:6642:0.0.0.0\n"}, NO_LISTENER),
+    "IPv6 listener on an IPv6 network": (REMOTE | ONLY_IPV6 | listener("pssl:6642:[::]"), ""),
+    "listener for both versions on an IPv4 network": (REMOTE | listener("pssl:6642:[::]"), ""),
     "new central node": ({}, ""),
     "single machine": (LOCAL | unbound(requested_chassis="host1.example"), ""),
     "removed host": (LOCAL | INVITED | {f"{CA}/cacert.pem.revoked": "host2 5\n"}, ""),
@@ -95,3 +101,9 @@ def test_southbound_database_that_hosts_cannot_reach_is_reported(name):
     state, problem = CASES[name]
     (result,) = (each for each in examine(Node(Central(state), {}, {}), probe=False) if each.check == "southbound listeners")
     assert ([problem in finding.problem for finding in result.findings], result.not_checked) == ([True] * bool(problem), "")
+
+
+@pytest.mark.parametrize(("addresses", "target"), [({}, "ptcp:PORT"), (ONLY_IPV6, "'ptcp:PORT:[::]'")])
+def test_suggested_listener_accepts_the_ip_versions_of_the_machine(addresses, target):
+    (finding,) = southbound_listeners(Node(Central(REMOTE | addresses), {}, {}))
+    assert finding.fix.startswith(f"ovn-sbctl set-connection {target}  #")

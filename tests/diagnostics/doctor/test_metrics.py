@@ -77,6 +77,12 @@ def test_chassis_with_a_paused_controller_exports_an_older_nb_cfg(system, lab):
     assert [found[f'ovn_chassis_configuration_number{{chassis="node{number}"}}'] for number in (1, 2)] == [latest, latest - 1]
 
 
+def test_host_that_has_lost_the_address_of_its_tunnel_endpoint_says_so(system):
+    assert values(system)["ovn_tunnel_endpoint_usable"] == 1
+    system.replies["ip -j address"] = system.replies["ip -j address"].replace("192.168.0.2", "192.168.0.9")
+    assert values(system)["ovn_tunnel_endpoint_usable"] == 0
+
+
 def test_failed_collector_is_flagged_and_its_metrics_are_omitted(system):
     silence = CannotCheck("no\nanswer")
     system.replies |= {"dpctl/show": silence, "dpctl/ct-get-nconns system@ovs-system": silence, "version": silence}
