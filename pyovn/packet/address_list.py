@@ -66,6 +66,11 @@ def parse_ip(word: str) -> IpAddress | None:
     return ip if ip.length <= bits and mask in (None, ip.mask) else None
 
 
+def canonical_ip(word: str) -> str:
+    """An IP address in its standard spelling, for comparisons; any other word is returned unchanged."""
+    return word if "/" in word or (ip := parse_ip(word)) is None else str(ip)
+
+
 def is_loopback(word: str) -> bool:
     """Whether a word is a loopback address of either IP version."""
     ip = parse_ip(word)

@@ -163,3 +163,26 @@ def test_iface_id_ver_is_checked_only_after_the_interface_has_an_ofport():
     hv.configure(Update(vswitch.Interface, by_uuid(interface), {"ofport": 2}))
     hv.run()
     assert "Mismatch iface-id-ver for lport p" in str(list(hv.agent.db.items(PROBLEMS)))
+
+
+def add_other_chassis(hv, ip):
+    encap = Insert(sb.Encap, {"type": "geneve", "ip": ip, "chassis_name": "hv2"}, uuid_name="e")
+    hv.network(encap, Insert(sb.Chassis, {"name": "hv2", "encaps": (Named("e"),)}))
+    hv.run()
+
+
+def test_tunnel_address_of_another_chassis_is_refused_however_it_is_written(caplog):
+    hv = Host()
+    hv.run()
+    add_other_chassis(hv, "fd00::5")
+    set_ips(hv, "192.0.2.1,fd00:0::5")
+    assert {row.ip for row in rows(hv, sb.Encap) if row.chassis_name == "hv1"} == {"192.0.2.1"}
+    assert "'hv2' already has encap ip 'fd00:0::5' and type 'geneve', cannot duplicate on 'hv1'" in caplog.messages
+
+
+def test_host_keeps_its_tunnel_address_if_another_chassis_registers_it_in_another_spelling():
+    hv = Host()
+    hv.run()
+    set_ips(hv, "fd00::5")
+    add_other_chassis(hv, "fd00:0::5")
+    assert {row.ip for row in rows(hv, sb.Encap) if row.chassis_name == "hv1"} == {"fd00::5"}

@@ -71,3 +71,8 @@ def test_unreachable_and_shared_tunnel_endpoints_are_reported():
         assert found(f"ovn-sbctl chassis-add hv3 geneve {ip}")["Chassis hv3"][0] == f"tunnel endpoint {ip} is not a unicast IP address"
     shared = found("ovn-sbctl chassis-add hv3 vxlan 192.0.2.2")
     assert shared["Chassis hv3"][0] == "tunnel endpoint 192.0.2.2 is also that of chassis hv2" and "Chassis hv2" in shared
+
+
+def test_shared_tunnel_endpoint_is_reported_however_its_ipv6_address_is_written():
+    shared = found("ovn-sbctl chassis-add hv3 geneve fd00:0::5 -- chassis-add hv4 geneve fd00::5")
+    assert shared["Chassis hv3"][0] == "tunnel endpoint fd00:0::5 is also that of chassis hv4" and "Chassis hv4" in shared

@@ -18,7 +18,8 @@ from pyovn.controller.host.settings import (
     transport_zones,
 )
 from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
-from pyovn.query import Engine, query
+from pyovn.packet.address_list import canonical_ip
+from pyovn.query import Engine, index, query
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import ChassisConfig
 from pyovn.schemas.vswitch_settings import HostIds
@@ -95,14 +96,22 @@ def hostname(db: Engine) -> str:
     return setting(db, HostIds.hostname) or process(db).hostname
 
 
+def _by_endpoint(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], tuple[str, str]]]:
+    if row := db.get(sb.Encap, ref):
+        yield (row.type, canonical_ip(row.ip)), (row.chassis_name, row.ip)
+
+
+_BY_ENDPOINT = index((sb.Encap, _by_endpoint))
+"""For each tunnel type and address, the chassis that have it, each with its spelling of the address."""
+
+
 @query
 def holder_of(db: Engine, encap: Encapsulation) -> str | None:
-    """The name of another chassis that has the same tunnel endpoint, or None."""
-    for ref in db.find(sb.Encap, "ip", encap.ip):
-        row = db.get(sb.Encap, ref)
-        if row and row.type == encap.type and row.chassis_name != chassis_name(db):
-            return row.chassis_name
-    return None
+    """The name of another chassis that has the same tunnel endpoint, or None. The database accepts two spellings of one IPv6 address. If
+    it has both, each host keeps its own, because otherwise both would withdraw and register again without end.
+    """
+    name, holders = chassis_name(db), _BY_ENDPOINT(db, (encap.type, canonical_ip(encap.ip)))
+    return None if (name, encap.ip) in holders else next((holder for holder, _ in holders if holder != name), None)
 
 
 @query

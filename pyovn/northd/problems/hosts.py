@@ -12,7 +12,7 @@ from shlex import quote
 from typing import Any
 
 from pyovn.northd.flow import Problem, nbctl
-from pyovn.packet.address_list import is_loopback, is_unicast
+from pyovn.packet.address_list import canonical_ip, is_loopback, is_unicast
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb import GatewayChassis, HAChassis, HAChassisGroup, LogicalRouter, LogicalRouterPort, LogicalSwitchPort
@@ -148,6 +148,15 @@ _BY_LOOPBACK = index((sb.Encap, _by_reach))
 """The names of chassis, by whether they have a tunnel endpoint at a loopback address."""
 
 
+def _by_address(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    if row := db.get(sb.Encap, ref):
+        yield canonical_ip(row.ip), row.chassis_name
+
+
+_BY_ADDRESS = index((sb.Encap, _by_address))
+"""The names of chassis, by the addresses of their tunnel endpoints."""
+
+
 @query
 def _routed_chassis(db: Engine) -> tuple[str, ...]:
     """Up to two chassis whose tunnel endpoint is not a loopback address. If there are none, all chassis share one machine."""
@@ -161,7 +170,7 @@ def endpoints(db: Engine, ref: str) -> Iterator[Problem]:
         return
     remedy = "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS"
     for ip in sorted({encap.ip for each in row.encaps if (encap := db.get(sb.Encap, each))}):
-        sharing = {encap.chassis_name for each in db.find(sb.Encap, "ip", ip) if (encap := db.get(sb.Encap, each))} - {row.name}
+        sharing = set(_BY_ADDRESS(db, canonical_ip(ip))) - {row.name}
         if sharing:
             yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is also that of chassis {min(sharing)}", remedy, ref)
         elif not is_unicast(ip):
