@@ -5,12 +5,15 @@ import os
 import signal
 import subprocess
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
 from pathlib import Path
 
 import pytest
 
+from pyovn.runtime import pki
+from pyovn.runtime.certificates import read_certificate
 from tests.cli.containers.hosts import NETWORK
 from tests.integration.needs import need
 from tests.runtime.processes import Place
@@ -111,6 +114,32 @@ def test_concurrent_cni_adds_share_one_host_gateway_and_never_get_the_same_addre
     runtime.sh(f"ip netns exec {runtime.a} ping -c 1 -w {PATIENCE_S} {gateway}")
     runtime.sh(f"ip netns del {runtime.a}; ip netns add {runtime.a}; ip link del gw-net0")
     eventually(lambda: runtime.sh("""echo '{"type": "ovn-cni"}' | ovn-cni reclaim /dev/stdin""") == "" and runtime.remains() == [])
+
+
+def test_cni_check_reports_a_lost_route_of_the_host_gateway_and_the_next_add_repairs_it(runtime):
+    result = runtime.cni("ADD", runtime.a, hostGateway=True)
+    for subnet in ("10.5.0.0/24", "fd05::/64"):
+        runtime.sh(f"ip {'-6' * (':' in subnet)} route del {subnet} dev gw-net0")
+        assert runtime.cni("CHECK", runtime.a, prevResult=result)["msg"] == f"the host lacks the route to {subnet} on gw-net0"
+        assert "code" not in runtime.cni("ADD", runtime.b, hostGateway=True)
+        assert runtime.cni("CHECK", runtime.a, prevResult=result) == runtime.cni("DEL", runtime.b) == {}
+        for each in result["ips"]:
+            runtime.sh(f"ip netns exec {runtime.a} ping -c 1 -w {PATIENCE_S} {each['gateway']}")
+
+
+def test_cni_add_error_names_an_expired_ca_certificate(runtime, tmp_path):
+    need("openssl")
+    key, certificate, authority = (f"{tmp_path}/{name}.pem" for name in ("nb-privkey", "nb-cert", "expired"))
+    pki.make_authorities(tmp_path / "pki", pki.BITS, force=False)
+    pki.request(f"{tmp_path}/nb", pki.BITS, force=False, is_unique=True)
+    pki.sign(f"{tmp_path}/nb", tmp_path / "pki", "switch", force=False)
+    valid = f"{tmp_path}/pki/switchca/cacert.pem"
+    pki.openssl("x509", "-in", valid, "-signkey", f"{tmp_path}/pki/switchca/private/cakey.pem", "-days", "0", "-out", authority)
+    runtime.sh(f"ovn-nbctl set-ssl {key} {certificate} {valid} -- set-connection pssl:6641:127.0.0.1")
+    fields = {"northbound": "ssl:127.0.0.1:6641", "privateKey": key, "certificate": certificate}
+    eventually(lambda: runtime.cni("STATUS", runtime.a, caCert=valid, **fields) == {})
+    eventually(lambda: read_certificate(authority).ends < time.time() - 1)
+    assert f"the certificate {authority} expired at" in runtime.cni("ADD", runtime.a, caCert=authority, **fields)["msg"]
 
 
 def test_cni_plugin_refuses_a_configuration_longer_than_1_mib_on_stdin():

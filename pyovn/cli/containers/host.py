@@ -10,6 +10,7 @@ from pyovn.packet.address import format_mac, parse_mac
 MAX_NAME_BYTES = 15
 """The longest name that Linux allows for a network device."""
 MIN_MTU, ETHERNET_MTU, MAX_MTU = 68, 1500, 65535
+MIN_IPV6_MTU = 1280
 EVERYWHERE = {4: "0.0.0.0/0", 6: "::/0"}
 """The destination of a default route, by IP version."""
 _GROUP_BIT = 1 << 40
@@ -22,7 +23,7 @@ class Link(Value, frozen=True):
 
 
 class Route(Value, frozen=True):
-    """A route to a network such as `0.0.0.0/0`."""
+    """A route to a network such as `0.0.0.0/0`. `gateway` is empty if the network is directly connected."""
 
     destination: str
     gateway: str
@@ -46,7 +47,7 @@ if TYPE_CHECKING:
             """The addresses of a device."""
 
         def routes(self, name: str, /) -> Sequence[Route]:
-            """The routes that go through a gateway on this device."""
+            """The unicast routes through this device, in any routing table."""
 
         def mtu_at(self, address: str, /) -> int | None:
             """The MTU of the device that has this address (given without prefix length); None if no device has it."""

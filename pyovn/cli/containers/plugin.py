@@ -10,7 +10,7 @@ from pyovn.cli.containers.database import Database, having, named
 from pyovn.cli.containers.errors import CniError
 from pyovn.cli.containers.host import Route
 from pyovn.cli.containers.request import FIELDS, VERSIONS, Attachment, Request, decode
-from pyovn.cli.containers.result import default_routes, result_of, routes_for, tunnel_mtu
+from pyovn.cli.containers.result import default_routes, mtu_for, result_of, routes_for
 from pyovn.cli.containers.wiring import FAILURES, Wiring, as_cni_error, gateway_of
 from pyovn.core.json_values import text_of
 from pyovn.core.paths import default_ovs_db
@@ -80,7 +80,7 @@ class Plugin:
         wiring.remove_earlier(attachment)
         wiring.reclaim(but=gateway_of(wishes.switch) if wishes.host_gateway else None)
         switch = northbound.find_switch(self._northbound, wishes.switch)
-        mtu, routes = wishes.mtu or tunnel_mtu(here, wiring.chassis, switch), routes_for(switch, wishes.routes)
+        mtu, routes = mtu_for(here, wiring.chassis, switch, wishes.mtu), routes_for(switch, wishes.routes)
         wiring.check_wishes(attachment, switch, wishes)
         self._restart_clock()
         gateways = wiring.attach_host(switch, mtu) if wishes.host_gateway else switch.gateways
@@ -161,8 +161,11 @@ class Plugin:
         if not self._local.rows("Interface", "name", named(device), having({"iface-id": port, **bridge.INSTALLED})):
             yield f"ovn-controller has not installed the flows for {device}"
         switch = northbound.switch_of(self._northbound, port)
-        for gateway in sorted(gateways.difference(switch.routers, wiring.host_addresses(switch).values())):
+        own = wiring.host_addresses(switch).values()
+        for gateway in sorted(gateways.difference(switch.routers, own)):
             yield f"the gateway {gateway} is no longer on logical switch {switch.name}"
+        for subnet in wiring.unrouted_subnets(switch) if gateways.intersection(own) else ():
+            yield f"the host lacks the route to {subnet} on {gateway_of(switch.name).interface}"
 
     def status(self) -> None:
         """Check whether ADD can succeed. Only this host is checked, not ovn-northd."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 from pyovn.cli.containers.errors import INVALID_CONFIG, CniError
-from pyovn.cli.containers.host import ETHERNET_MTU, EVERYWHERE, Route
+from pyovn.cli.containers.host import ETHERNET_MTU, EVERYWHERE, MIN_IPV6_MTU, Route
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -35,6 +35,15 @@ def tunnel_mtu(host: Namespace, chassis: Chassis, switch: Switch) -> int:
         raise CniError(INVALID_CONFIG, f"external_ids:ovn-encap-ip of this host: {error}") from None
     mtus = ((host.mtu_at(str(each)) or ETHERNET_MTU) - (MORE_FOR_IPV6 if each.version == 6 else 0) for each in addresses)
     return min(mtus, default=ETHERNET_MTU) - headers
+
+
+def mtu_for(host: Namespace, chassis: Chassis, switch: Switch, wanted: int | None) -> int:
+    """The configured MTU, by default that of the tunnels. Raises `CniError` if it is too small for the logical switch's IPv6."""
+    mtu = wanted or tunnel_mtu(host, chassis, switch)
+    if mtu < MIN_IPV6_MTU and any(subnet.version == 6 for subnet in switch.subnets):
+        source = '"mtu"' if wanted else "the MTU of this host's tunnels"
+        raise CniError(INVALID_CONFIG, f"{source} is {mtu}, but logical switch {switch.name} has IPv6, which needs at least {MIN_IPV6_MTU}")
+    return mtu
 
 
 def routes_for(switch: Switch, wanted: Sequence[Route] | None) -> list[Route]:

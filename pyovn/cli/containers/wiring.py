@@ -120,10 +120,10 @@ class Wiring:
         """Attach the host itself to the logical switch, if necessary; returns its addresses by IP version. A re-created port keeps its
         earlier addresses.
         """
-        if addresses := self.host_addresses(switch):
+        if (addresses := self.host_addresses(switch)) and not self.unrouted_subnets(switch):
             return addresses
         with self._host.lock():
-            if addresses := self.host_addresses(switch):
+            if (addresses := self.host_addresses(switch)) and not self.unrouted_subnets(switch):
                 return addresses
             gateway = gateway_of(switch.name)
             port = gateway.port(self.chassis.name)
@@ -142,6 +142,11 @@ class Wiring:
         addresses = self._addresses(gateway.port(self.chassis.name), switch)
         wanted = {f"{addresses.get(subnet.version)}/{subnet.prefixlen}" for subnet in switch.subnets}
         return addresses if wanted.issubset(here.addresses(gateway.interface)) else {}
+
+    def unrouted_subnets(self, switch: Switch) -> list[str]:
+        """The subnets of a logical switch to which the host's attachment has no route."""
+        routed = {route.destination for route in self._host.namespace().routes(gateway_of(switch.name).interface)}
+        return [subnet for subnet in map(str, switch.subnets) if subnet not in routed]
 
     def _addresses(self, port: str, switch: Switch) -> dict[int, str]:
         words = northbound.addresses_of(self._northbound, port)

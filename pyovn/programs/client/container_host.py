@@ -38,6 +38,9 @@ class ThisHost:
             return connect_to(target)
         except CommandError as error:
             raise Unreachable(target.remotes, str(error)) from None
+        except Unreachable as error:
+            # A container runtime shows only the error message, so add the details that other tools log.
+            raise Unreachable(target.remotes, "; ".join((str(error), *(text for _, _, text in error.log)))) from None
 
     def namespace(self, file: str = "", /) -> LinuxNamespace:
         if file not in self._namespaces:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+import time
 from typing import TYPE_CHECKING, Any
 
 from pyovn.cli.client import CommandError
@@ -38,7 +39,8 @@ def secure_with(options: Mapping[str, str]) -> Secure:
         try:
             wrapped = context.wrap_socket(sock, server_hostname=tls.server_name(host))
         except ssl.SSLError as error:
-            raise ConnectError("Protocol error", ((LOG, "WARN", f"SSL_connect: {error}"),)) from None
+            reasons = f"SSL_connect: {error}", *tls.expiring(time.time())
+            raise ConnectError("Protocol error", tuple((LOG, "WARN", reason) for reason in reasons)) from None
         if learns:
             # Save the peer's CA certificate and then fail, so that the connection that bootstraps the CA is not used for data.
             raise ConnectError(tls.learn(wrapped) or "Protocol error")

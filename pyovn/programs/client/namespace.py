@@ -8,7 +8,7 @@ import errno
 import os
 import struct
 from _socket import AF_INET, AF_INET6, inet_ntop, inet_pton
-from contextlib import suppress
+from contextlib import closing, suppress
 
 from pyovn.cli.containers.host import Link, Route
 from pyovn.runtime.linux.namespaces import OWN, within
@@ -76,12 +76,12 @@ class LinuxNamespace:
         return None if index == _LOOPBACK else _link_in(self._request("find a device", _GET_LINK, _LINK.pack(0, 0, index, 0, 0))[0]).mtu
 
     def routes(self, name: str, /) -> list[Route]:
-        device, routes = _NUMBER.pack(self._index(name)), []
-        for body in self._request("list routes", _GET_ROUTE, bytes(_ROUTE.size), DUMP):
-            family, length = body[:2]
-            attrs = dict(attributes(body[_ROUTE.size :]))
-            if attrs.get(_RTA_OIF) == device and (gateway := attrs.get(_RTA_GATEWAY)):
-                routes.append(Route(f"{inet_ntop(family, attrs.get(_RTA_DST, bytes(len(gateway))))}/{length}", inet_ntop(family, gateway)))
+        device, routes = attribute(_RTA_OIF, _NUMBER.pack(self._index(name))), []
+        # Let the kernel filter the routes, because a host may have a million of them.
+        with within(self._file), closing(Netlink(is_strict=True)) as netlink:
+            for family, size in ((AF_INET, 4), (AF_INET6, 16)):
+                replies = netlink.request(_GET_ROUTE, _ROUTE.pack(family, 0, 0, 0, 0, 0, 0, _RTN_UNICAST, 0) + device, DUMP)
+                routes += [_route_in(reply.body, size) for reply in replies if reply.body[0] == family]
         return routes
 
     def add_veth(self, name: str, peer: str, there: str, mtu: int, mac: str = "", /) -> None:
@@ -140,6 +140,12 @@ def _with_mac(mac: str) -> bytes:
 def _link_in(body: bytes) -> Link:
     attrs = dict(attributes(body[_LINK.size :]))
     return Link(attrs.get(_IFLA_ADDRESS, b"").hex(":"), _NUMBER.unpack(attrs[_IFLA_MTU])[0], bool(_LINK.unpack_from(body)[3] & _IFF_UP))
+
+
+def _route_in(body: bytes, address_size: int) -> Route:
+    (family, length), attrs = body[:2], dict(attributes(body[_ROUTE.size :]))
+    gateway = inet_ntop(family, attrs[_RTA_GATEWAY]) if _RTA_GATEWAY in attrs else ""
+    return Route(f"{inet_ntop(family, attrs.get(_RTA_DST, bytes(address_size)))}/{length}", gateway)
 
 
 def _packed(network: str) -> tuple[int, bytes, int]:

@@ -94,8 +94,8 @@ class LabNamespace:
 
     def routes(self, name):
         routes = [(version, each) for version in (4, 6) for each in self.ip(f"-j -{version} route") if each["dev"] == name]
-        found = [(each["dst"].replace("default", EVERYWHERE[version]), each.get("gateway")) for version, each in routes]
-        return [Route(str(ip_network(destination)), gateway) for destination, gateway in found if gateway]
+        found = [(each["dst"].replace("default", EVERYWHERE[version]), each.get("gateway", "")) for version, each in routes]
+        return [Route(str(ip_network(destination)), gateway) for destination, gateway in found]
 
     def mtu_at(self, address):
         return next((link["mtu"] for link in self.ip("-j address") for each in link["addr_info"] if each["local"] == address), None)

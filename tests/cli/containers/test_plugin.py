@@ -179,6 +179,7 @@ MISTAKES = [
     ({}, {"ipam": {"type": "host-local"}}, 2, '"ipam": {"type":"host-local"}'),
     ({}, {"mtu": "1500"}, 7, "an integer"),
     ({}, {"mtu": 67}, 7, "from 68"),
+    ({}, {"mtu": 1279}, 7, '"mtu" is 1279, but logical switch net0 has IPv6, which needs at least 1280'),
     ({}, {"switch": "none"}, 7, "no logical switches are named none"),
     ({}, {"routes": ["10.0.0.0/8"]}, 7, "list of objects"),
     ({}, {"routes": [{"dst": "10.0.0.1/8"}]}, 7, "host bits"),
@@ -189,6 +190,13 @@ MISTAKES = [
     ({}, {"northbound": "127.0.0.1:6641"}, 7, '"northbound" must be a remote such as'),
     ({}, {"northbound": "tcp:127.0.0.1:1"}, 11, "tcp:127.0.0.1:1"),
 ]
+
+
+def test_tunnels_that_are_too_small_for_ipv6_are_named_as_the_cause(host):
+    host.sh("ip link add j mtu 1300 type dummy; ip address add 10.9.0.1/24 dev j; ovs-vsctl set open . external_ids:ovn-encap-ip=10.9.0.1")
+    assert "the MTU of this host's tunnels is 1242" in cni(host, "ADD")["msg"]
+    host.sh("ovn-nbctl --wait=sb remove Logical_Switch net0 other_config ipv6_prefix")
+    assert cni(host, "ADD")["interfaces"][1]["mtu"] == 1242
 
 
 def test_invalid_requests_get_cni_error_codes_and_change_nothing(host):
