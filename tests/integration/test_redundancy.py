@@ -161,6 +161,16 @@ def test_old_server_of_a_replaced_member_is_reported_until_the_suggested_command
     assert cluster_faults(members) == [[], [], []]
 
 
+def test_member_without_a_majority_reports_itself_and_blames_no_other_member(members):
+    first, *others = members
+    for member in others:
+        member.run("ovn-ctl", "stop_nb_ovsdb")
+    eventually(lambda: "Status: disconnected" in first.status())
+    assert metric(first, "ovn_cluster_member_connected") == [] and 1 not in metric(first, "ovn_database_connected")
+    (fault,) = faults(first, "cluster")
+    assert "is not connected to its cluster" in fault["problem"]
+
+
 def test_member_cannot_be_demoted_to_a_backup_server(members):
     refused = members[0].run("ovn-ctl", "demote_ovnnb", "--db-nb-sync-from-addr=127.0.0.1", f"--db-nb-sync-from-port={members[1].port}")
     assert (refused.returncode, refused.stderr) == (1, "ovn-ctl: a member of a cluster cannot be a backup server\n")

@@ -162,20 +162,11 @@ def _not_applied(names: list[str], comparison: str) -> Finding:
     return Finding(problem, f"its Chassis_Private.nb_cfg is {comparison}", f"ovn-ctl restart_controller  # on {hosts}")
 
 
-def _cluster_fault(node: Node, database: str) -> str:
-    status = node.settled_clusters.get(database)
-    return status.fault if status else ""
-
-
 def central_daemons(node: Node) -> Iterator[Finding]:
     """Check both databases and `ovn-northd`."""
     for database, table, short in ((NORTHBOUND, "NB_Global", "nb"), (SOUTHBOUND, "SB_Global", "sb")):
         if reason := _failure(lambda database=database, table=table: node.rows(database, table, "")):  # type: ignore[misc]
             yield Finding(f"the database {database} does not answer", reason, f"ovn-ctl restart_{short}_ovsdb")
-        elif status := _cluster_fault(node, database):
-            problem = f"this machine's server of {database} is not connected to its cluster"
-            fix = f"ovn-ctl status_{short}_ovsdb  # on the other members; a majority must run, and reach each other's cluster ports"
-            yield Finding(problem, f"its cluster/status is `{status}`", fix)
     counter = partial(_counter, node, NORTHBOUND, "NB_Global")
     if node.expects_northd and (finding := local_northd(node)):
         yield finding
@@ -194,9 +185,10 @@ def _northd_connections(node: Node) -> Iterator[Finding]:
         return False
 
     for database, short, name in ((NORTHBOUND, "nb", "northbound"), (SOUTHBOUND, "sb", "southbound")):
-        # In a cluster, ovn-northd has to find the new leader after each election.
-        seconds = RECOVERY_S if database in node.settled_clusters else SETTLING_S
-        if not _cluster_fault(node, database) and node.settled(partial(is_disconnected, short), operator.not_, seconds):
+        # In a cluster, ovn-northd has to find the new leader after each election. If there is none, the cluster check reports that.
+        cluster = node.settled_clusters.get(database)
+        seconds = RECOVERY_S if cluster else SETTLING_S
+        if not (cluster and cluster.fault) and node.settled(partial(is_disconnected, short), operator.not_, seconds):
             evidence = f"its {short}-connection-status is `not connected`, and its log has the reason"
             fix = f"ovn-ctl restart_northd --ovn-northd-{short}-db=REMOTES  # with its other options; for a cluster, list all members"
             problem = f"ovn-northd is not connected to the {name} database"

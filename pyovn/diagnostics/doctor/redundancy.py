@@ -20,8 +20,12 @@ def clusters(node: Node) -> Iterator[Finding]:
     for database, status in node.settled_clusters.items():
         if other := conflicting_cluster(node, database, status):
             yield _second_cluster(node, database, status, other)
-        elif not status.fault:
-            # A server that is cut off misses all others. The check of the central daemons reports that.
+        elif status.fault:
+            problem = f"this machine's server of {database} is not connected to its cluster"
+            advice = "on the other members; a majority must run, and reach each other's cluster ports"
+            fix = f"ovn-ctl status_{_SHORT[database]}_ovsdb  # {advice}"
+            yield Finding(problem, f"its cluster/status is `{status.fault}`", fix)
+        else:
             yield from (_absent(node, database, status, member) for member in status.members if member.absence)
             yield from _shared_addresses(database, status)
 

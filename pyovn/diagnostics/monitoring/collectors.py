@@ -70,14 +70,16 @@ def databases(node: Node) -> Iterator[Metric]:
             return database not in cut_off
         return False
 
-    tables = [(SWITCH, SWITCH)] * node.has_switch + [(NORTHBOUND, "NB_Global"), (SOUTHBOUND, "SB_Global")] * node.is_central
+    of_ovn = (NORTHBOUND, "NB_Global"), (SOUTHBOUND, "SB_Global")
+    tables = [(SWITCH, SWITCH)] * node.has_switch + [each for each in of_ovn if node.is_central or each[0] in node.servers]
     yield connections({database: answers(database, table) for database, table in tables})
 
 
 def clusters(node: Node) -> Iterator[Metric]:
     """For each local cluster member: which members it is in touch with, and whether it has taken the place of another cluster's member."""
     found = node.clusters().items()
-    members = ((database, member) for database, status in found for member in status.members)
+    # A server that is cut off cannot tell which of the others are absent.
+    members = ((database, member) for database, status in found if not status.fault for member in status.members)
     samples = [({"database": database, "server": each.id, "address": each.address}, not each.absence) for database, each in members]
     yield Metric("ovn_cluster_member_connected", "gauge", "Whether the local server is in touch with this member of its cluster.", samples)
     samples = [({"database": database}, bool(conflicting_cluster(node, database, status))) for database, status in found]
