@@ -77,7 +77,9 @@ def _plain_rows(rows: list[Row], columns: Sequence[str]) -> list[Row]:
             continue
         for row in rows:
             if type(value := row[column]) is list:
-                row[column] = value[1] if value[0] == "uuid" else plain(value)
+                # Convert UUIDs and empty values, which are most of a reply, without a call.
+                kind, inner = value
+                row[column] = inner if kind == "uuid" else plain(value) if inner else {} if kind == "map" else inner
     return rows
 
 

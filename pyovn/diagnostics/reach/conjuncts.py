@@ -9,6 +9,7 @@ from functools import lru_cache
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 
 _STRUCTURE = re.compile(r'"(?:[^"\\]|\\.)*"|[()]|&&|\|\||/[/*]')
+_NOT_FLAT = re.compile(r'["()|]|/[/*]')
 _IN_GROUP = re.compile(r"(in|out)port == @([A-Za-z_][\w.]*)")
 KEPT = 1 << 15
 """The maximum number of entries in each cache that is keyed by the text of a match or of actions."""
@@ -17,8 +18,8 @@ KEPT = 1 << 15
 def conjuncts(match: str) -> Iterator[str]:
     """The operands of a match's top-level `&&`, including those of conjunctions in parentheses."""
     text, depth, start, closed = match.strip(), 0, 0, 0
-    if "&&" not in text:
-        yield text
+    if "&&" not in text or not _NOT_FLAT.search(text):
+        yield from map(str.strip, text.split("&&"))
         return
     parts = []
     for token in _STRUCTURE.finditer(text):

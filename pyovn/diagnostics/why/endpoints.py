@@ -17,10 +17,10 @@ from pyovn.diagnostics.reach.addresses import (
 )
 from pyovn.diagnostics.reach.links import distances
 from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import MACHINES, PAIRED, ReadNetwork, is_dynamic
+from pyovn.diagnostics.reach.network import MACHINES, PAIRED, ReadNetwork
 from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.trace.network import LogicalPort, as_list
+from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
 from pyovn.diagnostics.why.result import Ambiguous, Unclear
 from pyovn.diagnostics.why.words import machine_names, nearest, some_of
 
@@ -138,15 +138,22 @@ def member_of(end: End, address: str, port: LogicalPort | None, *, is_virtual: b
 
 def owners(network: ReadNetwork, address: str) -> list[LogicalPort]:
     """The VM ports that have an IP address."""
-    rows = network.southbound.where("Port_Binding", columns="logical_port mac")
+    rows, texts = _address_texts(network)
     # Filter cheaply by the last hexadecimal group first: an IPv6 address has several spellings, but all of them contain that group.
     digits = address.rpartition(":")[2]
-    near = [row for row in rows if digits in "".join(row["mac"]).lower()]
+    near = [row for row, text in zip(rows, texts) if digits in text]
     names = {row["logical_port"] for row in near if address in map(str, addresses_in(tuple(as_list(row["mac"]))))}
-    if any(map(is_dynamic, rows)):
+    if "dynamic" in "".join(texts):
         assigned = network.northbound.where("Logical_Switch_Port", columns="name dynamic_addresses")
         names |= {row["name"] for row in assigned if address in "".join(row["dynamic_addresses"]).split()}
     return [port for name in sorted(names) if (port := network.port(name)) and port.kind in MACHINES]
+
+
+@remembered
+def _address_texts(network: ReadNetwork) -> tuple[list[Row], list[str]]:
+    """All port bindings, and the addresses of each as one string in lower case."""
+    rows = network.southbound.where("Port_Binding", columns="logical_port mac")
+    return rows, ["".join(row["mac"]).lower() for row in rows]
 
 
 def ports_called(network: ReadNetwork, text: str) -> list[LogicalPort]:
