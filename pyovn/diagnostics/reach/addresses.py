@@ -9,8 +9,8 @@ from pyovn.logical.port_security import entries_in_effect
 from pyovn.packet.address import format_ipv4, format_ipv6
 from pyovn.packet.address_list import IpAddress, parse_address_lists, parse_ip
 
-UNKNOWN_MAC = 0x0A0000000001
-"""A placeholder for a MAC address that no database row provides."""
+UNKNOWN_MAC = 0x7E93D1C5A6B7
+"""A placeholder for a MAC address that no database row provides. It is random, because a port that had it would get wrong answers."""
 
 
 class PortAddress(Value, frozen=True):

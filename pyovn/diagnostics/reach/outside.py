@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from pyovn.diagnostics.reach.addresses import NO_UNICAST, PRIVATE, PortAddress, parse_address
 from pyovn.diagnostics.reach.headers import ANY_ADDRESS, MULTICAST
+from pyovn.diagnostics.reach.links import links
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.ranges import RangeSet
@@ -31,6 +32,15 @@ def physical_ports(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
     for port in filter(None, map(network.port, sorted(row["logical_port"] for row in rows))):
         by_datapath.setdefault(port.datapath, []).append(port)
     return by_datapath
+
+
+def toward_outside(network: ReadNetwork, datapath: str) -> tuple[set[str], list[str]]:
+    """The datapaths that are nearer to `datapath` than any physical network, and the nearest switches with a physical network."""
+    nearer, frontier, physical, linked = set[str](), {datapath}, physical_ports(network), links(network)
+    while frontier and frontier.isdisjoint(physical):
+        nearer |= frontier
+        frontier = {other for each in frontier for other in linked.get(each, ())} - nearer
+    return nearer, [each for each in physical if each in frontier]
 
 
 @remembered

@@ -57,39 +57,51 @@ def is_one_kind(traffic: tuple[Box, ...]) -> bool:
 
 
 def decide(question: Question) -> Answer:
+    """Like `explain`, but try both address families, and the receiver's other addresses. One working family makes a *yes*."""
+    if len(question.families) < 2:
+        return _by_any_address(question, question.goal)
+    goal = question.goal
+    ipv4, ipv6 = (_by_any_address(question, goal._replace(addresses=tuple(goal.family(ipv6=each)))) for each in (False, True))
+    if ipv4.reached and ipv6.reached:
+        return ipv4
+    if ipv4.reached or ipv6.reached:
+        works, fails, versions = (ipv4, ipv6, "46") if ipv4.reached else (ipv6, ipv4, "64")
+        sentence = f"{works.sentence}, by IPv{versions[0]}{' only' if fails.certain else ''}"
+        return replace(works, sentence=sentence, notes=(*works.notes, f"by IPv{versions[1]}: {fails.sentence}"))
+    if ipv4.certain and not ipv6.certain:
+        return replace(ipv6, notes=(*ipv6.notes, f"by IPv4: {ipv4.sentence}"))
+    return _closer(question, ipv4, ipv6)
+
+
+def _by_any_address(question: Question, goal: End) -> Answer:
     """Like `explain`, but if the answer is *no*, try the receiver's other addresses.
 
     If another address is reachable, that result becomes the answer for an external sender. For any other sender, it is added as a
     note.
     """
-    start, goal, first = question.start, question.goal, explain(question)
-    if first.reached:
-        return _by_family(question, first)
+    start, first = question.start, explain(replace(question, goal=goal))
+    if first.reached or goal.name in goal.addresses:
+        return first
     others = [goal.at(each) for each in goal.addresses[1:] if goal.port] if start.port else aliases(question.network, goal)
     closest = first
-    for other in others[:MAX_ADDRESSES] if goal.name not in goal.addresses else ():
+    for other in others[:MAX_ADDRESSES]:
         result = explain(replace(question, goal=other))
         if result.reached:
             return replace(first, notes=(*first.notes, result.sentence)) if start.port else result
-        if start.key == INTERNET.key and _is_stopped_at(result, goal) and not _is_stopped_at(closest, goal):
-            closest = result
+        closest = _closer(question, closest, result)
     return closest
+
+
+def _closer(question: Question, first: Answer, second: Answer) -> Answer:
+    """The more useful of two negative answers: the first, unless only the second packet gets from the internet to the receiver's ACLs."""
+    is_closer = _is_stopped_at(second, question.goal) and not _is_stopped_at(first, question.goal)
+    return second if question.start.key == INTERNET.key and is_closer else first
 
 
 def _is_stopped_at(found: Answer, goal: End) -> bool:
     """Whether an ACL drops the packet at the receiver's port, which shows that the destination address was right."""
     is_there = goal.port is not None and bool(found.way) and found.way[-1].outport == goal.port.name
     return is_there and found.row is not None and found.row.table == "ACL"
-
-
-def _by_family(question: Question, first: Answer) -> Answer:
-    """Add "by IPv4 only" to a *yes* if both endpoints also have IPv6 addresses, and IPv6 fails."""
-    if len(question.families) < 2:
-        return first
-    other = explain(replace(question, goal=question.goal._replace(addresses=tuple(question.goal.family(ipv6=True)))))
-    if other.reached:
-        return first
-    return replace(first, sentence=f"{first.sentence}, by IPv4 only", notes=(*first.notes, f"by IPv6: {other.sentence}"))
 
 
 def explain(question: Question) -> Answer:

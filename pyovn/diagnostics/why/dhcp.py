@@ -91,5 +91,10 @@ def _fault_of_router(network: ReadNetwork, switch: str, router: str) -> str:
 
 def _is_proxy_for(network: ReadNetwork, port: LogicalPort, address: str) -> bool:
     """Whether a port that connects to a router answers ARP for an address, as ovn-kubernetes does for the gateway of KubeVirt's VMs."""
+    return any(is_within(address, word) for word in proxied_by(network, port))
+
+
+def proxied_by(network: ReadNetwork, port: LogicalPort) -> list[str]:
+    """The words of a switch port's `arp_proxy`, which is not in the southbound database."""
     row = network.northbound.named("Logical_Switch_Port", port.name) if port.kind in PAIRED else None
-    return row is not None and any(is_within(address, word) for word in SwitchPortOptions.arp_proxy(row["options"]).split())
+    return SwitchPortOptions.arp_proxy(row["options"]).split() if row else []

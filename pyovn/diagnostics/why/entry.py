@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
+from pyovn.diagnostics.reach.addresses import PortAddress, is_private, parse_address
 from pyovn.diagnostics.reach.balancers import vips_of, without_port
 from pyovn.diagnostics.reach.links import distances, links
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
-from pyovn.diagnostics.reach.outside import physical_ports
+from pyovn.diagnostics.reach.outside import physical_ports, toward_outside
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list, datapath_of
 from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, plain_address
 from pyovn.diagnostics.why.result import Ambiguous
@@ -123,11 +123,7 @@ def _router_addresses(network: ReadNetwork) -> list[tuple[str, PortAddress]]:
 @remembered
 def _nearest_outside(network: ReadNetwork, datapath: str) -> list[LogicalPort]:
     """The ports to physical networks that are the fewest links away from a datapath."""
-    seen, frontier, physical, linked = {datapath}, {datapath}, physical_ports(network), links(network)
-    while frontier and frontier.isdisjoint(physical):
-        frontier = {other for each in frontier for other in linked.get(each, ())} - seen
-        seen |= frontier
-    return [port for each, ports in physical.items() if each in frontier for port in ports]
+    return [port for each in toward_outside(network, datapath)[1] for port in physical_ports(network)[each]]
 
 
 @remembered
@@ -161,8 +157,12 @@ def _may_mean(network: ReadNetwork, router: str, end: End, address: str) -> bool
 
 
 def seen_from_outside(network: ReadNetwork, goal: End) -> End:
-    """The endpoint with its external addresses, if it has any."""
-    return goal._replace(addresses=tuple(floating(network, goal)) or goal.addresses)
+    """The endpoint with its external addresses, if it has any. It keeps its public addresses of a family that has no external one."""
+    external = goal._replace(addresses=tuple(floating(network, goal)))
+    if not external.addresses:
+        return goal
+    routed = (each for each in goal.addresses if not external.family(ipv6=":" in each) and not is_private(each))
+    return goal._replace(addresses=(*external.addresses, *routed))
 
 
 @remembered

@@ -1,6 +1,6 @@
-"""Finds the connections that fail whether or not an external router forwards them to their receiver's VLAN.
+"""Finds the packets that an external router may forward to their receiver, and the connections that fail even if it does.
 
-The databases do not show whether a router outside OVN has an interface on that VLAN. The packets are therefore followed as if it had
+The databases do not show whether a router outside OVN has an interface on a VLAN. The packets are therefore followed as if it had
 one. If they still get no reply, for example because the receiver's OVN router applies SNAT to it, the answer is *no* in both cases.
 """
 
@@ -13,7 +13,7 @@ from pyovn.diagnostics.reach.addresses import PRIVATE, is_within
 from pyovn.diagnostics.reach.exchange import Sending, Stray, replies, routed_in, understood
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
-from pyovn.diagnostics.reach.outside import physical_ports, subnets
+from pyovn.diagnostics.reach.outside import physical_ports, subnets, toward_outside
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import on_segments
 from pyovn.diagnostics.reach.physical import has_gateway, physical_routers
@@ -22,6 +22,7 @@ from pyovn.diagnostics.reach.values import OUTPORT, equal, within
 from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.why.duplicates import duplicates_on
 from pyovn.diagnostics.why.unverified import unverified_features
+from pyovn.packet import slot
 
 
 def failing_anyway(stray: Stray) -> list[Box]:
@@ -39,6 +40,25 @@ def failing_anyway(stray: Stray) -> list[Box]:
             followed += boxes
             possible += (box for some in _may_succeed(context, sent, routed_in(context, left.copy(boxes), localnet)) for box in some)
     return subtract(followed, possible)
+
+
+def may_be_routed_back(stray: Stray) -> list[Box]:
+    """Of the packets that have left for a physical network, those for the public address of a VM behind another OVN router. An external
+    router usually has a route to such a subnet, as in a cloud with IPv6 and no NAT.
+    """
+    context, _, left = stray
+    receiver, public = context.receiver, within(left.destination, subnets(PRIVATE, ipv6=left.ipv6).ranges(), left.boxes)[1]
+    boxes = equal(left.destination, receiver.ip, public)[0] if public else []
+    gateways = ((at, _gateway_macs(context.network, each.port.datapath)) for at, each in receiver.members.items() if boxes and each.port)
+    behind = sum(1 << at for at, macs in gateways if macs and left.fields[slot.ETH_SRC] not in macs)
+    return divide(boxes, receiver.dimension, behind)[0]
+
+
+@remembered
+def _gateway_macs(network: ReadNetwork, switch: str) -> list[int]:
+    """The MAC addresses of a switch's routers on the nearest physical networks. Empty if the switch itself has a physical network."""
+    inside, outside = toward_outside(network, switch)
+    return [own.mac for each in outside for port, own in network.routers(each) if port.datapath in inside]
 
 
 @remembered

@@ -108,7 +108,7 @@ def single_families(network: ReadNetwork, parts: Sequence[Reachability]) -> tupl
 
 def passing(question: Question) -> str:
     """Describe all traffic that passes between the question's endpoints and gets replies."""
-    terms = SurveyTerms(ALL, question.on_hosts, families=question.families[:1])
+    terms = SurveyTerms(ALL, question.on_hosts, families=question.families)
     return describe(Reachability(question.network, frozenset([question.start]), frozenset([question.goal]), terms).answered)
 
 

@@ -18,9 +18,10 @@ from pyovn.diagnostics.reach.space import Box, subtract
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, equal, within
 from pyovn.diagnostics.reach.walk import ROUTING, Step
 from pyovn.diagnostics.trace.network import LogicalPort, Row
-from pyovn.diagnostics.why.dhcp import doubtful_routers
+from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
 from pyovn.diagnostics.why.entry import balanced
 from pyovn.diagnostics.why.words import called
+from pyovn.packet import slot
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, FlowIds, PortOptions
 
@@ -35,7 +36,7 @@ def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
     of_requests = (_committing_routers, _bridged_hairpin, _ambiguous_vip) if journey.is_request else ()
     of_hosts = _replaced_macs, _unreplaced_macs
-    for find in (_ports, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _contested, doubtful_routers):
+    for find in (_ports, _arp_proxies, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _contested, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
 
@@ -68,9 +69,18 @@ def _feature_of(network: ReadNetwork, port: LogicalPort) -> str:
         return "a port with 802.1ad tags"
     if SwitchPortOptions.activation_strategy in port.options and "," in SwitchPortOptions.requested_chassis(port.options):
         return "the port of a migrating VM"
-    if SwitchPortOptions.arp_proxy in port.options and network.localnets(port.datapath):
-        return "an ARP proxy on a physical network, where several hosts may answer"
     return _PORT_TYPES.get(port.kind, "")
+
+
+def _arp_proxies(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """The packets that a router takes from a physical network for an address in its `arp_proxy`. Several hosts may answer for it."""
+    ipv6 = journey.sent.ipv6
+    for step in (each for each in journey.steps if not each.datapath.is_router and network.localnets(each.datapath.uuid)):
+        port = _port_at(network, step.fields[OUTPORT])
+        if port is not None and (words := proxied_by(network, port)):
+            proxied = subnets(map(parse_address, words), ipv6=ipv6).ranges()
+            sentence = f"the path depends on {port.name}, an ARP proxy on a physical network, which is not analyzed"
+            yield sentence, within(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], proxied, step.boxes)[0]
 
 
 def _actions(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:

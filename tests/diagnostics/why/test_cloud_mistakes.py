@@ -186,3 +186,9 @@ def test_check_refuses_a_vip_that_is_another_routers_address(net, responder, sta
     outcome = gate(net, "must vm1 internet", f"{balancer} -- lr-lb-add r2 shop")
     assert outcome.status == status, outcome.err
     assert gate(net, "must vm1 internet", "lb-add own 172.16.0.1:444 10.0.2.2:80 -- lr-lb-add r1 own").status == 0
+
+
+def test_gateway_port_may_have_a_mac_address_that_people_often_choose(net):
+    type_in(net, """set Logical_Router_Port r1-outside 'mac="0a:00:00:00:00:01"' -- lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2""")
+    assert net.sh("outside", "nc -z -w 2 172.16.0.9 80").status == 0
+    assert net.must("node1", "pyovn why internet vm1 tcp/80").startswith("yes")

@@ -16,7 +16,7 @@ from pyovn.diagnostics.why.causes.machines import port_faults
 from pyovn.diagnostics.why.causes.neighbors import no_such_address
 from pyovn.diagnostics.why.causes.route_commands import destination_of, network_of
 from pyovn.diagnostics.why.endpoints import ips_of
-from pyovn.diagnostics.why.external_router import failing_anyway
+from pyovn.diagnostics.why.external_router import failing_anyway, may_be_routed_back
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
@@ -117,12 +117,15 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
         return Cause(
             f"it leaves by {where}, and the databases do not show whether that leads to the network of {receiver.name}", certain=False
         )
+    what = "the reply" if leg is question.back else "it"
+    if port.kind in PHYSICAL and leg.stray and may_be_routed_back(leg.stray):
+        fact = f"{what} leaves by {where}, and the databases do not show whether a router there has a route to {leg.seen_destination}"
+        return Cause(fact, certain=False)
     if not routed or leg.seen_destination in ips_of(port):
         return Cause(f"it arrives at {where} instead", decided)
     chosen = _chosen(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])
     if chosen is None:
         return cut_off(question, leg) or Cause(f"it arrives at {where} instead", decided)
-    what = "the reply" if leg is question.back else "it"
     if port.kind not in PHYSICAL:
         return replace(chosen, sentence=f"{what} goes to {where}, which would have to forward it: to {chosen.sentence}", certain=False)
     if chosen.row and chosen.row.name.endswith("/0") and receiver is not None:
