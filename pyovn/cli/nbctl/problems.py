@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 family = Family("Diagnosis commands")
 
-HOSTS = ("Chassis", "Chassis_Private", "Encap", "Port_Binding")
+HOSTS = ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Port_Binding")
 """The southbound tables that describe the chassis."""
 
 

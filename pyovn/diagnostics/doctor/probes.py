@@ -22,7 +22,7 @@ from pyovn.schemas.sb_settings import PortOptions
 MAX_SWITCHES, MAX_ROUTERS = 8, 8
 TRIES, INTERVAL_S = 4, 0.4
 _OFCTL = ("ovs-ofctl", "-O", "OpenFlow15", "--no-names")
-_NEXT_HOP = re.compile(r'\breg0 = (\d+\.\d+\.\d+\.\d+);.*\boutport = "([^"]+)"')
+_NEXT_HOP = re.compile(r'\b(?:xx)?reg0 = (\d+\.\d+\.\d+\.\d+|[0-9a-f]*:[0-9a-f:]+);.*\boutport = "([^"]+)"')
 
 
 def tunnel_traffic(node: Node) -> Iterator[Finding]:
@@ -123,7 +123,7 @@ def _answers_ping(node: Node, address: str, size: int) -> bool:
 
 
 def next_hops(node: Node) -> Iterator[Finding]:
-    """Check that each IPv4 next hop on a physical network answers ARP with the MAC address that the router has learned."""
+    """Check that each next hop on a physical network answers ARP or ND with the MAC address that the router has learned."""
     answers: dict[tuple[str, int, str], str] = {}
     for port, localnets in node.gateway_ports[:MAX_ROUTERS]:
         flows = node.rows(SOUTHBOUND, "Logical_Flow", "actions", "logical_datapath", [["uuid", port["datapath"]]])
@@ -133,14 +133,17 @@ def next_hops(node: Node) -> Iterator[Finding]:
             for row in node.rows(SOUTHBOUND, "MAC_Binding", "logical_port ip mac", "ip", sorted(hops))
             if row["logical_port"] == port["logical_port"]
         }
-        inside = {str(address) for row in node.ports_on([localnets[0]["datapath"]]) for address in _ipv4(row)} if hops else set()
+        ports = node.ports_on([localnets[0]["datapath"]]) if hops else []
+        inside = {str(address) for row in ports for address in addresses_in(tuple(as_list(row["mac"])))}
         for hop in sorted(hops - inside):
             asked = *_uplink(node, localnets), hop
+            article, request, protocol = ("a", "neighbor solicitation", "icmp6") if ":" in hop else ("an", "ARP request", "arp")
             if asked not in answers and not answers.setdefault(asked, node.system.ask_for_mac(*asked)):
                 problem = f"the next hop {hop} of {port['logical_port']} does not answer"
-                yield Finding(problem, f"an ARP request on {asked[0]} got no reply", command("tcpdump", "-eni", asked[0], "arp"))
+                evidence = f"{article} {request} on {asked[0]} got no reply"
+                yield Finding(problem, evidence, command("tcpdump", "-eni", asked[0], protocol))
             if answers[asked] and hop in bindings and parse_mac(bindings[hop]["mac"]) != parse_mac(answers[asked]):
-                yield stale(bindings[hop], f"{answers[asked]} answers ARP requests for that address")
+                yield stale(bindings[hop], f"{answers[asked]} answers {request}s for that address")
     if len(node.gateway_ports) > MAX_ROUTERS:
         raise CannotCheck(f"only {MAX_ROUTERS} of this host's {len(node.gateway_ports)} gateway ports were probed")
 

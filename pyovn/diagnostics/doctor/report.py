@@ -10,6 +10,7 @@ from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 
 Check = Callable[[Node], Iterator[Finding]]
+_DENIED = ": Permission denied"
 
 HOST: dict[str, Check] = {
     "switch": daemons.switch_daemons,
@@ -66,8 +67,11 @@ def result_of(name: str, check: Check, node: Node) -> Result:
     """Run one check, and record a `CannotCheck` as the reason why it did not finish."""
     findings: list[Finding] = []
     try:
-        # Use `extend` rather than `list`, to keep the findings yielded before an exception.
-        findings.extend(check(node))
+        for finding in check(node):
+            # A daemon whose socket this user may not open seems not to answer, but may well be healthy.
+            if finding.evidence.endswith(_DENIED):
+                raise CannotCheck(f"{finding.evidence}; run pyovn doctor as root")
+            findings.append(finding)
     except CannotCheck as error:
         return Result(name, findings, str(error))
     return Result(name, findings, "")

@@ -50,7 +50,7 @@ class System(Protocol):
         """Whether there is such a file or socket."""
 
     def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
-        """Send an ARP probe for `address` from a device; returns the MAC address that answers, or an empty string."""
+        """Send an ARP probe or a neighbor solicitation from a device; returns the MAC address that answers, or an empty string."""
 
     def peer_mtu(self, device: str) -> int:
         """The MTU of the other end of a veth pair, in whichever network namespace it is."""

@@ -11,11 +11,12 @@ from ipaddress import ip_address
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.reach.addresses import parse_address
-from pyovn.diagnostics.reach.hosts import share_zone
+from pyovn.diagnostics.reach.hosts import share_family, share_zone
 from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.diagnostics.trace.network import Row, as_list, datapath_of
 from pyovn.diagnostics.why.notes import MORE_FOR_IPV6, OVERHEAD
-from pyovn.diagnostics.why.words import atom, command, some_of, vsctl
+from pyovn.diagnostics.why.words import atom, command, nbctl, place, some_of, vsctl
+from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet.address_list import is_loopback
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
@@ -68,6 +69,31 @@ def endpoint(node: Node) -> Iterator[Finding]:
     # Check BFD only if the endpoints are right. A wrong endpoint also takes BFD down, which would be mistaken for a firewall.
     yield from list(wrong_endpoints(node)) or _broken_tunnels(node)
     yield from _wrong_types(node)
+    yield from _large_keys(node)
+
+
+def _large_keys(node: Node) -> Iterator[Finding]:
+    """The findings for this host's ports, and their switches and routers, whose tunnel keys VXLAN cannot carry."""
+    hosts = {ip for row in node.all_chassis if "is-vtep" not in row["other_config"] for ip in row["ips"]}
+    if not any(tunnel["type"] == "vxlan" and remote_of(tunnel) in hosts for tunnel in tunnels(node)):
+        return
+    ports = [row for row in node.bound_ports if row["datapath"] not in node.localnets]
+    asked = (["uuid", uuid] for uuid in sorted({row["datapath"] for row in ports}))
+    for datapath in map(datapath_of, node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key external_ids", "_uuid", asked)):
+        table, column = ("Logical_Router", "options") if datapath.is_router else ("Logical_Switch", "other_config")
+        if datapath.key > MAX_VXLAN_DATAPATH_KEY:
+            fix = nbctl("set", table, datapath.northbound, f"{column}:requested-tnl-key=KEY")
+            yield _too_large(place(datapath), datapath.key, MAX_VXLAN_DATAPATH_KEY, fix)
+        for row in (row for row in ports if row["datapath"] == datapath.uuid and row["tunnel_key"] > VXLAN_FLOOD_KEY):
+            name = row["logical_port"]
+            fix = nbctl("set", f"{table}_Port", name, "options:requested-tnl-key=KEY")
+            if row["type"] == "chassisredirect":
+                fix = f"{command('ovn-sbctl', 'destroy', 'Port_Binding', name)}  # ovn-northd creates it again, with a new key"
+            yield _too_large(name, row["tunnel_key"], MAX_VXLAN_PORT_KEY, fix)._replace(port=name)
+
+
+def _too_large(subject: str, key: int, limit: int, fix: str) -> Finding:
+    return Finding(f"the VXLAN tunnels cannot carry packets for {subject}", f"its tunnel key is {key}, and the limit is {limit}", fix)
 
 
 def _wrong_types(node: Node) -> Iterator[Finding]:
@@ -120,7 +146,11 @@ def _broken_tunnels(node: Node) -> Iterator[Finding]:
     # Raise `CannotCheck` unless ovs-vswitchd answers, because `bfd_status` is up to date only while it runs.
     node.system.ask("ovs-vswitchd", "version")
     for tunnel in tunnels(node):
-        if error := only(tunnel["error"]):
+        if not share_family(_endpoints(node), [remote_of(tunnel)]):
+            problem = f"the tunnel to {remote_of(tunnel)} cannot work, because its two ends have different address families"
+            fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-encap-ip=IP")
+            yield Finding(problem, f"this host's endpoint is {some_of(_endpoints(node))}", f"{fix}  # on the host with the wrong family")
+        elif error := only(tunnel["error"]):
             yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, "ovs-ctl restart")
         elif tunnel["bfd_status"].get("state", "up") != "up":
             yield blocked(tunnel, f"BFD is {tunnel['bfd_status']['state']} on {tunnel['name']}")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, ReadNetwork, bridge_mappings
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
@@ -48,6 +50,11 @@ def share_zone(near: Row, far: Row) -> bool:
     return one == other or not one.isdisjoint(other)
 
 
+def share_family(near: Iterable[str], far: Iterable[str]) -> bool:
+    """Whether the tunnel endpoints of two chassis have an address family in common."""
+    return not {":" in ip for ip in near}.isdisjoint(":" in ip for ip in far)
+
+
 def is_bfd_down(network: ReadNetwork, near: Row, far: Row) -> bool:
     """Whether either chassis reports that BFD is down on the tunnel between them."""
     both = (near, far), (far, near)
@@ -70,5 +77,6 @@ def _has_tunnel(network: ReadNetwork, near: int, far: int) -> bool:
     one, other = network.chassis(near), network.chassis(far)
     if one is None or other is None:
         return True
-    is_down = is_bfd_down(network, one, other)
-    return share_zone(one, other) and not network.tunnel_types(one).isdisjoint(network.tunnel_types(other)) and not is_down
+    has_type = not network.tunnel_types(one).isdisjoint(network.tunnel_types(other))
+    has_family = share_family(*([row["ip"] for row in network.encapsulations(each)] for each in (one, other)))
+    return share_zone(one, other) and has_type and has_family and not is_bfd_down(network, one, other)

@@ -27,12 +27,10 @@ from pyovn.diagnostics.reach.values import HOST, Bits, cases, cut, within
 from pyovn.diagnostics.reach.walk import MULTICAST_BIT, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.logical.sets import Range, contains, merge
+from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet import slot
 from pyovn.schemas.nb_settings import GlobalOptions, SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
-
-MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY = 4095, 2048
-"""The highest tunnel keys that work over VXLAN. Its port key 2048 means the flood group, so a port with that key still gets its packets."""
 
 _DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
 
@@ -92,7 +90,7 @@ def misdirected(network: ReadNetwork, packets: PacketSet, outport: Bits, by_vxla
 def _beyond_vxlan(network: ReadNetwork, datapath: str) -> Sequence[tuple[int, int]]:
     """The ports of a datapath whose tunnel keys VXLAN cannot carry."""
     rows = network.southbound.where("Port_Binding", "datapath", datapath)
-    names = (row["logical_port"] for row in rows if row["tunnel_key"] > MAX_VXLAN_PORT_KEY)
+    names = (row["logical_port"] for row in rows if row["tunnel_key"] > VXLAN_FLOOD_KEY)
     return merge((number, number) for number in map(network.port_number, names))
 
 

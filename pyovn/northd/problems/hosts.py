@@ -11,13 +11,14 @@ from difflib import get_close_matches
 from shlex import quote
 from typing import Any
 
+from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY, VXLAN_FLOOD_KEY
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.packet.address_list import canonical_ip, is_loopback, is_unicast
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb import GatewayChassis, HAChassis, HAChassisGroup, LogicalRouter, LogicalRouterPort, LogicalSwitchPort
 from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
-from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports
+from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports, DatapathIds, PortOptions
 
 REPORTED = ChassisReports.ovn_problems
 """The key in `external_ids` under which a host reports its problems, one on each line."""
@@ -25,6 +26,7 @@ REMEDIES = ChassisReports.ovn_remedies
 """The key in `external_ids` under which a host lists the commands that fix its problems. `ovs-vsctl` commands must be run on that host."""
 
 PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
+_TYPES = "vxlan", "geneve"
 
 
 def _names(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -179,6 +181,43 @@ def endpoints(db: Engine, ref: str) -> Iterator[Problem]:
             yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is a loopback address, which other hosts cannot reach", remedy, ref)
 
 
+@query
+def _uses_vxlan(db: Engine) -> bool:
+    """Whether two hosts have a VXLAN tunnel between them: both support VXLAN, and one of them does not support Geneve."""
+    vxlan, geneve = ({row.chassis_name for ref in db.find(sb.Encap, "type", kind) if (row := db.get(sb.Encap, ref))} for kind in _TYPES)
+    rows = (db.get(sb.Chassis, ref) for name in vxlan for ref in db.find(sb.Chassis, "name", name))
+    hosts = {row.name for row in rows if row and "is-vtep" not in row.other_config}
+    return len(hosts) > 1 and not hosts <= geneve
+
+
+def datapath_key(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports a switch or router whose tunnel key is too large for VXLAN. ovn-northd keeps the keys that it has assigned for Geneve."""
+    row = db.get(sb.DatapathBinding, ref)
+    if row is not None and DatapathIds.interconn_ts not in row.external_ids and _uses_vxlan(db):
+        router = DatapathIds.logical_router(row.external_ids)
+        table, column = ("Logical_Router", "options") if router else ("Logical_Switch", "other_config")
+        uuid = router or DatapathIds.logical_switch(row.external_ids)
+        remedy = nbctl("set", table, uuid, f"{column}:requested-tnl-key=KEY")
+        yield Problem(table, DatapathIds.name(row.external_ids), _too_large(row.tunnel_key, MAX_VXLAN_DATAPATH_KEY), remedy, uuid)
+
+
+def port_key(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports a bound port whose tunnel key is too large for VXLAN."""
+    row = db.get(sb.PortBinding, ref)
+    if row is None or not _uses_vxlan(db):
+        return
+    fact = _too_large(row.tunnel_key, MAX_VXLAN_PORT_KEY)
+    if row.type == "chassisredirect":
+        yield Problem(ROUTER_PORT, PortOptions.distributed_port(row.options), f"{row.logical_port}: {fact}")
+    else:
+        table = ROUTER_PORT if db.find(LogicalRouterPort, "name", row.logical_port) else PORT
+        yield Problem(table, row.logical_port, fact, nbctl("set", table, row.logical_port, "options:requested-tnl-key=KEY"))
+
+
+def _too_large(key: int, limit: int) -> str:
+    return f"the tunnel key {key} is above {limit}, so VXLAN tunnels cannot carry its packets"
+
+
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (some(LogicalRouterPort, lambda row: bool(row.gateway_chassis)), gateway),
     (some(LogicalRouter, lambda row: RouterOptions.chassis in row.options), gateway_router),
@@ -187,5 +226,7 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (some(LogicalSwitchPort, lambda row: row.type in ("localnet", "l2gateway")), physical),
     (sb.Chassis, endpoints),
     (sb.ChassisPrivate, reported),
+    (some(sb.DatapathBinding, lambda row: row.tunnel_key > MAX_VXLAN_DATAPATH_KEY), datapath_key),
+    (some(sb.PortBinding, lambda row: row.tunnel_key > VXLAN_FLOOD_KEY and bool(row.chassis)), port_key),
 )
 """The checks of this module, each with the table or collection whose items it checks."""

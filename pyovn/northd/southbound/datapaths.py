@@ -6,12 +6,13 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.core.number import whole_number
+from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY
 from pyovn.northd import topology
 from pyovn.northd.ageing import min_threshold
 from pyovn.northd.allotted import DatapathKey
 from pyovn.northd.router import dynamic_routing
 from pyovn.northd.settings import integer
-from pyovn.northd.southbound.global_rows import MAX_VXLAN_TUNNEL_ID, shares_tunnel_ids
+from pyovn.northd.southbound.global_rows import shares_tunnel_ids
 from pyovn.northd.southbound.wanted import Key, Wanted, wanted
 from pyovn.northd.switch import evpn
 from pyovn.query import Engine, each, projection
@@ -49,7 +50,7 @@ def _switch_key(db: Engine, ref: str) -> Iterator[KeyRequest]:
     row = db.get(nb.LogicalSwitch, ref)
     if row is not None:
         requested = _requested(row.other_config)
-        fits = requested <= MAX_VXLAN_TUNNEL_ID or SwitchConfig.interconn_ts in row.other_config or not shares_tunnel_ids(db)
+        fits = requested <= MAX_VXLAN_DATAPATH_KEY or SwitchConfig.interconn_ts in row.other_config or not shares_tunnel_ids(db)
         yield KeyRequest("", ref, requested if fits else 0, table="Logical_Switch")
 
 

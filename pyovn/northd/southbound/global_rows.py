@@ -6,6 +6,7 @@ import hashlib
 from collections.abc import Iterator
 
 from pyovn.logical.version import INTERNAL_VERSION
+from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY
 from pyovn.northd.allotted import RetiredKeys
 from pyovn.northd.global_options import is_on
 from pyovn.northd.southbound.wanted import Wanted, wanted
@@ -17,14 +18,10 @@ from pyovn.schemas.nb_settings import GlobalOptions, SwitchConfig
 MAX_TUNNEL_ID = (1 << 24) - (1 << 16)
 """Geneve has 24 bits for a datapath; the highest values are reserved for transit switches and routers."""
 
-MAX_VXLAN_TUNNEL_ID = (1 << 12) - 1
-"""The highest datapath key with VXLAN, whose 24-bit VNI holds both the datapath key and the port key."""
-
 MAX_VXLAN_TUNNEL_ID_OF_ZONE = (1 << 10) - 1
 """With VXLAN between availability zones, the higher keys are for transit switches."""
 
 MAX_PORT_KEY = (1 << 15) - 1
-MAX_VXLAN_PORT_KEY = (1 << 11) - 1
 
 
 def made_mac(seed: str) -> str:
@@ -78,7 +75,7 @@ def max_tunnel_id(db: Engine) -> int:
     """The highest tunnel key of a datapath that all tunnels can carry."""
     if _BETWEEN_ZONES(db, ""):
         return MAX_VXLAN_TUNNEL_ID_OF_ZONE
-    return MAX_VXLAN_TUNNEL_ID if shares_tunnel_ids(db) else MAX_TUNNEL_ID
+    return MAX_VXLAN_DATAPATH_KEY if shares_tunnel_ids(db) else MAX_TUNNEL_ID
 
 
 @query

@@ -9,7 +9,7 @@ from pyovn.cli import doctor
 from pyovn.cli.why.servers import fetch_through
 from pyovn.diagnostics.doctor.daemons import SETTLING_S, central_daemons, certificates, local_northd
 from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.probes import path_mtus, tunnel_traffic
+from pyovn.diagnostics.doctor.probes import next_hops, path_mtus, tunnel_traffic
 from pyovn.diagnostics.doctor.system import CannotCheck, NoAnswer
 from tests.diagnostics.why.small_network import in_lab
 
@@ -336,3 +336,43 @@ def test_tunnel_endpoint_of_another_host_is_not_blamed_on_the_system_id(system):
     system.lab.must("node2", f"{SETTING}ovn-encap-ip=192.168.0.1")
     text = run(system)[1]
     assert "is not an address of this host" in text and "chassis-del" not in text
+
+
+def test_daemon_that_the_user_may_not_ask_is_not_a_fault():
+    system = LabSystem(in_lab())
+    system.replies["version"] = CannotCheck("ovs-vswitchd: Permission denied")
+    status, text = run(system)
+    assert status == 2 and "not checked: switch: ovs-vswitchd: Permission denied; run pyovn doctor as root" in text, text
+
+
+def test_tunnel_between_different_address_families_is_a_fault():
+    lab = in_lab()
+    lab.must("node1", f"""{SETTING}'ovn-encap-ip="fd00::1"'""")
+    lab.wait(1)
+    system = LabSystem(lab)
+    system.replies["ip -j route get fd00::1"] = CannotCheck("ip: Network is unreachable")
+    assert "fault: the tunnel to fd00::1 cannot work, because its two ends have different address families" in run(system)[1]
+
+
+def test_tunnel_keys_are_faults_only_if_the_tunnels_cannot_carry_them():
+    lab = in_lab()
+    keys = "set Logical_Switch db other_config:requested-tnl-key=5000 -- set Logical_Switch_Port vm3 options:requested-tnl-key=3000"
+    lab.must("node1", f"ovn-nbctl --wait=hv set NB_Global . options:vxlan_mode=false -- {keys}")
+    assert run(LabSystem(lab))[0] == 0
+    for host in lab.hosts():
+        lab.must(host, f"{SETTING}ovn-encap-type=vxlan")
+    lab.wait(1)
+    faults = {line for line in run(LabSystem(lab))[1].splitlines() if line.startswith("fault: ")}
+    assert faults == {f"fault: the VXLAN tunnels cannot carry packets for {name}" for name in ("switch db", "vm3")}
+
+
+def test_next_hops_of_both_families_are_probed():
+    lab = in_lab()
+    route = """add Logical_Router_Port r1-outside networks '"2001:db8::1/64"' -- lr-route-add r1 ::/0 2001:db8::fe"""
+    lab.must("node1", f"ovn-nbctl {route} -- lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside node2")
+    lab.wait(1)
+    system = LabSystem(lab)
+    system.ask_for_mac = lambda device, vlan, address: ""
+    system.replies["ip -j address"] = json.dumps([{"ifname": name} for name in lab.must("node2", "ovs-vsctl list-ifaces br-ex").split()])
+    found = [finding.problem for finding in next_hops(Node(system, {}, {}))]
+    assert found == [f"the next hop {hop} of r1-outside does not answer" for hop in ("172.16.0.254", "2001:db8::fe")]

@@ -422,12 +422,22 @@ def test_analysis_lists_every_logical_flow_that_upstream_northd_lacks():
 def test_tunnel_key_that_is_too_large_for_vxlan_blocks_traffic_between_hosts(lab, row, key):
     change(lab, f"set NB_Global . options:vxlan_mode=false -- set {row}:requested-tnl-key={key}")
     assert verdicts(lab, "a", "10.0.1.3") == (True, True, True)
+    assert "VXLAN" not in lab.must("node1", "pyovn problems")
     for host in ("node1", "node2"):
         lab.must(host, "ovs-vsctl set open . external_ids:ovn-encap-type=vxlan")
     lab.wait(1)
     change(lab, "sync")
     assert verdicts(lab, "a", "10.0.1.3") == (False, False, False)
     assert f"has the tunnel key {key}, which is too large for the VXLAN tunnel" in lab.sh("node1", "pyovn why a c").out
+    assert f"{row.rpartition(' ')[0]}: the tunnel key {key} is above" in lab.must("node1", "pyovn problems")
+
+
+def test_hosts_whose_tunnel_endpoints_have_different_families_cannot_exchange_traffic(lab):
+    lab.must("node2", """ovs-vsctl set open . 'external_ids:ovn-encap-ip="fd00::2"'""")
+    lab.wait(1)
+    change(lab, "sync")
+    assert verdicts(lab, "a", "10.0.1.3") == (False, False, False)
+    assert "their endpoints are of different address families" in lab.sh("node1", "pyovn why a c").out
 
 
 def test_fix_for_different_tunnel_types_changes_the_host_that_differs_from_the_rest():

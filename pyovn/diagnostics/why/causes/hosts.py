@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise
 
-from pyovn.diagnostics.reach.hosts import is_bfd_down, is_mapped, share_zone
+from pyovn.diagnostics.reach.hosts import is_bfd_down, is_mapped, share_family, share_zone
 from pyovn.diagnostics.reach.network import ANY_HOST, MAPPINGS, bridge_mappings
-from pyovn.diagnostics.reach.physical import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY, is_vxlan
+from pyovn.diagnostics.reach.physical import is_vxlan
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
@@ -18,6 +18,7 @@ from pyovn.diagnostics.why.path import host_name
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
 from pyovn.diagnostics.why.words import atom, called, nbctl, on_host, place, set_port, some_of, vsctl
+from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet.address_list import is_loopback
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
@@ -103,7 +104,7 @@ def _large_keys(question: Question, leg: Leg) -> Iterator[Cause]:
         if datapath.key > MAX_VXLAN_DATAPATH_KEY:
             name, key, column = question.record(datapath), datapath.key, "options" if datapath.is_router else "other_config"
             subject = place(datapath)
-        elif port is not None and port.key > MAX_VXLAN_PORT_KEY:
+        elif port is not None and port.key > VXLAN_FLOOD_KEY:
             table, name, key, column, subject = f"{table}_Port", port.name, port.key, "options", port.name
         else:
             continue
@@ -203,6 +204,13 @@ def _tunnel(question: Question, near: int, far: int) -> Iterator[Cause]:
         if ips and all(map(is_loopback, ips)) and not any(map(is_loopback, other_ips)):
             fact = f"{other} cannot reach the tunnel endpoint of {name}, which is the loopback address {ips[0]}"
             yield Cause(fact, Row("Chassis", name, "encaps"), (_setting(name, "ovn-encap-ip", "ADDRESS"),))
+    if not share_family(*endpoints):
+        details = " and ".join(f"{name} has {some_of(ips)}" for name, ips in zip(names, endpoints))
+        fact = f"no tunnel between {names[0]} and {names[1]}: their endpoints are of different address families ({details})"
+        # Suggest changing the host whose family fewer hosts use.
+        peers = [sum(share_family([row["ip"]], ips) for row in question.southbound.where("Encap")) for ips in endpoints]
+        name = names[peers[1] <= peers[0]]
+        yield Cause(fact, Row("Chassis", name, "encaps"), (_setting(name, "ovn-encap-ip", "ADDRESS"),))
     own = filter(None, (own_tunnel(question, near, far), own_tunnel(question, far, near)))
     if is_bfd_down(network, first, second) or any(row["bfd_status"].get("state") == "down" for row in own):
         ends = " and ".join(f"{name} ({own})" for name, own in zip(names, map(some_of, endpoints)))
