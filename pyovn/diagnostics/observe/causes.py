@@ -9,13 +9,14 @@ from typing import NamedTuple
 from pyovn.diagnostics.observe.event import Cause, Sampled
 from pyovn.diagnostics.why.stages import ACL_ACTION, ACL_EVAL, PORT_SECURITY, ROUTING, stage_named
 from pyovn.northd.pipeline import Stage
-from pyovn.northd.registers import ACL_DROP, ACL_REJECT
+from pyovn.northd.registers import ACL_DROP, ACL_REJECT, PORT_SEC_DROP
 from pyovn.northd.switch.acl import ABOVE_DEFAULTS
 from pyovn.query import Engine
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds
 
 MAX_ACL_PRIORITY = 32767
+_FOR_ONE_MAC = re.compile(r"eth\.dst == [0-9a-f:]{17}")
 _REFUSING = re.compile(r"\b(?:drop;|drop \*/|(?:reject|tcp_reset|sctp_abort|icmp[46](?:_error)?) *\{)")
 """Matches the actions that drop the packet, with or without sending a reset or an ICMP error."""
 
@@ -48,6 +49,8 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
     stage, flow = last.stage, last.flow
     if stage in (*ACL_EVAL, *ACL_ACTION):
         return _by_acl(passed)
+    if cause := _disabled_port(packet, passed):
+        return cause
     if stage in PORT_SECURITY and is_refusal(last):
         whose = (
             f"the sender may not use {packet.eth_src} {packet.src}"
@@ -72,12 +75,26 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
     return last.cause("undelivered", f"{last.place} has no path from this host to the port")
 
 
+def _disabled_port(packet: Sampled, passed: Sequence[TraceStep]) -> Cause | None:
+    """The cause if the sender's or the receiver's port is disabled."""
+    last = passed[-1]
+    if last.stage is Stage.LS_IN_APPLY_PORT_SEC and len(passed) > 1 and passed[-2].flow.actions.startswith(f"{PORT_SEC_DROP} = 1;"):
+        return passed[-2].cause("disabled", f"the sender's port on {last.place} is disabled")
+    is_for_port = last.stage is Stage.LS_IN_L2_LKUP and _FOR_ONE_MAC.fullmatch(last.flow.match) is not None
+    is_for_port = is_for_port or (last.stage is Stage.LS_IN_L2_UNKNOWN and last.flow.match != 'outport == "none"')
+    if is_for_port and is_refusal(last):
+        return last.cause("disabled", f"the port of {last.place} that has {packet.eth_dst} is disabled")
+    return None
+
+
 def _by_acl(passed: Sequence[TraceStep]) -> Cause:
     """The cause of a drop in an ACL stage. The ACL's own flow only stores a verdict, so it is searched for earlier in the trace."""
     last = passed[-1]
     deciding = next((each for each in reversed(passed) if each.stage in ACL_EVAL), last)
     flow, direction = deciding.flow, "from-lport" if last.flow.pipeline == "ingress" else "to-lport"
     if not (is_refusal(deciding) or any(f"{bit} = 1" in flow.actions for bit in (ACL_DROP, ACL_REJECT))) or deciding.stage not in ACL_EVAL:
+        if any(f"{bit} == 1" in last.flow.match for bit in (ACL_DROP, ACL_REJECT)):
+            return last.cause("acl", f"a {direction} ACL of {last.place} that has since been changed or deleted")
         return last.cause("acl-default", f"no {direction} ACL of {last.place} allows it, and default_acl_drop is set")
     if not 0 <= flow.priority - ABOVE_DEFAULTS <= MAX_ACL_PRIORITY:
         return deciding.cause("conntrack", f"conntrack of {last.place}: the packet is invalid, or an ACL has ended its connection")

@@ -20,7 +20,7 @@ from pyovn.schemas.sb_settings import FlowIds
 MAX_COOKIES = 10_000
 _NEIGHBOR_DISCOVERY = range(130, 144)
 """The ICMPv6 types of neighbor discovery and MLD."""
-_ON_PURPOSE = ("acl", "acl-default", "port-security")
+_ON_PURPOSE = ("acl", "acl-default", "port-security", "disabled")
 
 
 def reply(db: Engine, flows: dict[int, str], request: str) -> str:

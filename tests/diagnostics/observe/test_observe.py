@@ -76,6 +76,18 @@ DROPS = {
         "10.96.0.1",
         "vm1 → 10.96.0.1  udp/53  dropped  load balancer dns has no backend",
     ),
+    "disabled sender": (
+        ["lsp-set-enabled vm1 disabled"],
+        "udp.dst == 9",
+        "db1",
+        "vm1 → db1  udp/9  dropped  the sender's port on switch web is disabled",
+    ),
+    "disabled receiver": (
+        ["lsp-add web off -- lsp-set-addresses off '02:00:00:00:09:09 10.0.1.99' -- lsp-set-enabled off disabled"],
+        "eth.dst == 02:00:00:00:09:09 && udp.dst == 9",
+        "10.0.1.99",
+        "vm1 → off  udp/9  dropped  the port of switch web that has 02:00:00:00:09:09 is disabled",
+    ),
     "unbound": (
         ["lsp-add db away -- lsp-set-addresses away '02:00:00:00:09:09 10.0.2.99'"],
         "udp.dst == 9",
@@ -91,6 +103,19 @@ def test_drop_is_reported_with_its_cause(net, kind):
     for command in commands:
         net.must("node1", f"ovn-nbctl {command}")
     assert seen(net, send(net, packet, to), "--dropped vm1") == [expected]
+
+
+def test_drop_by_an_acl_that_has_just_been_deleted_is_not_blamed_on_the_default(net):
+    net.must("node1", f"ovn-nbctl {DROP_5432} -- acl-add db to-lport 1 udp drop")
+
+    def act():
+        net.must("node1", "ovn-appctl -t ovn-controller debug/pause")
+        net.must("node1", "ovn-nbctl --wait=sb acl-del db to-lport 1000 'tcp.dst == 5432'")
+        send(net, "tcp.dst == 5432")()
+        net.must("node1", "ovn-appctl -t ovn-controller debug/resume")
+
+    expected = "vm1 → db1  tcp/5432  dropped  a to-lport ACL of switch db that has since been changed or deleted"
+    assert seen(net, act, "--dropped vm1") == [expected]
 
 
 def test_spoofed_packet_is_attributed_to_its_port(net):
