@@ -62,6 +62,11 @@ def selected(client: Client, module: ModuleType, selections: Sequence[Selection]
     return as_insertions(module, select(client, module.SCHEMA, selections))
 
 
+def without_flows(client: Client, module: ModuleType) -> list[Change]:
+    """All rows of a server except logical flows, as insertions."""
+    return selected(client, module, [each for each in whole_tables(client, module) if each[0] != "Logical_Flow"])
+
+
 def as_insertions(module: ModuleType, tables: dict[str, list[Any]]) -> list[Change]:
     """Convert the result of `selections.select` to insertions of rows in this release's schema."""
     updates = {table: {row["_uuid"][1]: {"initial": row} for row in rows} for table, rows in tables.items()}

@@ -7,6 +7,7 @@ from pyovn.cli.ctl.grammar import MAX_TIMEOUT_S, TLS
 from pyovn.cli.ctl.program import takes
 from pyovn.cli.getopt import SHORT, getopt
 from pyovn.cli.packages import reach_packages
+from pyovn.cli.tls_variable import tls_words
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
@@ -84,12 +85,13 @@ class QuestionRun:
     def run(self, name: str, options: str, argv: Sequence[str], command: Callable[[QuestionRun], int]) -> int:
         """Parse a command line that has these options besides the common ones, and carry it out; returns the exit status."""
         try:
-            self._parse(takes(f"{OPTIONS} {options}"), list(argv))
+            self._parse(takes(f"{OPTIONS} {options}"), [*tls_words(self.env), *argv])
             return command(self)
         except (CommandError, Unclear, ServerError) as error:
             reason = str(error)
         except Unreachable as error:
             reason = f"{error.remote}: database connection failed ({error})"
+            reason += "".join(f"; {text}" for _, _, text in error.log)
         except TimedOut:
             reason = "the database did not answer in time"
         finally:
@@ -169,12 +171,11 @@ class QuestionRun:
 
     def _rows(self, schema: ModuleType) -> list[Change]:
         """All rows of a database except logical flows."""
-        from pyovn.cli.copies import selected, whole_tables
+        from pyovn.cli.copies import without_flows
 
         if is_file(self.remote(schema.SCHEMA)):
             return [each for each in self._file(schema).take_changes() if each.table.__table__ != "Logical_Flow"]
-        client = self.open(schema.SCHEMA).client
-        return selected(client, schema, [each for each in whole_tables(client, schema) if each[0] != "Logical_Flow"])
+        return without_flows(self.open(schema.SCHEMA).client, schema)
 
 
 def is_file(remote: str) -> bool:

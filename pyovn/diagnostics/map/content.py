@@ -60,7 +60,7 @@ def _view(parts: Parts, query: Mapping[str, str]) -> Content:
                 | notice
             )
         by = "namespace" if parts.groups("namespace") else parts.groupings()[0]
-    tiles = [_tile(group, {"by": by, "group": key}) for key, group in parts.groups(by).items()]
+    tiles = _tiles([(group, {"by": by, "group": key}) for key, group in parts.groups(by).items()])
     return _listed(tiles) | {"by": by, "problems": _problems(parts.whole.places, parts.whole.problems)} | notice
 
 
@@ -69,7 +69,7 @@ def _group(parts: Parts, group: Group, row: str = "") -> Content:
     picture, title = parts.around(group.members, [row]), {"title": f"{group.kind} {group.title}"}
     if drawing := _readable(picture) or (len(group.members) == 1 and draw(picture, 0)):
         return _drawn(parts, picture, drawing) | title
-    tiles = [_tile(alone(place), {"box": place.id}) for place in group.members if place.id != group.id]
+    tiles = _tiles([(alone(place), {"box": place.id}) for place in group.members if place.id != group.id])
     own = parts.only({place.id: place for place in group.members if place.id == group.id}, [row])
     return _drawn(parts, own, draw(own)) | {"tiles": _ordered(tiles), "problems": _problems(group.members)} | title
 
@@ -88,16 +88,31 @@ def _ordered(tiles: list[Content]) -> list[Content]:
     return sorted(tiles, key=lambda tile: not tile["mistakes"])
 
 
-def _tile(group: Group, view: dict[str, str]) -> Content:
+def _tiles(groups: list[tuple[Group, dict[str, str]]]) -> list[Content]:
+    """The tiles of groups, each with the view that it leads to."""
+    titles = Counter((group.kind, group.title) for group, _ in groups)
+    return [_tile(group, view, has_namesake=titles[group.kind, group.title] > 1) for group, view in groups]
+
+
+def _tile(group: Group, view: dict[str, str], *, has_namesake: bool) -> Content:
+    """One tile. If another has the same name, it also shows the start of its row's UUID, and the names of its first ports."""
     ports = [port for place in group.members for port in place.ports]
     switches = sorted((place.title for place in group.members if place.kind == "switch" and place.id != group.id), key=natural)
-    notes = group.members[0].notes if group.kind in ("switch", "host") else switches[:3] + ["…"] * (len(switches) > 3)
+    notes = group.members[0].notes if group.kind in ("switch", "host") else _first(switches)
+    title, note = group.title, ", ".join(notes)
+    if has_namesake:
+        names = ", ".join(_first(sorted((port.title for port in ports), key=natural)))
+        title, note = f"{title} ({group.id[:8]})", ": ".join(filter(None, (note, names)))
     return {
-        "kind": group.kind, "title": group.title, "view": view, "note": ", ".join(notes),
+        "kind": group.kind, "title": title, "view": view, "note": note,
         "places": [] if group.kind in OWNERS else [place.id for place in group.members],
         "counts": {"switch": len(switches), "port": len(ports)}, "down": sum(port.state == "down" for port in ports),
         "mistakes": sum(not problem.is_idle for problem in dict(_located(group.members))),
     }  # fmt: skip
+
+
+def _first(names: list[str]) -> list[str]:
+    return names[:3] + ["…"] * (len(names) > 3)
 
 
 def _drawn(parts: Parts, picture: Picture, drawing: Drawing) -> Content:

@@ -192,6 +192,8 @@ class BlockingClient:
 def _lost(error: OSError) -> ConnectError:
     """Convert a socket error to a `ConnectError`. A TLS error has no errno, but a `reason` such as an expired certificate."""
     reason = getattr(error, "reason", None)
+    if not reason and type(error).__module__ == "ssl":
+        return ConnectError("End of file")
     return ConnectError(f"Protocol error: {reason.lower().replace('_', ' ')}" if reason else posix.strerror(error.errno or 0))
 
 

@@ -107,7 +107,11 @@ def first_contact(target: Target, remote: str, secure: Secure | None, *, alone: 
     `target.must_be_current`.
     """
     client = CtlClient(target.remotes, connect(remote, secure=secure))
-    if (alone and not target.must_be_current) or not (problem := unsuitable(client, target, alone=alone)):
+    try:
+        problem = "" if alone and not target.must_be_current else unsuitable(client, target, alone=alone)
+    except Unreachable as error:
+        problem = str(error)
+    if not problem:
         return client
     client.close()
     raise ConnectError(problem)

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.graph import NAME, OPTIONS, PARTS, drawn, wanted_part
 from pyovn.cli.options import COMMON, TLS, Options, parse_options
+from pyovn.cli.tls_variable import tls_words
 from pyovn.core.paths import default_nb_db, default_sb_db
 from pyovn.core.tls_settings import settings_from
 from pyovn.daemons.real.program import shown
@@ -26,7 +27,7 @@ def usage() -> str:
 def main(words: Sequence[str]) -> int:
     """Run a command line; returns the exit status."""
     try:
-        options = parse_options(words, (*COMMON, *OPTIONS, *TLS))
+        options = parse_options([*tls_words(os.environ), *words], (*COMMON, *OPTIONS, *TLS))
         if "help" in options:
             sys.stdout.write(usage())
             return 0

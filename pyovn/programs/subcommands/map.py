@@ -11,9 +11,10 @@ from functools import partial
 from types import ModuleType
 
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
-from pyovn.cli.copies import scratch
+from pyovn.cli.copies import ReadOnlyClient, copy_of, scratch, without_flows
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import COMMON, TLS, Option, Options, parse_options
+from pyovn.cli.tls_variable import tls_words
 from pyovn.cli.why.remedy import tried
 from pyovn.cli.why.replies import is_small
 from pyovn.cli.why.servers import fetch_through
@@ -118,11 +119,12 @@ class Questions:
                 fetches.append(fetch_through(client, module.SCHEMA) if client else fetch_in(store, tables_of(module)))
             northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
             result = answer(northbound, southbound, *words, on_hosts=has_hosts)
-            should_test_fix = is_complete(result.remedy) and is_small(ReadNetwork(northbound, southbound))
-        if not should_test_fix:
-            return result
+            if not is_complete(result.remedy) or not is_small(ReadNetwork(northbound, southbound)):
+                return result
+            # `client` and `store` are those of the southbound database, which has the hosts' state.
+            hosts = without_flows(client or ReadOnlyClient(copy_of(sb, store).database, where), sb) if has_hosts else []
         # Drop the cached copy, because testing a fix changes it.
-        copy, self._latest = self._compiled(rows), None
+        copy, self._latest = Preview(scratch(nb, rows), scratch(sb, hosts)) if has_hosts else self._compiled(rows), None
         return tried(result, copy, words[0], words[1], on_hosts=has_hosts)
 
     def _compiled(self, rows: list[Change]) -> Preview:
@@ -138,7 +140,7 @@ class Questions:
 def main(words: Sequence[str]) -> int:
     """Serve until a signal arrives; returns the exit status."""
     try:
-        options = parse_options(words, (*COMMON, *OPTIONS, *TLS))
+        options = parse_options([*tls_words(os.environ), *words], (*COMMON, *OPTIONS, *TLS))
         if "help" in options:
             sys.stdout.write(usage())
             return 0

@@ -1,15 +1,16 @@
-"""Tests the map's reachability answers when it has no southbound database and compiles the network itself."""
+"""Tests the map's reachability answers, with and without a southbound database."""
 
 import json
 from queue import Queue
 from types import SimpleNamespace
 from unittest.mock import Mock
 
-from pyovn.cli.copies import scratch
+from pyovn.cli.copies import scratch, without_flows
 from pyovn.diagnostics.map.view import View
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.programs.subcommands import map as program
-from pyovn.schemas import nb
+from pyovn.schemas import nb, sb
+from tests.diagnostics.why.small_network import in_lab
 
 
 def test_network_is_compiled_again_only_after_a_change(monkeypatch):
@@ -29,3 +30,15 @@ def test_network_is_compiled_again_only_after_a_change(monkeypatch):
     transact_json(store.database, [{"op": "update", "table": "Logical_Switch_Port", "where": [], "row": {"enabled": False}}])
     # Ask twice: the first answer tries its remedy on a copy of the databases, which must not affect the second answer.
     assert (reaches(), reaches()) == (False, False)
+
+
+def test_fix_is_tested_with_the_state_of_the_hosts(monkeypatch):
+    lab, answers = in_lab(), Queue()
+    lab.must("node1", "ovn-nbctl --wait=hv acl-add db to-lport 1 ip drop")
+    server = lab.nodes["node1"].central.databases
+    stores = [scratch(module, without_flows(server.connect("map"), module)) for module in (nb, sb)]
+    monkeypatch.setattr(program, "connect", lambda target: server.connect("map"))
+    monkeypatch.setattr(program, "ThreadPoolExecutor", lambda count: SimpleNamespace(submit=lambda work, *arguments: work(*arguments)))
+    questions = program.Questions(SimpleNamespace(post=lambda call: call()), View(*stores), ("unix:nb", "unix:sb"), {})
+    questions.ask("vm1", "vm2", "icmp", answers.put)
+    assert b"the traffic passes in a test copy" in answers.get(timeout=60)
