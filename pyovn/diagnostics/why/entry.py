@@ -11,7 +11,7 @@ from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, toward_outside
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list, datapath_of
-from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, plain_address
+from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, ips_of, plain_address
 from pyovn.diagnostics.why.result import Ambiguous
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.schemas.sb_settings import DatapathIds
@@ -22,9 +22,11 @@ FIRST_EPHEMERAL_PORT = 32768
 def entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
     """The port by which external packets for an endpoint enter."""
     asked = parse_address(goal.addresses[0]) if goal.addresses else None
-    near = external_addresses(network).get(str(asked), []) + ([goal.port.datapath] if goal.port else [])
-    if asked is not None and not near:
+    near = list(external_addresses(network).get(str(asked), ()))
+    # Packets for a VIP enter at the router that has it, even if the backend's own switch has a physical network.
+    if asked is not None and not near and (goal.port is None or (str(asked) not in ips_of(goal.port) and str(asked) in balanced(network))):
         near = [port.datapath for name in _router_port_for(network, asked) if (port := network.port(name))]
+    near += [goal.port.datapath] if goal.port else []
     if asked is not None and not near and str(asked) in balanced(network):
         return next(iter(physical_ports(network).values()), [None])[0]
     found = next(filter(None, (_nearest_outside(network, datapath) for datapath in near)), [])

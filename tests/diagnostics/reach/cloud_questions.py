@@ -11,13 +11,13 @@ import gc
 import sys
 from collections import Counter
 from ipaddress import ip_address
-from itertools import product
+from itertools import permutations, product
 
 from pyovn.diagnostics.reach.space import holds
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, parse_traffic
-from pyovn.diagnostics.why.answer import explain
-from pyovn.diagnostics.why.endpoints import INTERNET, End
-from pyovn.diagnostics.why.entry import seen_from_outside
+from pyovn.diagnostics.why.answer import decide, explain
+from pyovn.diagnostics.why.endpoints import INTERNET, End, find_end
+from pyovn.diagnostics.why.entry import aliases, seen_from_outside
 from pyovn.diagnostics.why.groups import grouped
 from pyovn.diagnostics.why.question import PacketKind, Question
 from pyovn.diagnostics.why.survey import SurveyTerms, survey
@@ -45,7 +45,8 @@ def _tag(vlan):
 
 class CloudWires(Wires):
     """Extends `Wires`, which sends and receives the VMs' packets, with the physical router. That router answers for the internet, and
-    has no routes to private addresses, except to the tenants' VLANs while `routes_vlans` is set.
+    has routes to the tenants' public IPv6 subnets. It has none to private addresses, except to the tenants' VLANs while `routes_vlans`
+    is set.
     """
 
     def __init__(self, lab, cloud):
@@ -56,6 +57,10 @@ class CloudWires(Wires):
         self._tag, self.routes_vlans = _tag(cloud.vlan), False
         self.on_vlans = {each.name: each for each in cloud.machines if each.switch in cloud.tenant_vlans}
         self._to_wire = lab.lans["physnet"].plug(("outside", "eth0"), self._from_wire)
+        self._next_hops = {}
+        for switch, gateway in cloud.ipv6_routes.items():
+            subnet = int(ip_address(cloud.both_addresses(switch, 0)[1])) >> 64
+            self._next_hops[subnet] = self._mac_of(OUTSIDE, int(ip_address(gateway)))
         for machine in cloud.announcing:
             self._mac_of(machine, machine.v4)
         lab.wait(0.5)
@@ -69,11 +74,13 @@ class CloudWires(Wires):
     def _from_wire(self, frame):
         if frame[12:].startswith(self._tag) and (self._tag or frame[12:14] != b"\x81\x00"):
             self._heard.append((OUTSIDE, parse_flow(frame[:12] + frame[12 + len(self._tag) :])))
-            if self.routes_vlans and frame[:6] == OUTSIDE.mac.to_bytes(6):
+            if frame[:6] == OUTSIDE.mac.to_bytes(6):
                 self._route(frame[12 + len(self._tag) :], self._heard[-1][1])
 
     def _route(self, payload, flow):
-        for machine in self.on_vlans.values():
+        if hop := self._next_hops.get(flow[slot.IPV6_DST] >> 64):
+            self._to_wire(hop.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + self._tag + payload)
+        for machine in self.on_vlans.values() if self.routes_vlans else ():
             if flow[slot.ETH_TYPE] != ETH_ARP and (machine.v4 == flow[slot.NW_DST] or machine.v6 == flow[slot.IPV6_DST]):
                 self._to_wire(machine.mac.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + _tag(self.plan.tenant_vlans[machine.switch]) + payload)
 
@@ -95,6 +102,8 @@ class CloudWires(Wires):
         return machine is not OUTSIDE or OUTSIDE.v4 == flow[slot.NW_DST] or OUTSIDE.v6 == flow[slot.IPV6_DST]
 
     def _hops(self, sender, target):
+        if sender is OUTSIDE and target >> 64 in self._next_hops:
+            return filter(None, [self._next_hops[target >> 64]])
         if sender is OUTSIDE:
             return filter(None, [self._mac_of(sender, target)] if str(ip_address(target)).startswith((PUBLIC, PUBLIC6)) else ())
         if sender.switch == PROVIDER and target in (OUTSIDE.v4, OUTSIDE.v6):
@@ -132,6 +141,36 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True):
             _forget_macs(lab)
         wrong += [f"seed {seed}: {result}: {line}"] if result.startswith("wrong") else []
     return results, wrong, settings_in(lab)
+
+
+def ask_by_names(seed, count):
+    """Like `ask`, but name the two ends as a user does. The answer must be *yes* if a packet to any of the target's addresses is
+    answered, in either family. Returns the number of each kind of result, and a line for each wrong answer.
+    """
+    cloud = plan_cloud(seed)
+    lab = bring_up(cloud)
+    wires, network, results, wrong = CloudWires(lab, cloud), read(lab), Counter(), []
+    names = [each.name for each in cloud.machines]
+    pairs = [*permutations(names, 2), *(pair for name in names for pair in permutations((name, "internet")))]
+    for source, target in cloud.random.choices(pairs, k=count):
+        start, goal, kind = find_end(network, source), find_end(network, target), cloud.random.choice(KINDS)
+        answer = decide(Question(network, start, goal, kind))
+        addresses = [each for end in (goal, *([] if start.port else aliases(network, goal))) for each in end.addresses]
+        packets = (
+            Packet(int(ip_address(own)), int(ip_address(address)), kind.number, kind.source_port, kind.port)
+            for address in addresses
+            for own in start.family(ipv6=":" in address)
+        )
+        real = any(wires.exchange(wires.machines[source], each, wires.machines[target])[1] for each in packets)
+        is_partial = any(note.startswith("not always") for note in answer.notes)
+        result = "unknown" if not answer.certain else "sometimes" if is_partial else _verdict(answer.reached, real)
+        results[result] += 1
+        wrong += [f"seed {seed}: {result}: {source} → {target} {kind}: {answer.sentence}"] if result.startswith("wrong") else []
+    return results, wrong
+
+
+def _verdict(predicted, real):
+    return f"{'' if real == predicted else 'wrong '}{'yes' if predicted else 'no'}"
 
 
 def _forget_macs(lab):
@@ -187,7 +226,7 @@ def _compare(wires, network, part, question):
         return f"wrong: must says {must}, packets {real}", line
     if must and holds(part.at_risk, _point(*question)):
         return "sometimes", line
-    return f"{'' if real == must else 'wrong '}{'yes' if must else 'no'}", line
+    return _verdict(must, real), line
 
 
 def main():

@@ -1,6 +1,7 @@
 """Random networks on three hosts, built as Neutron, ovn-kubernetes and Incus build theirs.
 
-Switch N has the subnets 10.0.N.0/24 and fd00:N::/64. All hosts share one physical network, whose router leads to the internet.
+Switch N has the subnets 10.0.N.0/24 and fd00:N::/64, or the public subnet 2001:db8:N::/64. All hosts share one physical network, whose
+router leads to the internet.
 """
 
 from __future__ import annotations
@@ -35,6 +36,10 @@ class Cloud(Plan):
     tenant_vlans: dict[int, int] = field(default_factory=dict)
     """The VLAN of each tenant switch that has one."""
     has_ipv6: bool = False
+    has_public_ipv6: bool = False
+    """Whether the tenants' IPv6 subnets are public, so that the physical router has routes to them."""
+    ipv6_routes: dict[int, str] = field(default_factory=dict)
+    """The physical router's next hop for each switch with a public IPv6 subnet."""
     trunks: dict[str, tuple[str, int]] = field(default_factory=dict)
     """Maps each nested VM to the VM whose device it uses, and to its VLAN tag."""
     announcing: list[Machine] = field(default_factory=list)
@@ -53,13 +58,19 @@ class Cloud(Plan):
         self.addresses.append(f"{PUBLIC}{100 + len(self.addresses)}")
         return self.addresses[-1]
 
+    def both_addresses(self, switch, last):
+        """The IPv4 and the IPv6 address with this last number on a switch."""
+        if switch == PROVIDER:
+            return f"{PUBLIC}{last}", f"{PUBLIC6}{last}"
+        return f"10.0.{switch}.{last}", f"{'2001:db8' if self.has_public_ipv6 else 'fd00'}:{switch}::{last}"
+
     def networks(self, switch, last):
         """An interface's addresses with their prefix lengths."""
-        both = _addresses(switch, last)
+        both = self.both_addresses(switch, last)
         return f"{both[0]}/24 {both[1]}/64" if self.has_ipv6 else f"{both[0]}/24"
 
     def add_machine(self, switch, number, host=""):
-        v4, v6 = _addresses(switch, number)
+        v4, v6 = self.both_addresses(switch, number)
         mac, name = 0xFA163E000000 | switch << 8 | number, f"m{switch}-{number}"
         machine = Machine(name, host or self.random.choice(HOSTS), switch, mac, int(ip_address(v4)), int(ip_address(v6)))
         own = f"{format_mac(mac)} {v4} {v6 * self.has_ipv6}".strip()
@@ -79,7 +90,7 @@ class Cloud(Plan):
         mac = format_mac(0x020000020000 | switch << 8 | last)
         self.run(f"lrp-add {router} {port} {mac} {self.networks(switch, last)}")
         self.run(f"lsp-add-router-port {switch_name or f's{switch}'} s{switch}-{router} {port}")
-        self.gateways.setdefault(switch, []).append((0, *(int(ip_address(each)) for each in _addresses(switch, last))))
+        self.gateways.setdefault(switch, []).append((0, *(int(ip_address(each)) for each in self.both_addresses(switch, last))))
         return port
 
     def add_localnet(self, switch, vlan):
@@ -106,10 +117,6 @@ class Cloud(Plan):
         subnet = self.random.choice(("10.0.1.0/24", "10.0.0.0/16", f"{PUBLIC}0/24"))
         either = f"(ip4.{side} == ${group}_ip4 || ip6.{side} == ${group}_ip6)"
         return self.random.choice(("ip", "ip", "ip4", either, either, f"ip4.{side} == {subnet}"))
-
-
-def _addresses(switch, last):
-    return (f"{PUBLIC}{last}", f"{PUBLIC6}{last}") if switch == PROVIDER else (f"10.0.{switch}.{last}", f"fd00:{switch}::{last}")
 
 
 def _names(machines):
@@ -153,6 +160,8 @@ def _neutron_tenant(cloud, tenant, is_distributed):
     for switch in switches:
         cloud.run(f"ls-add s{switch}")
         port = cloud.attach(router, switch, 1)
+        if cloud.has_public_ipv6:
+            cloud.ipv6_routes[switch] = f"{PUBLIC6}{10 + tenant}"
         machines += [cloud.add_machine(switch, 10 + number) for number in range(cloud.random.randint(1, 3))]
         cloud.run(*[f"lr-nat-add {router} snat {PUBLIC}{10 + tenant} 10.0.{switch}.0/24"] * has_snat)
         if has_vlans:
@@ -220,7 +229,7 @@ def _kubernetes_node(cloud, number, host):
     cloud.attach(router, 8, 10 + number)
     cloud.add_default_routes(router, cloud.attach(router, PROVIDER, 10 + number, f"ext{number}"))
     for (own, everything), cluster, join, node in zip(
-        subnets, _addresses(8, 1), _addresses(8, 10 + number), _addresses(PROVIDER, 10 + number)
+        subnets, cloud.both_addresses(8, 1), cloud.both_addresses(8, 10 + number), cloud.both_addresses(PROVIDER, 10 + number)
     ):
         cloud.run(f"lr-route-add {router} {everything} {cluster}", f"--policy=src-ip lr-route-add cluster {own} {join}")
         cloud.run(f"lr-nat-add {router} snat {node} {own}")
@@ -299,7 +308,9 @@ def _incus_network(cloud, number):
         f"set logical_router_port {gateway} ha_chassis_group=@g{number}",
         f"set logical_switch_port s{PROVIDER}-{router} options:nat-addresses=router",
     )
-    for outer, inner in list(zip(_addresses(PROVIDER, 10 + number), (f"10.0.{number}.0/24", f"fd00:{number}::/64")))[: 1 + cloud.has_ipv6]:
+    for outer, inner in list(zip(cloud.both_addresses(PROVIDER, 10 + number), (f"10.0.{number}.0/24", f"fd00:{number}::/64")))[
+        : 1 + cloud.has_ipv6
+    ]:
         cloud.run(*[f"lr-nat-add {router} snat {outer} {inner}"] * cloud.chance(0.9))
     machines = [cloud.add_machine(number, 10 + each) for each in range(cloud.random.randint(1, 3))]
     cloud.run(f"lr-policy-add {router} 600 'inport == \"{router}-s{number}\" && ip4.src == 10.0.{number}.0/24' allow")
@@ -319,7 +330,9 @@ def plan_cloud(seed):
     """Plan the random network for a seed."""
     cloud = Cloud(Random(seed))
     cloud.vlan, cloud.has_ipv6 = cloud.random.choice((0, 0, 100)), cloud.chance()
-    SYSTEMS[seed % len(SYSTEMS)](cloud)
+    system = SYSTEMS[seed % len(SYSTEMS)]
+    cloud.has_public_ipv6 = cloud.has_ipv6 and system is neutron and seed // len(SYSTEMS) % 2 == 1
+    system(cloud)
     unmapped, tunnel = cloud.random.choice(HOSTS) if cloud.chance(0.15) else "", "vxlan" if cloud.chance(0.25) else "geneve"
     for host in HOSTS:
         cloud.settings[host] += [f"ovn-encap-type={tunnel}", *["ovn-bridge-mappings=physnet:br-ex"] * (host != unmapped)]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.diagnostics.reach.cloud_questions import KINDS, ask
+from tests.diagnostics.reach.cloud_questions import KINDS, ask, ask_by_names
 from tests.histories.seeds import seeds
 
 
@@ -50,6 +50,21 @@ def test_reachability_verdict_agrees_with_real_packets_in_a_known_hard_case(seed
 def test_blocked_traffic_is_never_reported_as_reachable(seed, source, target):
     results, _, _ = ask(seed, 1, lambda *question: question == (source, target, KINDS[1]))
     assert results["no"] + results["unknown"] == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("source", "target"), [("m1-11", "m2-10"), ("m2-10", "m9-20")])
+def test_public_ipv6_subnets_that_the_physical_router_connects_are_not_reported_as_unreachable(source, target):
+    results, wrong, _ = ask(12, 4, lambda *question: question == (source, target, KINDS[1]))
+    assert not wrong
+    assert results["unknown"]
+
+
+@pytest.mark.parametrize("seed", [2, pytest.param(12, marks=pytest.mark.long), pytest.param(15, marks=pytest.mark.long)])
+def test_a_question_by_names_is_answered_for_both_families_and_all_external_addresses(seed):
+    results, wrong = ask_by_names(seed, 25)
+    assert not wrong
+    assert results["yes"] and results["no"]
 
 
 @pytest.mark.long

@@ -113,11 +113,10 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
     where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else port.name
     decided = Row("Logical_Switch_Port", port.name, "addresses")
     may_return = port.kind in PHYSICAL and receiver is not None and question.network.localnets(receiver.datapath)
-    if receiver and may_return and not (question.needs_reply and leg.stray and failing_anyway(leg.stray)):
-        return Cause(
-            f"it leaves by {where}, and the databases do not show whether that leads to the network of {receiver.name}", certain=False
-        )
     what = "the reply" if leg is question.back else "it"
+    if receiver and may_return and not (question.needs_reply and leg.stray and failing_anyway(leg.stray)):
+        fact = f"{what} leaves by {where}, and the databases do not show whether that leads to the network of {receiver.name}"
+        return Cause(fact, certain=False)
     if port.kind in PHYSICAL and leg.stray and may_be_routed_back(leg.stray):
         fact = f"{what} leaves by {where}, and the databases do not show whether a router there has a route to {leg.seen_destination}"
         return Cause(fact, certain=False)
