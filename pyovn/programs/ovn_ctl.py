@@ -148,6 +148,8 @@ class Control:
     def start(self, what: str) -> int:
         """`start_X`: start the daemons, directly or, with --enable, as systemd units."""
         if self.settings.is_on("enable"):
+            if what == "controller":
+                self._need_switch_access()
             extra = ("--", *self.settings.extra) if self.settings.extra else ()
             systemd.enable(UNITS[what], [*self._given(self.settings.given.keys() - OF_THIS_CALL.keys()), *extra], self.daemons(what))
             service.await_connections(self.daemons(what))
@@ -161,6 +163,11 @@ class Control:
             if daemon.name == SOUTHBOUND_SERVER:
                 invitation_server.resume(self.ovn)
         return 0
+
+    def _need_switch_access(self) -> None:
+        for daemon in self.daemons("controller"):
+            service.check_start(daemon)
+            keys.need_switch_access(daemon, self.settings["db-sock"])
 
     def stop(self, what: str, *words: str) -> int:
         """`stop_X`: stop the daemons in reverse order. `words` are arguments for their `exit` command."""
@@ -285,6 +292,7 @@ class Control:
             raise ServiceError("--ovn-controller-system-id: a name cannot have quotes, backslashes or control characters")
         if self.settings.is_on("enable"):
             systemd.need_systemd()
+        self._need_switch_access()
         if is_token:
             name, (remote, tls_files) = self._redeem(sys.stdin.readline(2 * MAX_TOKEN).strip() if remote == "-" else remote, name)
         if name:

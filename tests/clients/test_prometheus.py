@@ -28,6 +28,7 @@ CASES = {
     "OvnDaemonDown": ({DAEMON: "1x10 0x9"}, {DAEMON: "1x19 0"}),
     "OvnDaemonGone": ({DAEMON: "1x10 stale", "up": "1x20"}, {DAEMON: "1x17 stale", "up": "1x17 0 0 0"}),
     "OvnDatabaseUnavailable": ({"ovn_database_connected": "1x10 0x9"}, {"ovn_database_connected": "1x19 0"}),
+    "OvnDiskNearlyFull": tuple({"ovn_database_free_bytes": f"{megabytes << 20}x20"} for megabytes in (99, 101)),
     "OvnClusterMemberAbsent": ({"ovn_cluster_member_connected": "1x10 0x9"}, {"ovn_cluster_member_connected": "1x16 0x3"}),
     "OvnSecondCluster": ({"ovn_cluster_id_conflict": "0x10 1x9"}, {"ovn_cluster_id_conflict": "0x19 1"}),
     "OvnReplicationStopped": ({"ovn_replication_connected": "1x10 0x9"}, {"ovn_replication_connected": "1x19 0"}),

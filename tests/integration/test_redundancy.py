@@ -59,9 +59,9 @@ class Member(Place):
     def options(self, which):
         return f"--db-nb-cluster-{which}-addr={self.host}", f"--db-nb-cluster-{which}-port={self.port}"
 
-    def start_server(self, other=None):
-        joining = other.options("remote") if other else ()
-        return self.run("ovn-ctl", "start_nb_ovsdb", f"--cluster-server={SERVER}", "--no-monitor", *self.options("local"), *joining)
+    def start_server(self, other=None, *more):
+        options = (*self.options("local"), *(other.options("remote") if other else ()), *more)
+        return self.run("ovn-ctl", "start_nb_ovsdb", f"--cluster-server={SERVER}", "--no-monitor", *options)
 
     def create_cluster(self):
         """Create the file of a new cluster without ovn-ctl, which would wait for the members of an existing one."""
@@ -133,6 +133,46 @@ def test_first_member_that_lost_its_disk_does_not_create_a_second_cluster(member
     refused = first.start_server()
     assert refused.returncode == 1 and f"cluster/kick {NORTHBOUND} {first.address}" in refused.stderr, refused.stderr
     assert "--db-nb-cluster-remote-addr" in refused.stderr and not (first.folder / "ovnnb_db.db").exists()
+
+
+def kick(lost, others):
+    others[0].appctl("cluster/kick", NORTHBOUND, lost.address, target=f"{others[0].folder}/ovnnb_db.ctl")
+    eventually(lambda: has_members(others, 2))
+
+
+def lose_first_disk(members):
+    first, *others = members
+    first.lose_disk()
+    eventually(lambda: any("Role: leader" in member.status() for member in others))
+    return first, others
+
+
+def test_refusal_of_a_second_cluster_lasts_until_the_member_joins(members):
+    """systemd repeats a failed start, also after `cluster/kick` has made the other members stop connecting."""
+    first, others = lose_first_disk(members)
+    assert first.start_server().returncode == 1
+    kick(first, others)
+    refused = first.start_server()
+    assert refused.returncode == 1 and "ovnnb_db.db.existing-cluster" in refused.stderr and not (first.folder / "ovnnb_db.db").exists()
+    first.start_server(others[0]).check_returncode()
+    eventually(lambda: has_members(members, 3))
+    assert not list(first.folder.glob("*.existing-cluster"))
+
+
+def test_removed_first_member_asks_the_servers_of_its_northd_for_an_existing_cluster(members, reserved_port):
+    first, others = lose_first_disk(members)
+    kick(first, others)
+    others[1].appctl("ovsdb-server/add-remote", f"ptcp:{reserved_port}:127.0.0.1", target=f"{others[1].folder}/ovnnb_db.ctl")
+    refused = first.start_server(None, f"--ovn-northd-nb-db=tcp:127.0.0.1:{first.port},tcp:127.0.0.1:{reserved_port}")
+    assert refused.returncode == 1 and f"tcp:127.0.0.1:{reserved_port}" in refused.stderr and not (first.folder / "ovnnb_db.db").exists()
+
+
+def test_member_that_lacks_a_certificate_of_its_cluster_is_reported(members):
+    member = members[0]
+    member.run("ovn-ctl", "stop_nb_ovsdb")
+    member.start_server(None, f"--ovn-nb-db-ssl-cert={member.folder}/central-cert.pem").check_returncode()
+    (fault,) = faults(member, "certificates")
+    assert fault["problem"].startswith(f"{member.folder}/central-cert.pem is missing")
 
 
 def test_second_cluster_at_the_address_of_a_member_is_reported_on_all_machines(members):
@@ -218,6 +258,26 @@ def test_relay_or_backup_server_without_its_source_is_reported(pair, reserved_po
     eventually(lambda: metric(copy, "ovn_replication_connected") == [0])
     (fault,) = faults(copy, "replication")
     assert fault["problem"].startswith(problem)
+
+
+@pytest.mark.parametrize("what", ["nb_ovsdb", "northd"])
+def test_healthy_backup_server_has_no_fault_with_or_without_northd(pair, reserved_port, what):
+    source, copy = pair
+    source.run("ovn-ctl", "start_nb_ovsdb", "--db-nb-create-insecure-remote", "--db-nb-addr=127.0.0.1", f"--db-nb-port={reserved_port}")
+    try:
+        copy.run("ovn-ctl", f"start_{what}", "--db-nb-sync-from-addr=127.0.0.1", f"--db-nb-sync-from-port={reserved_port}")
+        if what == "northd":
+            eventually(lambda: "read only" in copy.run("ovn-appctl", "-t", "ovn-northd", "debug/left-out").stdout)
+        doctor = copy.program([PYOVN, "doctor", "--timeout=60"])
+        assert doctor.returncode == 0, doctor.stdout
+        assert all(metric(copy, "ovn_daemon_up") + metric(copy, "ovn_collector_success") + metric(copy, "ovn_database_connected"))
+        assert not any(metric(copy, "ovn_daemon_refused_rows"))
+        if what == "northd":
+            copy.run("ovn-ctl", "stop_sb_ovsdb")
+            assert [fault["fix"].split()[1] for fault in faults(copy, "replication")] == ["restart_sb_ovsdb"]
+            assert metric(copy, "ovn_daemon_up") == [0, 1, 1]
+    finally:
+        copy.run("ovn-ctl", "stop_northd")
 
 
 def test_certificate_and_crash_of_a_relay_are_reported(pair):

@@ -15,6 +15,10 @@ class File:
     """For a member of a cluster: the ovsdb-tool command that creates its file."""
     upgrade_at: str = ""
     """For a member that should upgrade its cluster's schema: the remote at which the member listens."""
+    northd_remotes: tuple[str, ...] = ()
+    """The servers of this database that ovn-northd reaches over the network. In a cluster, these are its members."""
+    northd_tls: tuple[str, ...] = ()
+    """The TLS options for `northd_remotes`."""
 
 
 @dataclass(frozen=True, slots=True)

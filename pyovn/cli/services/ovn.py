@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from pyovn.cli.services.daemon import Daemon, File
@@ -62,10 +63,12 @@ def server(name: str, settings: Settings) -> Daemon:
         command.append(f"relay:{database}:{settings['db-sb-relay-remote']}" if is_relay else get["file"])
     joins = is_cluster and bool(get["cluster-remote-addr"])
     upgrade_at = f"unix:{get['sock']}" if is_cluster and settings.is_on("db-cluster-schema-upgrade") else ""
+    remotes = tuple(re.findall(r"(?:tcp|ssl):[^,\s]+", settings.options.get(f"ovn-northd-{name}-db", "")))
+    creation = tuple(_cluster(get, database)) if is_cluster else ()
     return Daemon(
         f"ovsdb-server-{name}", tuple(command), get["pidfile"], settings[f"ovn-{name}-logfile"], get["ctrl-sock"],
         user=settings["ovn-user"],
-        file=None if is_relay else File(get["file"], get["schema"], tuple(_cluster(get, database)) if is_cluster else (), upgrade_at),
+        file=None if is_relay else File(get["file"], get["schema"], creation, upgrade_at, remotes, tuple(settings.tls("ovn-northd"))),
         init=() if is_relay or joins or is_backup else (client, "--no-leader-only", f"--db=unix:{get['sock']}", "init"),
     )  # fmt: skip
 

@@ -21,6 +21,9 @@ from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 SETTLING_S = 0.5
 """The number of seconds that a daemon gets to catch up before it is reported as behind."""
 DAY_S = 86400
+MINIMUM_FREE_BYTES = 10 << 20
+RECONNECTION_S = 2.0
+"""How long `ovn-controller` gets to connect again, as it does after a renewal of its certificate."""
 _OLDER_DATA = re.compile(r"[^|\n]*(?:behind another server of its cluster|server has stale data).*")
 """The log messages of pyovn's daemons and of upstream's."""
 
@@ -74,7 +77,7 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
 def controller(node: Node) -> Iterator[Finding]:
     """Check `ovn-controller` and its southbound connection."""
     try:
-        status = node.system.ask("ovn-controller", "connection-status").strip()
+        status = node.settled(lambda: node.system.ask("ovn-controller", "connection-status").strip(), "connected".__eq__, RECONNECTION_S)
     except CannotCheck as error:
         yield Finding("ovn-controller does not answer", str(error), "ovn-ctl restart_controller")
         return
@@ -205,9 +208,24 @@ def local_northd(node: Node) -> Finding | None:
     return Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume") if "paused" in status else None
 
 
+def free_bytes(node: Node, file: str) -> int:
+    """The space that is left on a file's file system, without the reserve for root."""
+    return math.prod(map(int, node.system.run("stat", "-f", "-c", "%a %S", file).split()))
+
+
+def disk_space(node: Node) -> Iterator[Finding]:
+    """Check that the local databases have space for changes. Without it, their servers still answer."""
+    for file in node.database_files:
+        if (free := free_bytes(node, file)) < MINIMUM_FREE_BYTES:
+            problem = f"the disk of {file} is " + ("nearly full" if free else "full, so the database may refuse every change")
+            yield Finding(problem, f"{free >> 10} KiB are free", command("df", "-h", file) + "  # free some space on that file system")
+
+
 def certificate_files(node: Node) -> list[str]:
     """The certificate files of the local daemons and of their CA."""
-    users = [("ovn-controller", SWITCH)] * node.is_host + [("ovnnb_db", NORTHBOUND), ("ovnsb_db", SOUTHBOUND)] * node.has_northbound_server
+    users = [("ovn-controller", SWITCH)] * node.is_host + [(server, database) for database, server in node.servers.items()]
+    if node.has_northbound_server and not node.servers:
+        users += [(server, database) for database, server in node.expected_servers.items()]
     settings = [*(node.tls_files(daemon, database) for daemon, database in users), node.tls_options("ovn-northd")]
     settings += [_relay_files(node)] if node.has_relay else []
     files = (path for each in settings for option, path in each.items() if option != "private-key")
@@ -235,6 +253,11 @@ def certificates(node: Node) -> Iterator[Finding]:
         try:
             end, end_s = certificate_end(node, path)
         except CannotCheck:
+            # On other machines the daemon may run in a container, whose files this command cannot see.
+            if node.settled_clusters and _failure(partial(node.system.read, path)).endswith("No such file or directory"):
+                fix = command("scp", f"MEMBER:{path}", path) + "  # and its key; then restart this member's servers"
+                yield Finding(f"{path} is missing, so this member cannot use TLS", "its options or the cluster's table SSL name it", fix)
+                continue
             if _failure(partial(node.system.read, path)) or "CERTIFICATE-----" in node.system.read(path).partition("-----END")[2]:
                 raise
             fix = command("cp", "BACKUP", path) + "  # an invited host can instead join again, after `ovn-ctl invite --replace`"

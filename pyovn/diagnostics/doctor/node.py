@@ -54,6 +54,7 @@ class Node:
         self._ovn_rundir = str(paths_of("ovn-", env).rundir).rstrip("/")
         self.ovn_directory = f"{paths_of('ovn-', env).sysconfdir}/ovn"
         self._database_directory = paths_of("ovn-", env).dbdir
+        self._switch_database_file = f"{ovs_paths(env).dbdir}/conf.db"
         self._connections: dict[tuple[str, str], Fetch | CannotCheck] = {}
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
 
@@ -96,7 +97,8 @@ class Node:
         """
         directory = self.remotes[NORTHBOUND].removeprefix("unix:").rpartition("/")[0].rstrip("/")
         # Ignore a leading /var, because /var/run is a link to /run.
-        return self.has_northbound_server and directory.removeprefix("/var") == self._ovn_rundir.removeprefix("/var")
+        is_in_run_directory = directory.removeprefix("/var") == self._ovn_rundir.removeprefix("/var")
+        return self.has_northbound_server and is_in_run_directory and not self.is_backup
 
     @property
     def has_southbound_server(self) -> bool:
@@ -105,8 +107,8 @@ class Node:
 
     @property
     def is_central(self) -> bool:
-        """Whether to check the whole network: the northbound database is on this machine, or `--nb` names it."""
-        return self.has_northbound_server or bool(self._options.get("nb"))
+        """Whether to check the whole network: the active northbound database is on this machine, or `--nb` names it."""
+        return (self.has_northbound_server and not self.is_backup) or bool(self._options.get("nb"))
 
     # The local database servers
 
@@ -120,6 +122,28 @@ class Node:
     def servers(self) -> dict[str, str]:
         """Those of `SERVERS` that run here, or have crashed."""
         return {database: server for database, server in SERVERS.items() if self.system.exists(self.control_socket(server))}
+
+    @cached_property
+    def is_backup(self) -> bool:
+        """Whether the local northbound server is a backup server. An `ovn-northd` beside it cannot write until it is promoted."""
+        with suppress(CannotCheck):
+            return NORTHBOUND in self.servers and "state: backup" in self.system.ask(SERVERS[NORTHBOUND], "ovsdb-server/sync-status")
+        return False
+
+    @property
+    def expected_servers(self) -> dict[str, str]:
+        """Those of `SERVERS` that should run here. A machine may have a backup server for only one database."""
+        if self.is_backup:
+            return {
+                name: server for name, server in SERVERS.items() if name in self.servers or self.system.exists(self.database_file(name))
+            }
+        return SERVERS if self.has_northbound_server else self.servers
+
+    @cached_property
+    def database_files(self) -> list[str]:
+        """The files of the local database servers, if they are at their default paths."""
+        files = [*map(self.database_file, self.servers), *[self._switch_database_file] * self.has_switch]
+        return [file for file in files if self.system.exists(file)]
 
     @cached_property
     def has_relay(self) -> bool:

@@ -36,6 +36,7 @@ SOUTHBOUND_SERVER: dict[str, Check] = {"southbound listeners": listeners.southbo
 CLUSTER_MEMBER: dict[str, Check] = {"cluster": redundancy.clusters}
 BACKUP_OR_RELAY: dict[str, Check] = {"replication": redundancy.replication}
 BOTH: dict[str, Check] = {"MAC bindings": physical.mac_bindings}
+DATABASE_FILES: dict[str, Check] = {"disk space": daemons.disk_space}
 ALL: dict[str, Check] = {"certificates": daemons.certificates}
 PROBES: dict[str, Check] = {"tunnel probes": probes.tunnel_traffic, "path MTUs": probes.path_mtus, "next hops": probes.next_hops}
 
@@ -59,6 +60,7 @@ def examine(node: Node, *, probe: bool) -> list[Result]:
     if node.is_central or node.is_host:
         checks |= BOTH
         daemons.read_sequence_numbers(node)
+    checks |= DATABASE_FILES if checks and node.database_files else {}
     checks |= (ALL if checks else {}) | (PROBES if probe and node.is_host else {})
     return [result_of(name, check, node) for name, check in checks.items()]
 

@@ -38,6 +38,13 @@ groups:
         annotations:
           summary: "{{ $labels.database }} on {{ $labels.instance }} does not answer, or is not connected to a majority of its cluster."
 
+      - alert: OvnDiskNearlyFull
+        expr: ovn_database_free_bytes < 100 * 1024 * 1024
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.file }} on {{ $labels.instance }} is nearly full. On a full disk, the database refuses every change."
+
       # Only the leader notices every kind of absence, so one alert combines the views of all members.
       - alert: OvnClusterMemberAbsent
         expr: min by (job, database, server, address) (ovn_cluster_member_connected) == 0

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, LEFT_OUT
-from pyovn.diagnostics.doctor.daemons import certificate_end, certificate_files
+from pyovn.diagnostics.doctor.daemons import certificate_end, certificate_files, free_bytes
 from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster, copies
@@ -31,7 +31,8 @@ def _local_daemons(node: Node) -> list[str]:
     return (
         ["ovsdb-server", "ovs-vswitchd"] * node.has_switch
         + ["ovn-controller"] * node.is_host
-        + (["ovnnb_db", "ovnsb_db", "ovn-northd"] if node.has_northbound_server else [*node.servers.values()])
+        + [*node.expected_servers.values()]
+        + ["ovn-northd"] * (bool(node.arguments("ovn-northd")) if node.is_backup else node.has_northbound_server)
         + [RELAY] * node.has_relay
     )
 
@@ -54,7 +55,8 @@ def daemons(node: Node) -> Iterator[Metric]:
     yield Metric("ovn_daemon_up", "gauge", "Whether the daemon answers.", samples)
     samples = [({"daemon": name}, int(reply)) for name, reply in _replies(node, "coverage/read-counter", "long_poll_interval").items()]
     yield Metric("ovn_daemon_long_iterations_total", "counter", "Iterations of the main loop that took a second or longer.", samples)
-    samples = [({"daemon": name}, len(reply.splitlines())) for name, reply in _replies(node, LEFT_OUT).items()]
+    refused = _replies(node, LEFT_OUT).items()
+    samples = [({"daemon": name}, len(reply.splitlines())) for name, reply in refused if name != "ovn-northd" or not node.is_backup]
     yield Metric("ovn_daemon_refused_rows", "gauge", "Rows that the daemon cannot write, because a database refuses them.", samples)
 
 
@@ -73,6 +75,12 @@ def databases(node: Node) -> Iterator[Metric]:
     of_ovn = (NORTHBOUND, "NB_Global"), (SOUTHBOUND, "SB_Global")
     tables = [(SWITCH, SWITCH)] * node.has_switch + [each for each in of_ovn if node.is_central or each[0] in node.servers]
     yield connections({database: answers(database, table) for database, table in tables})
+
+
+def disk_space(node: Node) -> Iterator[Metric]:
+    """The space that is left for each local database."""
+    samples = [({"file": file}, free_bytes(node, file)) for file in node.database_files]
+    yield Metric("ovn_database_free_bytes", "gauge", "Free space on the file system of a database's file.", samples)
 
 
 def clusters(node: Node) -> Iterator[Metric]:
@@ -159,7 +167,7 @@ def progress(node: Node) -> Iterator[Metric]:
 
 
 def _collectors(node: Node) -> Iterator[Collector]:
-    yield from (daemons, databases, certificates)
+    yield from (daemons, databases, disk_space, certificates)
     yield from (clusters, replication) if node.servers or node.has_relay else ()
     yield from (datapath, conntrack, interfaces) if node.has_switch else ()
     yield from (controller, tunnel_endpoint, conntrack_zones) if node.is_host else ()

@@ -98,7 +98,13 @@ def replace_file(file: File, backup: str, say: Callable[[str], object]) -> None:
     """Replace a database's file with a copy of a backup. The old file is kept beside it."""
     path = os.path.realpath(file.path)
     make_folders(os.path.dirname(path))
-    copy = shutil.copyfile(backup, _unused(f"{path}.restoring"))
+    copy = _unused(f"{path}.restoring")
+    try:
+        shutil.copyfile(backup, copy)
+    except OSError:
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(copy)
+        raise
     if os.path.exists(path):
         old = _unused(f"{path}.replaced")
         say(f"Replacing {path}; {old} keeps the old file.")

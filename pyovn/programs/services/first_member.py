@@ -1,15 +1,17 @@
 """Keeps a member that has lost its database file from creating a second cluster.
 
-The options of a cluster's first member name no other member. But the others know its address, and keep connecting to it.
+The cluster options of a first member name no other member. But ovn-northd's options usually do, and the others keep connecting to it.
 """
 
 from __future__ import annotations
 
+import json
 import re
 import socket
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from pathlib import Path
 
 from pyovn.cli.services.daemon import File
 from pyovn.core.remote import RemoteError, parse_remote
@@ -17,31 +19,60 @@ from pyovn.programs.services.commands import ServiceError, run
 
 RECONNECT_S = 10.0
 """How long the members of an existing cluster get to connect. Each tries again after at most 8 s."""
+QUERY_S = 3
 MESSAGE_S, MESSAGE_SIZE = 1.0, 4096
 
 
 def refuse_second_cluster(file: File, say: Callable[[str], object]) -> None:
-    """Raise `ServiceError` if `file` would begin a new cluster at an address where an existing cluster has a member. Only TCP addresses
-    are checked: with TLS, such a cluster cannot be told from servers that wait to join the new one.
+    """Raise `ServiceError` if `file` would begin a new cluster although this server's cluster exists.
+
+    The evidence is kept in a file until the server joins. The other members stop connecting once the old server has been removed, and
+    systemd repeats a failed start.
     """
-    if "create-cluster" not in file.cluster or not (address := file.cluster[-1]).startswith("tcp:"):
+    record = Path(f"{file.path}.existing-cluster")
+    if "create-cluster" not in file.cluster:
+        if file.cluster:
+            record.unlink(missing_ok=True)
         return
+    name, address = run("ovsdb-tool", "schema-name", file.schema).strip(), file.cluster[-1]
+    if not record.exists():
+        if not (member := _running_member(file, name) or _connecting_member(address, say)):
+            return
+        record.write_text(f"{member}\n")
+    option = "--db-" + name.removeprefix("OVN_").replace("Northbound", "nb").replace("Southbound", "sb").replace("_", "-").lower()
+    raise ServiceError(
+        f"not creating a second cluster, because {record.read_text().strip()} belongs to an existing one. To replace this member, send "
+        f"`cluster/kick {name} {address}` to a running one, and start this server with {option}-cluster-remote-addr=IP of that one. "
+        f"If that cluster is gone for good, delete {record}"
+    )
+
+
+def _running_member(file: File, name: str) -> str:
+    """The first of ovn-northd's servers that is connected to a cluster; empty if none is. A server that waits to join is not."""
+    where = [["name", "==", name], ["model", "==", "clustered"], ["connected", "==", True]]
+    query = json.dumps(["_Server", {"op": "select", "table": "Database", "where": where, "columns": ["name"]}])
+    for remote in file.northd_remotes:
+        with suppress(ServiceError):
+            if name in run("ovsdb-client", f"--timeout={QUERY_S}", "--no-leader-only", *file.northd_tls, "query", remote, query):
+                return remote
+    return ""
+
+
+def _connecting_member(address: str, say: Callable[[str], object]) -> str:
+    """A member of a cluster that expects one of its servers at `address`; empty if none connects. Only TCP addresses are checked: with
+    TLS, such a member cannot be told from a server that waits to join the new cluster.
+    """
+    if not address.startswith("tcp:"):
+        return ""
     try:
         remote = parse_remote(address)
         listener = socket.create_server((remote.host, remote.port), family=socket.AF_INET6 if ":" in remote.host else socket.AF_INET)
     except (RemoteError, OSError):
         # ovsdb-tool or the server reports an address that cannot be used.
-        return
+        return ""
     with listener:
         say(f"Waiting {RECONNECT_S:.0f} s to see whether an existing cluster has a member at {address}.")
-        member = _await_member(listener)
-    if member:
-        name = run("ovsdb-tool", "schema-name", file.schema).strip()
-        option = "--db-" + name.removeprefix("OVN_").replace("Northbound", "nb").replace("Southbound", "sb").replace("_", "-").lower()
-        raise ServiceError(
-            f"not creating a second cluster, because the cluster of {member} has a member at {address}. To replace that member, send "
-            f"`cluster/kick {name} {address}` to a running one, and start this server with {option}-cluster-remote-addr=IP of that one"
-        )
+        return _await_member(listener)
 
 
 def _await_member(listener: socket.socket) -> str:

@@ -1,4 +1,4 @@
-"""Lets daemons that run as another user (`--ovn-user`) read the files of `ovn-ctl invite` and `ovn-ctl join TOKEN`.
+"""Lets daemons that run as another user (`--ovn-user`) read the files of `ovn-ctl invite` and `ovn-ctl join TOKEN`, and reach the switch.
 
 That user becomes the owner of the private key. The CAs' keys are never handed over, because no daemon needs them.
 """
@@ -15,7 +15,7 @@ from pathlib import Path
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders
 from pyovn.programs.services import service
-from pyovn.programs.services.commands import warn
+from pyovn.programs.services.commands import ServiceError, warn
 from pyovn.runtime.process.privileges import ids_of
 
 CENTRAL_KEY, HOST_KEY = "central-privkey.pem", "host-privkey.pem"
@@ -36,6 +36,15 @@ def hand_over(daemon: Daemon, folders: Folders) -> None:
                 warn(f"Warning: cannot change the owner of {key}: {error.strerror}")
             if not _can_read(daemon.user, key):
                 warn(f"Warning: {daemon.name} cannot use TLS until {daemon.user} can read {key.resolve()}.")
+
+
+def need_switch_access(daemon: Daemon, socket: str) -> None:
+    """Raise `ServiceError` if the daemon's user cannot use the socket of the switch's database, because the switch has another user."""
+    if daemon.user and os.path.exists(socket) and not _can_read(daemon.user, Path(socket)):
+        raise ServiceError(
+            f"{daemon.user} cannot use {socket}. First restart the switch with --ovs-user={daemon.user}; under systemd, add that to "
+            "OVS_CTL_OPTS in /etc/default/openvswitch-switch, and run `systemctl reload openvswitch-switch`"
+        )
 
 
 def _can_read(user: str, file: Path) -> bool:
