@@ -92,6 +92,11 @@ def test_invalid_northbound_row_is_reported_with_its_name_the_error_and_a_fix(ro
     assert can_be_typed(problem.remedy)
 
 
+def test_fix_for_port_security_keeps_the_addresses_that_are_allowed_already():
+    (problem,) = engine(switch(port("vm", f"{MAC} 10.0.0.2 fd00::2", port_security=(f"{MAC} 10.0.0.2",)))).items(PROBLEMS)
+    assert problem.remedy == f"ovn-nbctl lsp-set-port-security vm '{MAC} 10.0.0.2' '{MAC} fd00::2'"
+
+
 def test_policy_that_names_a_missing_port_is_listed_as_a_problem_but_not_logged():
     db = engine([LogicalRouterPolicy("p", match='inport == "later"', action="drop")])
     assert not db.items(PROBLEMS)

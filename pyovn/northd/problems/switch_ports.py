@@ -101,7 +101,7 @@ def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
             if not any(allows_source(entry, mac, 6 if network.is_ipv6 else 4, number_of(network.address)) for entry in entries):
                 own = f"{addresses.mac} {network.address}"
                 fact = f"port_security does not allow {own}, which is the port's own address; packets from that address are dropped"
-                yield Problem(PORT, port.name, fact, nbctl("lsp-set-port-security", port.name, own))
+                yield Problem(PORT, port.name, fact, nbctl("lsp-set-port-security", port.name, *row.port_security, own))
 
 
 def forwarding_group(db: Engine, ref: str) -> Iterator[Problem]:
