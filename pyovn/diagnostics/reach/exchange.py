@@ -135,11 +135,11 @@ def acknowledgment(context: WalkContext, request: Sending, reply: PacketSet) -> 
     return _forward(context, packets, request.next_hop, partial(_at_target, context, packets))
 
 
-def routed_in(context: WalkContext, left: PacketSet, localnet: LogicalPort) -> Sending:
-    """Send requests that have left OVN to their receivers through `localnet`, as an external router on that port's VLAN would."""
+def routed_in(context: WalkContext, left: PacketSet, localnet: LogicalPort, mac: Bits) -> Sending:
+    """Send requests that have left OVN to a MAC address behind `localnet`, as an external router on that port's VLAN would."""
     packets = entering(context.network.datapath(localnet.datapath), context.network.port_number(localnet.name), ANY_HOST, left.boxes)
     packets.fields[: slot.REG0], packets.connections, packets.choices = left.fields[: slot.REG0], left.connections, left.choices
-    packets.fields[slot.ETH_SRC], packets.fields[slot.ETH_DST] = UNKNOWN_MAC, context.receiver.mac
+    packets.fields[slot.ETH_SRC], packets.fields[slot.ETH_DST] = UNKNOWN_MAC, mac
     return _forward(context, packets, packets.destination, partial(_at_target, context, packets))
 
 

@@ -210,10 +210,15 @@ def _translate_after_handshake(walk: SetWalk, packets: PacketSet, zone: Zone, ad
     """Apply SNAT to the TCP replies of a connection whose SYN has bypassed the zone, and remove them from the set.
 
     The SYN-ACK is invalid and keeps its source, but conntrack takes the server's next segment for a new connection and translates it. If
-    the client expects the untranslated source, that segment decides the outcome.
+    the client or a load balancer on the way expects the untranslated source, that segment decides the outcome.
     """
     segments = having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)[0]
-    if boxes := equal(packets.source, walk.context.sender.ip, segments)[0]:
+    boxes, others = equal(packets.source, walk.context.sender.ip, segments)
+    for known in (each for each in packets.connections if each.zone[0] != zone[0] and each.answer[1::2] != turned(each.sent)[1::2]):
+        # Compare only the source's address and port, because SNAT on the request's way may have changed the destination.
+        more, others = same_ends(known.answer[1::2], ends_of(packets.fields)[1::2], others)
+        boxes = boxes + more
+    if boxes:
         later, packets.boxes = packets.copy(boxes), subtract(packets.boxes, boxes)
         _translate(later, zone, "src", (address, 0))
         walk.go_on(later)

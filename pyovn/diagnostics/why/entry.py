@@ -10,7 +10,7 @@ from pyovn.diagnostics.reach.links import distances, links
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, toward_outside
-from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list, datapath_of
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of
 from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, ips_of, plain_address
 from pyovn.diagnostics.why.result import Ambiguous
 from pyovn.logical.actions.learned import parse_endpoint
@@ -26,9 +26,10 @@ def entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
     # Packets for a VIP enter at the router that has it, even if the backend's own switch has a physical network.
     if asked is not None and not near and (goal.port is None or (str(asked) not in ips_of(goal.port) and str(asked) in balanced(network))):
         near = [port.datapath for name in _router_port_for(network, asked) if (port := network.port(name))]
+        near = near or [each for each in translating(network, str(asked)) if network.datapath(each).is_router]
     near += [goal.port.datapath] if goal.port else []
     if asked is not None and not near and str(asked) in balanced(network):
-        return next(iter(physical_ports(network).values()), [None])[0]
+        near = [*translating(network, str(asked)), *physical_ports(network)]
     found = next(filter(None, (_nearest_outside(network, datapath) for datapath in near)), [])
     on_link = (port for port in found for _, own in network.routers(port.datapath) if asked and own.covers(asked))
     return next(on_link, found[0]) if found else None
@@ -51,7 +52,11 @@ def meanings(network: ReadNetwork, text: str, end: End) -> list[End]:
     example in another tenant's network.
     """
     address = plain_address(text)
-    return [end, End(address, address, None, (address,))] if address and end.port and _translating(network, address) else [end]
+    if not address or not end.port or not translating(network, address):
+        return [end]
+    # Incus has NAT rules that translate an address to itself, so that the router answers ARP and ND for it.
+    is_unchanged = address in floating(network, end.at(address)) and address not in balanced(network)
+    return [end] if is_unchanged else [end, End(address, address, None, (address,))]
 
 
 def as_target(network: ReadNetwork, text: str, end: End, senders: Iterable[End]) -> End:
@@ -60,10 +65,10 @@ def as_target(network: ReadNetwork, text: str, end: End, senders: Iterable[End])
     if end.port is None or not others:
         return end
     translated, chosen = others[0], set[End]()
-    translating = _translating(network, translated.key)
+    owners = translating(network, translated.key)
     for switch in {sender.port.datapath for sender in senders if sender.port}:
         far = distances(network, switch)
-        to_vm, *to_others = (far.get(datapath, len(far)) for datapath in (end.port.datapath, *translating))
+        to_vm, *to_others = (far.get(datapath, len(far)) for datapath in (end.port.datapath, *owners))
         chosen.add(end if to_vm < min(to_others) else translated)
     if len(chosen) != 1:
         fact = f"{text} is the address of {end.key}, and also a VIP or NAT address"
@@ -72,14 +77,22 @@ def as_target(network: ReadNetwork, text: str, end: End, senders: Iterable[End])
 
 
 @remembered
-def _translating(network: ReadNetwork, address: str) -> list[str]:
-    """The datapaths whose load balancers or NAT rules translate a destination address."""
-    found = list(external_addresses(network).get(address, ()))
-    if balancers := _balancers_by_address(network).get(address):
-        columns = "load_balancer", "load_balancer_group"
-        rows = (row for table in ("Logical_Switch", "Logical_Router") for row in network.northbound.where(table, columns=" ".join(columns)))
-        users = {row["_uuid"] for row in rows if any(balancers.intersection(as_list(row[column])) for column in columns)}
-        found += [row["_uuid"] for row in network.southbound.where("Datapath_Binding") if datapath_of(row).northbound in users]
+def translating(network: ReadNetwork, address: str) -> list[str]:
+    """The datapaths whose NAT rules or load balancers translate a destination address. Routers come first."""
+    users = (each for balancer in _balancers_by_address(network).get(address, ()) for each in _users(network).get(balancer, ()))
+    ordered = sorted(set(users), key=lambda each: (not each.is_router, each.name, each.uuid))
+    return [*external_addresses(network).get(address, ()), *(each.uuid for each in ordered)]
+
+
+@remembered
+def _users(network: ReadNetwork) -> dict[str, list[Datapath]]:
+    """The switches and routers that have each load balancer or group of load balancers."""
+    columns, found = ("load_balancer", "load_balancer_group"), dict[str, list[Datapath]]()
+    datapaths = {each.northbound: each for each in map(datapath_of, network.southbound.where("Datapath_Binding"))}
+    rows = (row for table in ("Logical_Switch", "Logical_Router") for row in network.northbound.where(table, columns=" ".join(columns)))
+    for row in (row for row in rows if row["_uuid"] in datapaths):
+        for uuid in (uuid for column in columns for uuid in as_list(row[column])):
+            found.setdefault(uuid, []).append(datapaths[row["_uuid"]])
     return found
 
 

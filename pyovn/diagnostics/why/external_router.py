@@ -7,20 +7,24 @@ one. If they still get no reply, for example because the receiver's OVN router a
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import NamedTuple
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.reach.addresses import PRIVATE, is_within
-from pyovn.diagnostics.reach.exchange import Sending, Stray, replies, routed_in, understood
+from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress, is_within
+from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, replies, routed_in, understood
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
-from pyovn.diagnostics.reach.outside import physical_ports, subnets, toward_outside
+from pyovn.diagnostics.reach.origins import Tabulated
+from pyovn.diagnostics.reach.outside import physical_ports, routed_to, subnets, toward_outside
 from pyovn.diagnostics.reach.packets import PacketSet
-from pyovn.diagnostics.reach.parties import on_segments
+from pyovn.diagnostics.reach.parties import Party, PartyMember, on_segments
 from pyovn.diagnostics.reach.physical import has_gateway, physical_routers
 from pyovn.diagnostics.reach.space import Box, divide, subtract
-from pyovn.diagnostics.reach.values import OUTPORT, equal, within
+from pyovn.diagnostics.reach.values import OUTPORT, Bits, bits_of, equal, within
 from pyovn.diagnostics.reach.walk import WalkContext
+from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.duplicates import duplicates_on
+from pyovn.diagnostics.why.entry import translating
 from pyovn.diagnostics.why.unverified import unverified_features
 from pyovn.packet import slot
 
@@ -38,27 +42,88 @@ def failing_anyway(stray: Stray) -> list[Box]:
         boxes = within(left.destination, own.ranges(), divide(private, receiver.dimension, machines)[0])[0]
         if boxes and _is_routed_only_by_ovn(network, localnet.datapath):
             followed += boxes
-            possible += (box for some in _may_succeed(context, sent, routed_in(context, left.copy(boxes), localnet)) for box in some)
+            request = routed_in(context, left.copy(boxes), localnet, receiver.mac)
+            possible += (box for some in _may_succeed(context, sent, request) for box in some)
     return subtract(followed, possible)
 
 
-def may_be_routed_back(stray: Stray) -> list[Box]:
-    """Of the packets that have left for a physical network, those for the public address of a VM behind another OVN router. An external
-    router usually has a route to such a subnet, as in a cloud with IPv6 and no NAT.
+class RoutedBack(NamedTuple):
+    """The packets that an external router may send to another OVN router, split by whether they could then arrive."""
+
+    possible: list[Box]
+    failing: list[Box]
+
+
+def routed_back(stray: Stray) -> RoutedBack:
+    """Of the packets that have left for a physical network, those for a VM, VIP or NAT address behind another OVN router. An external
+    router usually has a route to such an address if it is public, as in a cloud with IPv6 and no NAT, or on a physical network.
     """
     context, _, left = stray
-    receiver, public = context.receiver, within(left.destination, subnets(PRIVATE, ipv6=left.ipv6).ranges(), left.boxes)[1]
-    boxes = equal(left.destination, receiver.ip, public)[0] if public else []
-    gateways = ((at, _gateway_macs(context.network, each.port.datapath)) for at, each in receiver.members.items() if boxes and each.port)
-    behind = sum(1 << at for at, macs in gateways if macs and left.fields[slot.ETH_SRC] not in macs)
-    return divide(boxes, receiver.dimension, behind)[0]
+    network, receiver = context.network, context.receiver
+    boxes, found = _for_external_router(stray), RoutedBack([], [])
+    for switch, macs in _ways_back(network, receiver, left.fields[slot.ETH_SRC]).items() if boxes else ():
+        routed = divide(boxes, receiver.dimension, sum(1 << at for at in macs))[0]
+        known = {at: mac for at, mac in macs.items() if mac is not None and not context.answering}
+        followed, others = divide(routed, receiver.dimension, sum(1 << at for at in known))
+        possible = list(_may_arrive(context, left.copy(followed), physical_ports(network)[switch][0], known)) if followed else []
+        failing = subtract(followed, possible)
+        found.possible.extend((*others, *subtract(followed, failing)))
+        found.failing.extend(failing)
+    return found
+
+
+def _for_external_router(stray: Stray) -> list[Box]:
+    """The packets for their receiver's address that an external router gets, rather than a machine in the subnet that they leave by."""
+    network, left = stray.context.network, stray.left
+    boxes, routers = equal(left.destination, stray.context.receiver.ip, left.boxes)[0], network.routers(left.datapath.uuid)
+    near, far = within(left.destination, subnets((own for _, own in routers), ipv6=left.ipv6).ranges(), boxes)
+    for hop in physical_routers(network, left.datapath.uuid) if near else ():
+        learned = (network.mac_bindings(port.name).get((hop.ip, hop.ipv6)) for port, _ in routers)
+        if any(address == hop.ip for address, _ in left.assumed) or any(mac == left.fields[slot.ETH_DST] for mac in learned):
+            return boxes
+    return far
+
+
+def _ways_back(network: ReadNetwork, receiver: Party, sender_mac: Bits) -> dict[str, dict[int, int | None]]:
+    """For each switch with a physical network, the receivers to which external routers may have a route there, each with the MAC address
+    of its OVN router, or None if it has several. Omits the receivers behind the router that has sent the packets out.
+    """
+    found: dict[str, dict[int, int | None]] = {}
+    for at, member in receiver.members.items():
+        if (gateways := _gateways_of(network, member)) and all(mac != sender_mac for _, mac in gateways):
+            switch, mac = min(gateways)
+            found.setdefault(switch, {})[at] = mac if len(gateways) == 1 else None
+    return found
 
 
 @remembered
-def _gateway_macs(network: ReadNetwork, switch: str) -> list[int]:
-    """The MAC addresses of a switch's routers on the nearest physical networks. Empty if the switch itself has a physical network."""
-    inside, outside = toward_outside(network, switch)
-    return [own.mac for each in outside for port, own in network.routers(each) if port.datapath in inside]
+def _gateways_of(network: ReadNetwork, member: PartyMember) -> set[tuple[str, int]]:
+    """The switches and MAC addresses of the router ports to which an external router may send the packets for an endpoint."""
+    address = member.address
+    routers = (each for each in translating(network, str(address)) if network.datapath(each).is_router) if member.is_virtual else ()
+    found = [each for datapath in ([member.port.datapath] if member.port else routers) for each in _gateways(network, datapath)]
+    found = [(switch, own) for switch, own in found if own.ip == address.ip] or found
+    return {(switch, own.mac) for switch, own in found if routed_to(network, switch, address.ipv6).has(address.ip)}
+
+
+@remembered
+def _gateways(network: ReadNetwork, datapath: str) -> list[tuple[str, PortAddress]]:
+    """The addresses of a datapath's routers on the nearest physical networks, with their switches. Empty for such a switch itself."""
+    inside, outside = toward_outside(network, datapath)
+    return [(each, own) for each in outside for port, own in network.routers(each) if port.datapath in inside]
+
+
+def _may_arrive(context: WalkContext, left: PacketSet, localnet: LogicalPort, macs: dict[int, int]) -> Iterator[Box]:
+    """The requests that arrive, or whose outcome is unknown, if an external router sends them to these MAC addresses."""
+    network, distinct = context.network, set(macs.values())
+    mac = distinct.pop() if len(distinct) == 1 else bits_of(Tabulated(context.receiver.dimension, 48, macs))
+    request = routed_in(replace(context, on_hosts=False), left, localnet, mac)
+    yield from (box for arrival in request.arrivals for box in arrival.boxes)
+    yield from (box for boxes in _doubted(network, request.journey(is_request=True)) for box in boxes)
+    for _, _, again in request.strays():
+        # A request that leaves for a physical network again, with the same destination, is in a routing loop.
+        is_looping = again.datapath.uuid == localnet.datapath and again.fields[OUTPORT] == network.port_number(localnet.name)
+        yield from equal(again.destination, left.destination, again.boxes)[1] if is_looping else again.boxes
 
 
 @remembered
@@ -81,10 +146,13 @@ def _may_succeed(context: WalkContext, sent: PacketSet, request: Sending) -> Ite
 
 
 def _uncertain(network: ReadNetwork, sending: Sending, *, is_request: bool) -> Iterator[list[Box]]:
-    journey = sending.journey(is_request=is_request)
+    yield from _doubted(network, sending.journey(is_request=is_request))
+    yield from (subtract(each.left.boxes, _unroutable(each)) for each in sending.strays())
+
+
+def _doubted(network: ReadNetwork, journey: Journey) -> Iterator[list[Box]]:
     yield from (boxes for _, boxes in duplicates_on(network, journey))
     yield from (boxes for _, boxes in unverified_features(network, journey))
-    yield from (subtract(each.left.boxes, _unroutable(each)) for each in sending.strays())
 
 
 def _unroutable(stray: Stray) -> list[Box]:

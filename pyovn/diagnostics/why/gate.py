@@ -20,7 +20,7 @@ from pyovn.diagnostics.why.listing import explained
 from pyovn.diagnostics.why.preview import VIP_SETS, Preview, hiding
 from pyovn.diagnostics.why.result import Ambiguous, Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
-from pyovn.diagnostics.why.unknown import doubts_of
+from pyovn.diagnostics.why.unknown import doubts_of, undecided
 from pyovn.diagnostics.why.unusual import only_in
 from pyovn.northd.router.vip_addresses import set_name
 from pyovn.schemas import nb, sb
@@ -73,12 +73,16 @@ class Gate:
         return result if result.result != OK and (self._holds(before, expected) or self._is_worse((after, before), expected)) else None
 
     def _is_worse(self, sides: tuple[ReadNetwork, ReadNetwork], expected: Expectation) -> bool:
-        """Whether an expectation that fails in both networks is violated or unclear for additional packets in the first."""
+        """Whether an expectation that fails in both networks is violated or unclear for additional packets in the first. Packets that
+        are certainly lost there count too, if their outcome is unknown in the second.
+        """
         if expected.must:
             new, old = ([box for part in _parts(network, expected) for box in part.missing] for network in sides)
             doubts, known = (_doubted(network, expected) for network in sides)
             newly_doubted = (box for sentence, boxes in doubts.items() for box in subtract(boxes, known.get(sentence, [])))
-            return not all(map(is_to_itself, subtract([*new, *newly_doubted], old)))
+            unknown, hoped = (_undecided(network, expected) for network in sides)
+            ruled_out = subtract(subtract(hoped, subtract(hoped, new)), unknown)
+            return not all(map(is_to_itself, [*subtract([*new, *newly_doubted], old), *ruled_out]))
         terms = ExposureTerms(expected.traffic, self._well_behaved)
         try:
             some, others = (list(arrivals(each, ends[0], ends[1], terms)) if (ends := _ends(each, expected)) else [] for each in sides)
@@ -90,8 +94,9 @@ class Gate:
         """The new assumptions that a `must` line needs after the change."""
         after, before = _parts(self._after, expected), _parts(self._before, expected)
         yield from self._new_meanings(expected)
-        hops = _assumed(after)
-        yield from (f"it would need a machine with the address {ip} behind {port}" for ip, port in sorted(hops - _assumed(before)))
+        hops, known = _assumed(after), {(ip, _behind(self._before, port)) for ip, port in _assumed(before)}
+        needed = ((ip, port) for ip, port in sorted(hops) if (ip, _behind(self._after, port)) not in known)
+        yield from (f"it would need a machine with the address {ip} behind {port}" for ip, port in needed)
         new, old = ({address for part in parts for address in part.external_addresses()} for parts in (after, before))
         yield from (_depending(need) for need in self._routed if str(parse_address(need.row)) in new - old)
         asked = {address for part in after for end in part.targets.values() for address in end.addresses} | {ip for ip, _ in hops}
@@ -146,12 +151,23 @@ def _doubted(network: ReadNetwork, expected: Expectation) -> dict[str, list[Box]
     return found
 
 
+def _undecided(network: ReadNetwork, expected: Expectation) -> list[Box]:
+    """The packets of a `must` line that a physical router or a VM may forward to their receiver."""
+    return [box for part in _parts(network, expected) for boxes, _ in undecided(network, part) for box in boxes]
+
+
 def _depending(need: Dependency) -> str:
     return f"it would depend on {need.table} {need.row}: {need.sentence}"
 
 
 def _assumed(parts: list[Reachability]) -> set[tuple[str, str]]:
     return {hop for part in parts for hop in part.assumed()}
+
+
+def _behind(network: ReadNetwork, name: str) -> tuple[str, int] | str:
+    """The physical network and VLAN of a localnet port, which other ports may share. For any other port, its name."""
+    port = network.port(name)
+    return network.segment(port) if port and port.kind == "localnet" else name
 
 
 def _is_left_with(after: list[Reachability], before: list[Reachability], *, ipv6: bool) -> bool:

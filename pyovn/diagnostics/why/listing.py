@@ -13,6 +13,7 @@ from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_i
 from pyovn.diagnostics.reach.traffic import ALL, describe
 from pyovn.diagnostics.why.answer import explain
 from pyovn.diagnostics.why.endpoints import End
+from pyovn.diagnostics.why.entry import aliases
 from pyovn.diagnostics.why.groups import find_groups, grouped, machines_on
 from pyovn.diagnostics.why.question import PacketKind, Question, kind_of
 from pyovn.diagnostics.why.result import Answer
@@ -107,9 +108,14 @@ def single_families(network: ReadNetwork, parts: Sequence[Reachability]) -> tupl
 
 
 def passing(question: Question) -> str:
-    """Describe all traffic that passes between the question's endpoints and gets replies."""
+    """Describe all traffic that passes between the question's endpoints and gets replies. An external sender may also use the
+    receiver's VIPs.
+    """
     terms = SurveyTerms(ALL, question.on_hosts, families=question.families)
-    return describe(Reachability(question.network, frozenset([question.start]), frozenset([question.goal]), terms).answered)
+    network, start, goal = question.network, question.start, question.goal
+    others = [] if start.port or goal.name in goal.addresses else aliases(network, goal)
+    parts = (Reachability(network, frozenset([start]), frozenset(ends), terms) for ends in ([goal], others) if ends)
+    return describe(box for part in parts for box in part.answered)
 
 
 def explained(network: ReadNetwork, part: Reachability, box: Box, *, on_hosts: bool) -> Answer:

@@ -18,7 +18,7 @@ from pyovn.diagnostics.why.causes.outside import snat_without_gateway
 from pyovn.diagnostics.why.duplicates import duplicates_on
 from pyovn.diagnostics.why.endpoints import INTERNET, End
 from pyovn.diagnostics.why.entry import balanced, external_addresses
-from pyovn.diagnostics.why.external_router import failing_anyway, may_be_routed_back
+from pyovn.diagnostics.why.external_router import failing_anyway, routed_back
 from pyovn.diagnostics.why.question import Question, kind_of
 from pyovn.diagnostics.why.result import Answer
 from pyovn.diagnostics.why.survey import Reachability
@@ -79,7 +79,7 @@ def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:
     for number, boxes in cases(packets.fields[OUTPORT], packets.boxes):
         port = network.port_at(number)
         if port is not None and port.kind in PHYSICAL:
-            yield may_be_routed_back(stray._replace(left=packets.copy(boxes)))
+            yield routed_back(stray._replace(left=packets.copy(boxes))).possible
             beside = sum(1 << at for at, member in receiver.members.items() if member.port and network.localnets(member.port.datapath))
             boxes = divide(boxes, receiver.dimension, beside)[0]
             yield subtract(boxes, failing_anyway(stray._replace(left=packets.copy(boxes)))) if boxes and needs_reply else boxes

@@ -302,6 +302,17 @@ def test_snat_that_starts_after_the_handshake_breaks_the_connection(lab):
     assert "172.16.0.22" in lab.sh("node1", "pyovn why b 10.0.1.3 tcp/8080").out
 
 
+def test_snat_that_starts_after_the_handshake_breaks_a_connection_to_a_vip(lab):
+    lab.must("c", "python3 -m http.server 8080 &")
+    change(lab, "lr-route-add r2 10.0.1.0/24 172.16.0.10 -- lb-add web 10.96.0.1:80 10.0.1.3:8080 -- ls-lb-add blue web")
+    lab.must("b", "curl -m 5 10.96.0.1")
+    assert verdicts(lab, "b", "10.96.0.1") == (True, True, True)
+    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3 c 02:00:00:00:09:02")
+    assert lab.sh("b", "curl -m 5 10.96.0.1").status
+    assert verdicts(lab, "b", "10.96.0.1") == (True, False, False)
+    assert "rule for 10.0.1.3 translates only the reply" in lab.sh("node1", "pyovn why b 10.96.0.1 tcp/80").out
+
+
 VLAN_WITH_REMOTE_ROUTER = """
 hosts: 3
 switch:

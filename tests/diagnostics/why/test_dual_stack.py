@@ -67,6 +67,14 @@ def test_answer_is_unknown_if_a_physical_router_would_have_to_route_a_public_sub
     assert net.sh("node1", f"echo must {pair} | pyovn check --no-hosts -").status == UNKNOWN
 
 
+def test_answer_is_no_if_the_other_tenant_would_drop_the_request_anyway(net):
+    type_in(net, TENANT)
+    type_in(net, "acl-add tenant to-lport 1 tcp drop")
+    assert why(net, "--no-hosts vm1 far tcp/22").status == NO
+    results = [net.sh("node1", f"echo never vm1 far {each} | pyovn check --no-hosts --well-behaved -").status for each in ("tcp", "udp")]
+    assert results == [YES, UNKNOWN]
+
+
 def test_answer_is_no_if_a_router_sends_its_own_public_subnet_outside(net):
     type_in(net, "lr-route-add r1 2001:db8:2::2/128 2001:db8::fe")
     assert why(net, "vm1 2001:db8:2::2").status == NO

@@ -13,7 +13,9 @@ from pyovn.diagnostics.trace.network import Datapath, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.causes.outside import by_nat, without_gateway
 from pyovn.diagnostics.why.causes.permissions import by_stateless
+from pyovn.diagnostics.why.causes.route_commands import destination_of
 from pyovn.diagnostics.why.endpoints import free_address, owners, plain_address
+from pyovn.diagnostics.why.external_router import routed_back
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
@@ -105,7 +107,8 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
     traffic, address = question.traffic, question.goal.addresses[0]
     rows = [row for row in question.northbound.where("Load_Balancer") if _vips(question, row)]
     if fitting := [row for row in rows if _services(question, row) & {"all", str(traffic)}]:
-        yield _unmet(question, leg, fitting[0])
+        is_outside = leg.departed is not None and leg.departed.kind in PHYSICAL
+        yield from () if is_outside and leg.stray and any(routed_back(leg.stray)) else [_unmet(question, leg, fitting[0])]
     elif rows:
         row = max(rows, key=lambda row: _protocol(row) == traffic.protocol)
         name = _name(question, row)
@@ -160,6 +163,12 @@ def _unmet(question: Question, leg: Leg, row: Columns) -> Cause:
     return cause or (Cause(f"{fact}, which {place(home)} does not apply to it", decided) if leg.resolved else unanswered)
 
 
+def is_mistranslated(question: Question) -> bool:
+    """Whether NAT has given the reply a source address that the request never had as its destination."""
+    there, back = question.there, question.back
+    return there is not None and back is not None and back.resolved and back.seen_source not in map(destination_of, there.tables)
+
+
 def wrong_reply_source(question: Question, back: Leg) -> Iterator[Cause]:
     """Causes for a reply whose source is not the requested address, because it bypassed the load balancer or NAT rule."""
     if back.is_understood or question.there is None:
@@ -167,7 +176,7 @@ def wrong_reply_source(question: Question, back: Leg) -> Iterator[Cause]:
     row, switch = used(question, question.there), question.network.datapath(question.there.port.datapath)
     fact = f"the reply comes from {back.seen_source}, not from {question.there.destination}, to which the request was sent"
     cause = None
-    if row is not None:
+    if row is not None and not is_mistranslated(question):
         name = _name(question, row)
         fact = f"{fact}: it bypasses load balancer {name}"
         cause = None if question.there.port.kind in PHYSICAL else _attached(question, switch, row, fact)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.diagnostics.reach.values import OUTPORT
-from pyovn.diagnostics.why.causes.balancing import bypassed, hairpin, wrong_reply_source
+from pyovn.diagnostics.why.causes.balancing import bypassed, hairpin, is_mistranslated, wrong_reply_source
 from pyovn.diagnostics.why.causes.dropped import dropped
 from pyovn.diagnostics.why.causes.hosts import host_faults
 from pyovn.diagnostics.why.causes.machines import port_faults
@@ -48,7 +48,7 @@ def causes(question: Question) -> Iterator[Cause]:
         # Check the reply's source address even if the reply was dropped at the requester's port: stateful ACLs there drop a reply from
         # another address, as the VM itself would.
         is_home = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
-        is_translated = there is not None and back.resolved and there.destination == back.source != back.seen_source
+        is_translated = is_mistranslated(question)
         if back.arrived or is_translated or (is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)):
             yield from wrong_reply_source(question, back)
         yield from () if back.arrived else [dropped(question, back)]

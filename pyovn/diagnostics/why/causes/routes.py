@@ -16,7 +16,7 @@ from pyovn.diagnostics.why.causes.machines import port_faults
 from pyovn.diagnostics.why.causes.neighbors import no_such_address
 from pyovn.diagnostics.why.causes.route_commands import destination_of, network_of
 from pyovn.diagnostics.why.endpoints import ips_of
-from pyovn.diagnostics.why.external_router import failing_anyway, may_be_routed_back
+from pyovn.diagnostics.why.external_router import failing_anyway, routed_back
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
@@ -117,9 +117,12 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
     if receiver and may_return and not (question.needs_reply and leg.stray and failing_anyway(leg.stray)):
         fact = f"{what} leaves by {where}, and the databases do not show whether that leads to the network of {receiver.name}"
         return Cause(fact, certain=False)
-    if port.kind in PHYSICAL and leg.stray and may_be_routed_back(leg.stray):
-        fact = f"{what} leaves by {where}, and the databases do not show whether a router there has a route to {leg.seen_destination}"
-        return Cause(fact, certain=False)
+    if port.kind in PHYSICAL and leg.stray and any(back := routed_back(leg.stray)):
+        fact, address = f"{what} leaves by {where}", leg.seen_destination
+        if back.possible:
+            return Cause(f"{fact}, and the databases do not show whether a router there has a route to {address}", certain=False)
+        hint = f"`pyovn why internet {address} {question.traffic}`"
+        return Cause(f"{fact}, and would not arrive even if a router there had a route to {address}; {hint} shows the way in")
     if not routed or leg.seen_destination in ips_of(port):
         return Cause(f"it arrives at {where} instead", decided)
     chosen = _chosen(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])

@@ -1,0 +1,96 @@
+"""Tests the answers for VIPs and NAT addresses that a physical router has to route to their OVN router."""
+
+from __future__ import annotations
+
+import pytest
+
+from pyovn.lab import load
+from tests.diagnostics.why.test_across_hosts import TENANTS, change
+
+SEPARATE_UPLINK = """
+lsp-del outside-r2 -- ls-add uplink -- lsp-add-router-port uplink uplink-r2 r2-outside -- lsp-add-localnet-port uplink wire outside
+"""
+"""Gives the second router its own switch on the physical network, as Incus and ovn-kubernetes do."""
+FORWARD = "lb-add forward 198.51.100.9:80 10.0.2.2:80 -- lr-lb-add r2 forward"
+FLOATING_IP = "lr-nat-add r2 dnat_and_snat 198.51.100.9 10.0.2.2"
+DROP = """acl-add blue to-lport 1 'outport == "b" && ip' drop"""
+YES, NO, UNKNOWN = 0, 1, 2
+
+
+@pytest.fixture
+def lab():
+    made = load(TENANTS)
+    change(made, SEPARATE_UPLINK.strip())
+    return made
+
+
+def statuses(lab, question):
+    """The exit statuses of `pyovn why` and of a `must` line."""
+    return {lab.sh("node1", line).status for line in (f"pyovn why --no-preview {question}", f"echo must {question} | pyovn check -")}
+
+
+def test_internet_reaches_a_vip_through_the_router_that_has_it(lab):
+    change(lab, f"{FORWARD} -- lb-add other 198.51.100.8:80 10.0.1.2:80 -- lr-lb-add r1 other")
+    assert statuses(lab, "internet 198.51.100.9 tcp/80") == statuses(lab, "internet 198.51.100.8 tcp/80") == {YES}
+
+
+def test_traffic_from_the_internet_includes_that_through_load_balancers(lab):
+    change(lab, FORWARD)
+    assert "passes:  tcp/80\n" in lab.sh("node1", "pyovn why --no-preview internet b").out
+
+
+@pytest.mark.parametrize("commands", [FORWARD, FLOATING_IP], ids=["VIP", "floating IP"])
+def test_answer_for_another_tenant_is_unknown_unless_the_request_would_be_dropped_anyway(lab, commands):
+    change(lab, commands)
+    assert statuses(lab, "a 198.51.100.9 tcp/80") == {UNKNOWN}
+    assert lab.sh("node1", "echo never a b | pyovn check -").status == UNKNOWN
+    change(lab, DROP)
+    assert statuses(lab, "a 198.51.100.9 tcp/80") == {NO}
+    assert "would not arrive" in lab.sh("node1", "pyovn why a 198.51.100.9 tcp/80").out
+    assert lab.sh("node1", "echo never a b | pyovn check --well-behaved -").status == YES
+
+
+def test_only_the_ports_of_a_vip_are_unknown(lab):
+    change(lab, FORWARD)
+    assert "unknown  a  → 198.51.100.9  tcp/80\n" in lab.sh("node1", "pyovn why a 198.51.100.9 all").out
+    assert "for tcp/80, not for tcp/81" in lab.sh("node1", "pyovn why a 198.51.100.9 tcp/81").out
+
+
+def test_answer_is_no_for_a_vip_that_no_router_has(lab):
+    change(lab, "lb-add forward 198.51.100.9:80 10.0.2.2:80 -- ls-lb-add blue forward")
+    assert statuses(lab, "a 198.51.100.9 tcp/80") == {NO}
+
+
+def test_answer_is_unknown_if_a_route_sends_an_address_of_the_physical_network_to_its_router(lab):
+    change(lab, "lb-add forward 172.16.0.11:80 10.0.2.2:80 -- lr-lb-add r2 forward")
+    assert statuses(lab, "a 172.16.0.11 tcp/80") == {YES}
+    change(lab, "lr-route-add r1 172.16.0.11/32 172.16.0.1")
+    assert statuses(lab, "a 172.16.0.11 tcp/80") == {UNKNOWN}
+
+
+def test_answer_is_no_if_a_mac_binding_for_an_address_of_the_physical_network_is_wrong(lab):
+    change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- static-mac-binding-add r1-outside 172.16.0.22 02:00:00:00:09:09")
+    assert statuses(lab, "a 172.16.0.22 tcp/80") == {NO}
+
+
+def test_check_refuses_a_change_that_turns_an_unknown_answer_into_no(lab):
+    change(lab, FORWARD)
+    lab.must("node1", "echo must a 198.51.100.9 tcp/80 > expected")
+    assert lab.sh("node1", "ovn-nbctl --check=expected acl-add blue to-lport 1 udp drop").status == 0
+    refused = lab.sh("node1", f"ovn-nbctl --check=expected {DROP}")
+    assert refused.status == 1 and "FAILED" in refused.err
+
+
+def test_address_that_nat_translates_to_itself_is_not_ambiguous(lab):
+    addresses = "add Logical_Router_Port r2-blue networks 198.51.100.1/24 -- lsp-set-addresses b '02:00:00:00:02:02 198.51.100.9'"
+    change(lab, f"{addresses} -- lsp-set-port-security b -- --stateless lr-nat-add r2 dnat_and_snat 198.51.100.9 198.51.100.9")
+    assert statuses(lab, "internet 198.51.100.9 tcp/80") == {YES}
+    assert statuses(lab, "a 198.51.100.9 tcp/80") == {UNKNOWN}
+
+
+def test_check_accepts_a_sender_that_reaches_the_same_next_hop_through_another_switch(lab):
+    change(lab, "pg-add clients a")
+    lab.must("node1", "echo must @clients internet > expected")
+    assert lab.sh("node1", "ovn-nbctl --check=expected --dry-run pg-set-ports clients a b").status == 0
+    change(lab, "set Logical_Switch_Port wire tag_request=7")
+    assert "behind wire" in lab.sh("node1", "ovn-nbctl --check=expected pg-set-ports clients a b").err
