@@ -15,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, mac_in, parse_address, text_of
+from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, is_within, mac_in, parse_address, text_of
 from pyovn.diagnostics.reach.hosts import is_mapped
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, PAIRED, ReadNetwork
@@ -249,6 +249,17 @@ def physical_routers(network: ReadNetwork, switch: str) -> list[PortAddress]:
     inside |= {(address.ip, address.ipv6) for _, address in routers}
     hops = filter(None, map(parse_address, sorted({row["nexthop"] for row in routes})))
     return [hop for hop in hops if (hop.ip, hop.ipv6) not in inside and any(address.covers(hop) for _, address in routers)]
+
+
+@remembered
+def is_routed_only_by_ovn(network: ReadNetwork, switch: str) -> bool:
+    """Whether the VMs of a switch send their replies to an OVN router: it is no provider network, and DHCP names no other router."""
+    routers = network.routers(switch)
+    if physical_routers(network, switch) or any(has_gateway(port) for port, _ in routers):
+        return False
+    own = {str(address) for _, address in routers}
+    offers = (row["options"] for row in network.northbound.where("DHCP_Options") if any(is_within(each, row["cidr"]) for each in own))
+    return not any("classless_static_route" in each or ("router" in each and each["router"] not in own) for each in offers)
 
 
 def has_gateway(port: LogicalPort) -> bool:

@@ -10,6 +10,7 @@ from pyovn.diagnostics.reach.links import distances, links
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, toward_outside
+from pyovn.diagnostics.reach.physical import is_routed_only_by_ovn, physical_routers
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of
 from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, ips_of, plain_address
 from pyovn.diagnostics.why.result import Ambiguous
@@ -137,8 +138,14 @@ def _router_addresses(network: ReadNetwork) -> list[tuple[str, PortAddress]]:
 
 @remembered
 def _nearest_outside(network: ReadNetwork, datapath: str) -> list[LogicalPort]:
-    """The ports to physical networks that are the fewest links away from a datapath."""
-    return [port for each in toward_outside(network, datapath)[1] for port in physical_ports(network)[each]]
+    """The ports to physical networks that are the fewest links away from a datapath. A tenant's VLAN does not count, because the
+    internet is behind its router.
+    """
+    physical, uplinks = physical_ports(network), list[str]()
+    if datapath in physical and is_routed_only_by_ovn(network, datapath):
+        beyond = {each for port, _ in network.routers(datapath) for each in links(network).get(port.datapath, ())}
+        uplinks = [each for each in physical if each in beyond and physical_routers(network, each)]
+    return [port for each in uplinks or toward_outside(network, datapath)[1] for port in physical[each]]
 
 
 @remembered

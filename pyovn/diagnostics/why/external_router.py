@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress, is_within
+from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress
 from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, replies, routed_in, understood
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
@@ -18,7 +18,7 @@ from pyovn.diagnostics.reach.origins import Tabulated
 from pyovn.diagnostics.reach.outside import physical_ports, routed_to, subnets, toward_outside
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party, PartyMember, on_segments
-from pyovn.diagnostics.reach.physical import has_gateway, physical_routers
+from pyovn.diagnostics.reach.physical import is_routed_only_by_ovn, physical_routers
 from pyovn.diagnostics.reach.space import Box, divide, subtract
 from pyovn.diagnostics.reach.values import OUTPORT, Bits, bits_of, equal, within
 from pyovn.diagnostics.reach.walk import WalkContext
@@ -40,7 +40,7 @@ def failing_anyway(stray: Stray) -> list[Box]:
     for localnet, machines in on_segments(network, receiver).items():
         own = subnets((address for _, address in network.routers(localnet.datapath)), ipv6=left.ipv6)
         boxes = within(left.destination, own.ranges(), divide(private, receiver.dimension, machines)[0])[0]
-        if boxes and _is_routed_only_by_ovn(network, localnet.datapath):
+        if boxes and is_routed_only_by_ovn(network, localnet.datapath):
             followed += boxes
             request = routed_in(context, left.copy(boxes), localnet, receiver.mac)
             possible += (box for some in _may_succeed(context, sent, request) for box in some)
@@ -124,17 +124,6 @@ def _may_arrive(context: WalkContext, left: PacketSet, localnet: LogicalPort, ma
         # A request that leaves for a physical network again, with the same destination, is in a routing loop.
         is_looping = again.datapath.uuid == localnet.datapath and again.fields[OUTPORT] == network.port_number(localnet.name)
         yield from equal(again.destination, left.destination, again.boxes)[1] if is_looping else again.boxes
-
-
-@remembered
-def _is_routed_only_by_ovn(network: ReadNetwork, switch: str) -> bool:
-    """Whether the VMs of a switch send their replies to an OVN router: it is no provider network, and DHCP names no other router."""
-    routers = network.routers(switch)
-    if physical_routers(network, switch) or any(has_gateway(port) for port, _ in routers):
-        return False
-    own = {str(address) for _, address in routers}
-    offers = (row["options"] for row in network.northbound.where("DHCP_Options") if any(is_within(each, row["cidr"]) for each in own))
-    return not any("classless_static_route" in each or ("router" in each and each["router"] not in own) for each in offers)
 
 
 def _may_succeed(context: WalkContext, sent: PacketSet, request: Sending) -> Iterator[list[Box]]:

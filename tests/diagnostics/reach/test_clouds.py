@@ -60,7 +60,7 @@ def test_public_ipv6_subnets_that_the_physical_router_connects_are_not_reported_
     assert results["unknown"]
 
 
-@pytest.mark.parametrize("seed", [2, pytest.param(12, marks=pytest.mark.long), pytest.param(15, marks=pytest.mark.long)])
+@pytest.mark.parametrize("seed", [2, *(pytest.param(seed, marks=pytest.mark.long) for seed in (12, 15, 70))])
 def test_a_question_by_names_is_answered_for_both_families_and_all_external_addresses(seed):
     results, wrong = ask_by_names(seed, 25)
     assert not wrong
