@@ -140,7 +140,8 @@ def table(measured: Measured, hosts: int, titles: dict[str, str]) -> Iterator[st
     for row in ROWS:
         if row in measured:
             values = medians(measured[row])
-            comparisons = ["; ".join(filter(None, (change(measured[row], name), standing(row, name, values)))) for name in ours]
+            changes = {name: change(measured[row], name) if ROWS[row].comparable else "" for name in ours}
+            comparisons = ["; ".join(filter(None, (changes[name], standing(row, name, values)))) for name in ours]
             lines.append([ROWS[row].title, *(cell(measured[row].get(name)) for name in titles), *comparisons])
     widths = [max(map(len, column)) for column in zip(*lines)]
     for line in lines:
