@@ -186,7 +186,7 @@ def _uses_vxlan(db: Engine) -> bool:
     """Whether two hosts have a VXLAN tunnel between them: both support VXLAN, and one of them does not support Geneve."""
     vxlan, geneve = ({row.chassis_name for ref in db.find(sb.Encap, "type", kind) if (row := db.get(sb.Encap, ref))} for kind in _TYPES)
     rows = (db.get(sb.Chassis, ref) for name in vxlan for ref in db.find(sb.Chassis, "name", name))
-    hosts = {row.name for row in rows if row and "is-vtep" not in row.other_config}
+    hosts = {row.name for row in rows if row and not ChassisConfig.is_vtep(row.other_config)}
     return len(hosts) > 1 and not hosts <= geneve
 
 
