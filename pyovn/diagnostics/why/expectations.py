@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.core.value import Value, replace
+from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER
 from pyovn.diagnostics.reach.hosts import behind, is_compiled
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
@@ -140,7 +141,9 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
         return plain
     arrived = list(arrivals(network, ends_in(groups[0]), ends_in(groups[1]), ExposureTerms(expected.traffic, well_behaved)))
     sure = [each for each in arrived if not each.doubt]
-    if not sure and (plain.result != OK or not arrived):
+    # For a path through an external router, prefer the example of `arrived`, which has a packet and continues to the receiver.
+    is_routed_back = any(each.doubt == OUTSIDE_ROUTER for each in arrived)
+    if not sure and not is_routed_back and (plain.result != OK or not arrived):
         return replace(plain, not_examined=(*limits, *[TRUSTED] * well_behaved, *NOT_EXAMINED)) if plain.result == OK else plain
     example, listed = best_witness(sure or arrived).answer(), lines(network, [Exposed(network, sure or arrived)], lambda part: part.boxes)
     if sure:
