@@ -18,7 +18,7 @@ from pyovn.diagnostics.why.notes import MORE_FOR_IPV6, OVERHEAD
 from pyovn.diagnostics.why.words import atom, command, nbctl, place, some_of, vsctl
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet.address_list import is_loopback
-from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 
 UDP_PORTS = {"geneve": 6081, "vxlan": 4789}
@@ -72,9 +72,13 @@ def endpoint(node: Node) -> Iterator[Finding]:
     yield from _large_keys(node)
 
 
+def _hypervisors(node: Node) -> list[Row]:
+    return [row for row in node.all_chassis if not ChassisConfig.is_vtep(row["other_config"])]
+
+
 def _large_keys(node: Node) -> Iterator[Finding]:
     """The findings for this host's ports, and their switches and routers, whose tunnel keys VXLAN cannot carry."""
-    hosts = {ip for row in node.all_chassis if "is-vtep" not in row["other_config"] for ip in row["ips"]}
+    hosts = {ip for row in _hypervisors(node) for ip in row["ips"]}
     if not any(tunnel["type"] == "vxlan" and remote_of(tunnel) in hosts for tunnel in tunnels(node)):
         return
     ports = [row for row in node.bound_ports if row["datapath"] not in node.localnets]
@@ -99,7 +103,7 @@ def _too_large(subject: str, key: int, limit: int, fix: str) -> Finding:
 def _wrong_types(node: Node) -> Iterator[Finding]:
     text = node.settings.get(HostIds.ovn_encap_type, "")
     own = set(text.replace(" ", "").split(","))
-    others = [row["types"] for row in node.all_chassis if row["ips"].isdisjoint(_endpoints(node)) and "is-vtep" not in row["other_config"]]
+    others = [row["types"] for row in _hypervisors(node) if row["ips"].isdisjoint(_endpoints(node))]
     usable = sorted(set().union(*others) or {*UDP_PORTS, *(kind for row in node.all_chassis for kind in row["types"])})
     if own.isdisjoint(usable):
         fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-type={usable[0]}")

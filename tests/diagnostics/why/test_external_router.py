@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from pyovn.lab import load
@@ -50,3 +52,16 @@ def test_table_lists_as_unknown_only_the_ports_that_the_receiver_allows(lab):
 @pytest.mark.parametrize("option", ["", "--well-behaved"])
 def test_never_line_is_unclear_although_the_request_would_get_no_reply(lab, option):
     assert lab.sh("node1", f"echo never a b udp/53 | pyovn check {option} -").status == UNKNOWN
+
+
+def test_never_line_lists_the_paths_through_an_external_router_and_through_a_vm(lab):
+    change(lab, "lsp-add red hop -- lsp-set-addresses hop '02:00:00:00:09:01 10.0.1.99' -- lr-route-add r1 10.0.3.0/24 10.0.1.99")
+    change(lab, "ls-add far -- lsp-add far d -- lsp-set-addresses d '02:00:00:00:09:02 10.0.3.5'")
+    alone = [unknown_targets(lab, target) for target in "bd"]
+    assert alone == [{"b"}, {"d"}]
+    assert unknown_targets(lab, "b,d") == {"b", "d"}
+
+
+def unknown_targets(lab, targets):
+    (result,) = json.loads(lab.sh("node1", f"echo never a {targets} udp/53 | pyovn check --json -").out)["results"]
+    return {target for line in result["unknown"] for target in line["targets"]}
