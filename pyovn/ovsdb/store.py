@@ -52,6 +52,9 @@ class Store(Hashable, Protocol):
     def find(self, table: type[T], column: str, value: Any) -> Iterable[T]:
         """The rows whose column equals the value, found by an index."""
 
+    def version(self, table: type[Table]) -> object:
+        """A token that stays the same object until a row of the table changes."""
+
     def take_changes(self) -> list[Change]:
         """Return the row changes that any client has committed since the last call. The first call returns every row as inserted."""
 

@@ -27,6 +27,8 @@ _COMPARISON = re.compile(
 """Matches a comparison that can be indexed. Its groups are the field, and then a port name, an address in canonical form, or a list of
 addresses and prefixes that must be parsed.
 """
+_NEXT_HOP = re.compile(rf'outport == "[\w.-]+" && reg0 == ({_OCTET}(?:\.{_OCTET}){{3}})')
+"""A shortcut for the flows that resolve next hops. A router has one for each VM."""
 _ODD_NAME = re.compile(r'"(?![ ,)}]|$)[^"]*[&()]')
 _NEGATION = re.compile(r"![\s(]")
 _INNERMOST = re.compile(r"\([^()]*\)")
@@ -56,6 +58,8 @@ def _required(match: str) -> str:
 @lru_cache(maxsize=1 << 16)
 def keys_of(match: str) -> tuple[tuple[str, int, str], ...]:
     """The index keys of a match, as field, mask and value. A matching packet has at least one of them."""
+    if next_hop := _NEXT_HOP.fullmatch(match):
+        return (("reg0", -1, next_hop[1]),)
     comparisons = _COMPARISON.findall(_required(match))
     if not comparisons:
         return (_UNKNOWN,)

@@ -72,7 +72,8 @@ def remembered(function: F) -> F:
             memory.read(key)
         found = memory.results.get(key, memory)
         if found is memory:
-            found = memory.results[key] = memory.on_behalf(key, function, owner, *arguments)
+            found = memory.on_behalf(key, function, owner, *arguments) if memory.watching else function(owner, *arguments)
+            memory.results[key] = found
         return found
 
     return cast("F", recall)
@@ -83,15 +84,23 @@ class RowListCache:
 
     def __init__(self, max_rows: int = 0) -> None:
         self._room = max_rows
-        self._made: dict[Hashable, tuple[Sequence[Any], Any]] = {}
+        self._made: dict[Hashable, tuple[Sequence[Any], Any, object]] = {}
 
-    def get(self, key: Hashable, rows: Sequence[Any], make: Callable[[], T]) -> T:
+    def at_version(self, key: Hashable, version: object) -> Any:
+        """The cached value if the rows' table still has the version that was given to `get`, or else None."""
+        entry = self._made.get(key)
+        if entry is None or entry[2] is not version:
+            return None
+        self._made[key] = self._made.pop(key)
+        return entry[1]
+
+    def get(self, key: Hashable, rows: Sequence[Any], make: Callable[[], T], version: object = None) -> T:
         """The cached value for these rows, or else the result of `make`."""
         if len(rows) < WORTH_KEEPING:
             return make()
-        old, kept = self._made.pop(key, ((), None))
+        old, kept, _ = self._made.pop(key, ((), None, None))
         value: T = kept if kept is not None and (old is rows or old == rows) else make()
-        self._made[key] = rows, value
+        self._made[key] = rows, value, version
         self._room += len(old) - len(rows)
         while self._room < 0:
             self._room += len(self._made.pop(next(iter(self._made)))[0])

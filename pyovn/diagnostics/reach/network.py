@@ -93,12 +93,15 @@ class ReadNetwork:
     def port(self, name: str) -> LogicalPort | None:
         """Look up a port by name. Returns the same object until the port changes."""
         row = self.southbound.one("Port_Binding", "logical_port", name) if name else None
-        if row is not None and is_dynamic(row):
-            # Read dynamic addresses from the northbound database, because only it has the addresses that ovn-northd has assigned.
-            own = self.northbound.where("Logical_Switch_Port", "name", name, columns="dynamic_addresses")
-            assigned = [text for each in own for text in as_list(each["dynamic_addresses"])]
-            row = row | {"mac": assigned + [text for text in as_list(row["mac"]) if "dynamic" not in text]}
-        return port_of(row) if row else None
+        return port_of(row | {"mac": list(self.addresses(row))} if is_dynamic(row) else row) if row else None
+
+    def addresses(self, binding: Row) -> tuple[str, ...]:
+        """The address entries of a Port_Binding row. Only the northbound database has the addresses that ovn-northd has assigned."""
+        if not is_dynamic(binding):
+            return tuple(as_list(binding["mac"]))
+        own = self.northbound.where("Logical_Switch_Port", "name", binding["logical_port"], columns="dynamic_addresses")
+        assigned = (text for each in own for text in as_list(each["dynamic_addresses"]))
+        return (*assigned, *(text for text in as_list(binding["mac"]) if "dynamic" not in text))
 
     def port_at(self, number: int) -> LogicalPort | None:
         """The port with this `port_number`."""

@@ -13,6 +13,7 @@ gateway routers of all hosts.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, is_within, mac_in, parse_address, text_of
@@ -33,6 +34,7 @@ from pyovn.schemas.nb_settings import GlobalOptions, SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 
 _DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
+_ADDRESS_COLUMNS = "logical_port datapath type mac options"
 
 
 def host_pairs(packets: PacketSet, far: Bits) -> Iterator[tuple[int, int, list[Box]]]:
@@ -121,18 +123,27 @@ def attachments(network: ReadNetwork, segment: tuple[str, int]) -> list[Attachme
     """The logical switches on `segment`, which is a physical network and a VLAN."""
     localnets = (port for ports in physical_ports(network).values() for port in ports if port.kind == "localnet")
     found = [port for port in localnets if network.segment(port) == segment]
-    network.southbound.prefetch("Port_Binding", "datapath", [port.datapath for port in found])
-    return [_attachment(network, port) for port in found]
-
-
-def _attachment(network: ReadNetwork, localnet: LogicalPort) -> Attachment:
+    # Read only the columns with addresses, because ovn-kubernetes has a switch on the segment for each host.
+    rows = network.southbound.among("Port_Binding", "datapath", [port.datapath for port in found], columns=_ADDRESS_COLUMNS)
+    sides = {PortOptions.peer(row["options"]): row["datapath"] for row in rows if row["type"] in PAIRED}
+    machines: dict[str, list[str]] = {port.datapath: [] for port in found}
+    peers: dict[str, list[tuple[PortAddress, ...]]] = {port.datapath: [] for port in found}
     # Leave out `external` ports, because their machines are on the physical network rather than behind the switch.
-    ports = [port for port in network.ports(localnet.datapath) if port.kind in ("", "virtual")]
-    routers = [address for _, address in network.routers(localnet.datapath)]
-    addresses = [*routers, *(address for port in ports for address in addresses_in(port.addresses))]
-    macs = {address.mac for address in addresses} | {mac_in((entry,)) for port in ports for entry in port.addresses}
-    ips = {ipv6: merge((each.ip, each.ip) for each in addresses if each.ipv6 == ipv6) for ipv6 in (False, True)}
-    return Attachment(localnet, merge((mac, mac) for mac in macs - {UNKNOWN_MAC}), ips, bool(routers))
+    for row in (row for row in rows if row["type"] in ("", "virtual")):
+        machines[row["datapath"]] += network.addresses(row)
+    for row in network.southbound.among("Port_Binding", "logical_port", list(sides), columns="logical_port mac"):
+        peers[sides[row["logical_port"]]].append(addresses_in(network.addresses(row)))
+    return [_attachment(network, port, machines[port.datapath], peers[port.datapath]) for port in found]
+
+
+def _attachment(network: ReadNetwork, localnet: LogicalPort, entries: list[str], peers: list[tuple[PortAddress, ...]]) -> Attachment:
+    """`entries` are the `addresses` of the switch's VMs, and `peers` has the addresses of each port that is linked to the switch."""
+    # A peer without addresses may be a port of another switch, with routers behind it.
+    routers = list(chain(*peers)) if all(peers) else [address for _, address in network.routers(localnet.datapath)]
+    addresses = [*routers, *(address for entry in entries for address in addresses_in((entry,)))]
+    macs = {address.mac for address in routers} | {mac_in((entry,)) for entry in entries}
+    ips = {ipv6: merge([(each.ip, each.ip) for each in addresses if each.ipv6 == ipv6]) for ipv6 in (False, True)}
+    return Attachment(localnet, merge([(mac, mac) for mac in macs - {UNKNOWN_MAC}]), ips, bool(routers))
 
 
 def is_foreign(network: ReadNetwork, localnet: LogicalPort, mac: Bits) -> bool:

@@ -63,20 +63,21 @@ _REFERENCES = ("_uuid", "datapath", "datapaths", "acls", "ports", "nat")
 """The reference columns by which rows are looked up. Their values must be sent as `["uuid", VALUE]`."""
 _SETS = ("addresses", "datapaths", "acls", "ports", "nat")
 MANY = 400
-"""After this many look-ups by one column, the whole table is fetched instead."""
+"""The whole table is fetched instead if one request has more look-ups than this, or more than `FEW` requests have cached this many."""
 FEW, SHORT_TABLES = 25, ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Logical_DP_Group")
-"""`FEW` replaces `MANY` for these tables, which grow only with the number of hosts, switches and routers."""
+"""`FEW` replaces `MANY` for these tables, which grow only with the number of hosts, switches and routers, and for cached tables."""
 
 
 class _Lookups:
     """Cached rows of a table, keyed by the value of one column. Without a column, all rows have the key `""`."""
 
-    __slots__ = ("column", "columns", "found", "is_complete")
+    __slots__ = ("column", "columns", "found", "is_complete", "requests")
 
     def __init__(self, column: str, columns: str) -> None:
         self.column, self.columns = column, ("_uuid", *columns.split())
         self.found: dict[Any, dict[str, Row]] = {}
         self.is_complete = False
+        self.requests = 0
 
     def values(self, row: Row | None) -> set[Any]:
         """The keys under which a row is cached: one for each element of the column."""
@@ -111,7 +112,11 @@ class FetchedRows:
 
     def where(self, table: str, column: str = "", value: Any = "", *, columns: str | None = None) -> list[Row]:
         """The rows whose `column` equals or includes `value`. Without a column, all rows."""
-        return self.among(table, column, (value,), columns=columns)
+        lookups = self._lookups[table].get((column, columns))
+        if lookups is None or value not in lookups.found:
+            lookups = self.prefetch(table, column, (value,), columns=columns)
+        self._memory.read((lookups, value))
+        return list(lookups.found.get(value, {}).values())
 
     def among(self, table: str, column: str, values: Sequence[Any], *, columns: str | None = None) -> list[Row]:
         """Like `where`, for several values in one request."""
@@ -124,16 +129,26 @@ class FetchedRows:
         """Fetch the rows for several values in one request, without recording a dependency."""
         lookups = self._by(table, column, columns)
         missing = [] if lookups.is_complete else [value for value in values if value not in lookups.found]
-        if missing and len(lookups.found) + len(missing) > (FEW if table in SHORT_TABLES else MANY):
-            lookups.is_complete = True
-            # Fetch the whole table through the cache without a key column, so that it is read only once, however many columns its rows
-            # are looked up by.
+        if not missing:
+            return lookups
+        lookups.requests += 1
+        size = len(missing) + (len(lookups.found) if lookups.requests > FEW else 0)
+        whole = self._whole(table, {column, *lookups.columns}) if size > FEW else None
+        if whole is None and size > (FEW if table in SHORT_TABLES else MANY):
             wider = columns if column in lookups.columns else " ".join((*lookups.columns[1:], column))
-            self._file(lookups, self.prefetch(table, "", [""], columns=wider).found[""].values())
-        elif missing:
-            for value, rows in zip(missing, self.fetch(table, list(map(lookups.condition, missing)), lookups.columns)):
-                lookups.found[value] = {row["_uuid"]: row for row in rows}
+            whole = self.prefetch(table, "", [""], columns=wider)
+        if whole is not None:
+            lookups.is_complete = True
+            self._file(lookups, whole.found[""].values())
+            return lookups
+        for value, rows in zip(missing, self.fetch(table, list(map(lookups.condition, missing)), lookups.columns)):
+            lookups.found[value] = {row["_uuid"]: row for row in rows}
         return lookups
+
+    def _whole(self, table: str, columns: set[str]) -> _Lookups | None:
+        """All rows of a table, if they have already been fetched with these columns."""
+        cached = (each for each in self._lookups[table].values() if not each.column and each.found)
+        return next((each for each in cached if columns.issubset(each.columns)), None)
 
     def note(self, table: str, column: str, rows: Iterable[Row]) -> None:
         """Cache rows that were already fetched under their values of `column`, which must be unique, so that later look-ups need no

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import partial
-from itertools import repeat
+from itertools import chain, islice, repeat
 from operator import attrgetter
 from typing import Any
 
-from pyovn.diagnostics.reach.memory import RowListCache
+from pyovn.diagnostics.reach.memory import WORTH_KEEPING, RowListCache
 from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.diagnostics.trace.network import Row
 from pyovn.ovsdb.data.condition import ATTRIBUTE
@@ -21,11 +21,25 @@ def fetch_in(store: Store, tables: Mapping[str, type[Table]], kept_rows: int = 0
     """Fetch rows from a store. `tables` has its row classes by name. Up to `kept_rows` rows of long results are cached."""
     kept = RowListCache(kept_rows)
 
-    def select(table: str, condition: list[Any], columns: Sequence[str]) -> list[Row]:
-        rows = _meeting(store, tables[table], condition)
-        return kept.get((table, str(condition), *columns), rows, partial(plain_rows, tables[table], rows, columns))
+    def fetch(name: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[Row]]:
+        table = tables[name]
+        version = store.version(table)
+        keys = [(name, str(condition), *columns) for condition in conditions]
+        results = [kept.at_version(key, version) for key in keys]
+        short: dict[int, list[Table]] = {}
+        for at in (at for at, result in enumerate(results) if result is None):
+            rows = _meeting(store, table, conditions[at])
+            if len(rows) < WORTH_KEEPING:
+                short[at] = rows
+            else:
+                results[at] = kept.get(keys[at], rows, partial(plain_rows, table, rows, columns), version)
+        # Convert all short results together, which is faster.
+        converted = iter(plain_rows(table, list(chain.from_iterable(short.values())), columns))
+        for at, rows in short.items():
+            results[at] = list(islice(converted, len(rows)))
+        return results
 
-    return lambda table, conditions, columns: [select(table, condition, columns) for condition in conditions]
+    return fetch
 
 
 def _meeting(store: Store, table: type[Table], condition: list[Any]) -> list[Table]:

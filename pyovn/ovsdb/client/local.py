@@ -56,6 +56,9 @@ class Local:
         data = self.database.tables[table.__table__]
         return cast("list[T]", [data.rows[uuid] for uuid in data.find(column, value)])
 
+    def version(self, table: type[Table]) -> object:
+        return self.database.tables[table.__table__].version()
+
     def take_changes(self) -> list[Change]:
         """Return the row changes committed since the last call."""
         taken, self._changes = self._changes, []

@@ -143,6 +143,9 @@ class Replica:
         data = self._copy.tables[table.__table__]
         return cast("list[T]", [data.rows[uuid] for uuid in data.find(column, value)])
 
+    def version(self, table: type[Table]) -> object:
+        return self._copy.tables[table.__table__].version()
+
     def take_changes(self) -> list[Change]:
         taken, self._changes = self._changes, []
         return taken

@@ -54,10 +54,18 @@ class TableData:
     kept: list[KeptColumn] = field(default_factory=list)
     fetch_kept: Callable[[Table], tuple[Any, ...]] = field(default=lambda row: ())
     unfit_defaults: dict[str, OvsdbError] = field(default_factory=dict)
+    _version: Any = None
+
+    def version(self) -> object:
+        """A token that stays the same object until a row changes."""
+        if self._version is None:
+            self._version = object()
+        return self._version
 
     def put(self, uuid: str, new: Table | None) -> Table | None:
         """Replace the row with that uuid by `new` (None: delete it) and return the old one."""
         old = self.rows.get(uuid)
+        self._version = None
         if new is None:
             del self.rows[uuid]
         else:
@@ -70,6 +78,7 @@ class TableData:
 
     def add(self, made: dict[str, Table]) -> None:
         """Insert new rows, keyed by uuids."""
+        self._version = None
         self.rows.update(made)
         for index in self.indexes:
             index.add_all(made.values())

@@ -92,7 +92,7 @@ def tunnels(question: Question, leg: Leg) -> list[tuple[int, int]]:
 
 def _around_tunnels(question: Question, leg: Leg) -> list[tuple[TraceStep, TraceStep]]:
     """The tables before and after each tunnel that a packet crosses."""
-    moves = ((one, other) for one, other in pairwise(leg.tables) if one.host and other.host and one.host != other.host)
+    moves = ((one, other) for one, other in pairwise(leg.tables) if one.packet[HOST] != other.packet[HOST] and one.host and other.host)
     return [(one, other) for one, other in moves if not _enters_from_localnet(question, one, other)]
 
 

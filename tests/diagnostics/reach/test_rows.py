@@ -1,0 +1,68 @@
+"""The caches between the analysis and a database: they return current rows, and avoid large or repeated requests."""
+
+import random
+
+import pytest
+
+from pyovn.diagnostics.reach.memory import ResultCache
+from pyovn.diagnostics.reach.rows import FEW, MANY, FetchedRows
+from pyovn.diagnostics.reach.store import fetch_in
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.operation import Condition, Delete, Insert, Update
+from pyovn.ovsdb.row import tables_of
+from pyovn.schemas import nb
+from tests.ovsdb.wires import empty_database
+
+TABLE = "Load_Balancer"
+PROTOCOLS = ("tcp", "udp", "sctp")
+
+
+def balancers(count):
+    store = Local(empty_database())
+    commit(store, *(Insert(nb.LoadBalancer, {"name": f"lb{each}", "protocol": PROTOCOLS[each % 20 == 0]}) for each in range(count)))
+    return store
+
+
+def commit(store, *operations):
+    assert store.transact(operations).error is None
+
+
+def counting(store):
+    """A cache of the store's rows, and the list of the conditions of each request that it makes."""
+    requests, fetch = [], fetch_in(store, tables_of(nb))
+
+    def counted(table, conditions, columns):
+        requests.append(conditions)
+        return fetch(table, conditions, columns)
+
+    return FetchedRows(counted, {TABLE: "name protocol"}, ResultCache()), requests
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_kept_results_follow_changes_of_the_table(seed):
+    rng, store = random.Random(seed), balancers(100)
+    fetch = fetch_in(store, tables_of(nb), 1000)
+    for step in range(60):
+        where, row = [Condition("name", "==", f"lb{rng.randrange(100)}")], {"name": f"new{step}", "protocol": rng.choice(PROTOCOLS)}
+        commit(
+            store,
+            *rng.choice(([], [Insert(nb.LoadBalancer, row)], [Update(nb.LoadBalancer, where, row)], [Delete(nb.LoadBalancer, where)])),
+        )
+        asked = rng.sample(PROTOCOLS, 2)
+        results = fetch(TABLE, [["protocol", "==", each] for each in asked], ("_uuid", "name"))
+        expected = [{row.name for row in store.rows(nb.LoadBalancer).values() if row.protocol == each} for each in asked]
+        assert [{row["name"] for row in rows} for rows in results] == expected
+
+
+def test_few_requests_do_not_fetch_the_whole_table():
+    rows, requests = counting(balancers(2 * MANY))
+    for start in (0, MANY):
+        assert len(rows.among(TABLE, "name", [f"lb{each}" for each in range(start, start + MANY)])) == MANY
+    assert [len(conditions) for conditions in requests] == [MANY, MANY]
+
+
+def test_cached_table_answers_lookups_by_other_columns():
+    rows, requests = counting(balancers(100))
+    rows.where(TABLE)
+    assert [rows.where(TABLE, "name", f"lb{each}", columns="protocol")[0]["protocol"] for each in range(0, 100, 2)].count("udp") == 5
+    assert len(requests) == 1 + FEW
