@@ -74,7 +74,8 @@ def parse_mac(text: str, *, long_groups: bool = False) -> int | None:
     parts = text.split(":")
     if len(parts) != 6 or text.strip("0123456789abcdefABCDEF:") or not all(parts) or (max(map(len, parts)) > 2 and not long_groups):
         return None
-    return int("".join([part[-2:].zfill(2) for part in parts]), 16)
+    is_standard = len(text) == 17 and text[2::3] == ":::::"
+    return int("".join(parts if is_standard else [part[-2:].zfill(2) for part in parts]), 16)
 
 
 def format_mac(value: int) -> str:

@@ -10,6 +10,7 @@ from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.logical.templates import expand_templates
+from pyovn.packet.address import parse_ipv4
 from pyovn.schemas.nb_settings import LoadBalancerOptions
 
 
@@ -18,6 +19,8 @@ def without_port(text: str) -> str:
     """The address of a load balancer's VIP or backend: `IP`, `IP:PORT` or `[IP]:PORT`. Empty if the text has none."""
     word = text.strip()
     address = word[1:].partition("]")[0] if word.startswith("[") else word.partition(":")[0] if "." in word else word
+    if parse_ipv4(address) is not None:
+        return address
     return "" if "/" in address else str(parse_address(address) or "")
 
 

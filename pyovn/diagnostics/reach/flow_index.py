@@ -18,17 +18,19 @@ from pyovn.packet.address import format_ipv4, format_ipv6, format_mac, parse_mac
 from pyovn.packet.flow import ETH_IPV6
 
 _OCTET = r"(?:0|[1-9]\d*)"
+_IPV4, _MAC = rf"{_OCTET}(?:\.{_OCTET}){{3}}", "(?:[0-9a-f]{2}:){5}[0-9a-f]{2}"
 _COMPARISON = re.compile(
     r'(?:^|&& |\()((?:in|out)port(?= == ")|eth\.(?:src|dst)(?= == \w\w:)|(?:ip4\.(?:src|dst)|arp\.tpa|reg0)(?= == \{?\d+\.)'
     r"|ip6\.(?:src|dst)|nd\.target|xxreg0)"
-    rf' == (?:"([^"]+)"|({_OCTET}(?:\.{_OCTET}){{3}}|(?:[0-9a-f]{{2}}:){{5}}[0-9a-f]{{2}})|\{{?([0-9a-f:./]+(?:, [0-9a-f:./]+)*)\}}?)'
+    rf' == (?:"([^"]+)"|({_IPV4}|{_MAC})|\{{?([0-9a-f:./]+(?:, [0-9a-f:./]+)*)\}}?)'
     r"(?= &&|\)|$)"
 )
 """Matches a comparison that can be indexed. Its groups are the field, and then a port name, an address in canonical form, or a list of
 addresses and prefixes that must be parsed.
 """
-_NEXT_HOP = re.compile(rf'outport == "[\w.-]+" && reg0 == ({_OCTET}(?:\.{_OCTET}){{3}})')
-"""A shortcut for the flows that resolve next hops. A router has one for each VM."""
+_FOR_EACH_VM = re.compile(rf'outport == "[\w.-]+" && reg0 == ({_IPV4})|arp\.tpa == ({_IPV4}) && [\w.:" =&-]*|eth\.dst == ({_MAC})')
+"""A shortcut for the most numerous flows. `_FOR_EACH_VM_FIELDS` has the field of each group."""
+_FOR_EACH_VM_FIELDS = {1: "reg0", 2: "arp.tpa", 3: "eth.dst"}
 _ODD_NAME = re.compile(r'"(?![ ,)}]|$)[^"]*[&()]')
 _NEGATION = re.compile(r"![\s(]")
 _INNERMOST = re.compile(r"\([^()]*\)")
@@ -58,8 +60,8 @@ def _required(match: str) -> str:
 @lru_cache(maxsize=1 << 16)
 def keys_of(match: str) -> tuple[tuple[str, int, str], ...]:
     """The index keys of a match, as field, mask and value. A matching packet has at least one of them."""
-    if next_hop := _NEXT_HOP.fullmatch(match):
-        return (("reg0", -1, next_hop[1]),)
+    if (common := _FOR_EACH_VM.fullmatch(match)) and (group := common.lastindex):
+        return ((_FOR_EACH_VM_FIELDS[group], -1, common[group]),)
     comparisons = _COMPARISON.findall(_required(match))
     if not comparisons:
         return (_UNKNOWN,)

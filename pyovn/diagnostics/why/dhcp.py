@@ -38,7 +38,7 @@ def _words(options: Mapping[str, str], key: str) -> list[str]:
 def _clients(network: ReadNetwork, ports: Iterable[LogicalPort]) -> Iterator[tuple[LogicalPort, Row]]:
     """The VM ports that have DHCPv4 options, each with its `DHCP_Options` row."""
     by_name = {port.name: port for port in ports if port.kind == ""}
-    for row in network.northbound.among("Logical_Switch_Port", "name", list(by_name)):
+    for row in network.northbound.among("Logical_Switch_Port", "name", list(by_name), columns="name dhcpv4_options"):
         if (uuid := only(row["dhcpv4_options"])) and (options := network.northbound.row("DHCP_Options", uuid)):
             yield by_name[row["name"]], options
 

@@ -86,7 +86,8 @@ class _Flushed:
 
 def _run(command: Callable[..., int], words: list[str]) -> int:
     # Rows and results are long-lived and have no cycles, so frequent garbage collection would only cause pauses.
-    gc.set_threshold(100_000, 50, 100)
+    # A command that keeps running collects sooner, to keep its pauses short.
+    gc.set_threshold(100_000 if "--watch" in (word.partition("=")[0] for word in words) else 3_000_000, 50, 100)
     try:
         return command(words, os.environ, out=_Flushed(), err=sys.stderr, connect=connect, host=ThisHost())
     except KeyboardInterrupt:
