@@ -65,6 +65,7 @@ def test_containers_guide_and_ovs_docker_work(machine):
     check_isolated_network(machine)
     check_ovs_docker(machine)
     check_host_gateway(machine)
+    check_pod_and_network_reload(machine)
 
 
 def check_isolated_network(machine):
@@ -92,3 +93,14 @@ def check_host_gateway(machine):
     for client, address in (("ip netns exec outside", "198.51.100.1"), ("", "198.51.100.1"), ("", "localhost"), (RUN, "198.51.100.1")):
         assert machine.until(f"{client} {GET} http://{address}:8080/") == "hello\n"
     assert machine.until(f"podman exec site {GET} http://far.example/") == "hello\n"
+
+
+def check_pod_and_network_reload(machine):
+    # The test machine has no cgroup controllers for a pod's own cgroup, and no catatonit for the default infra container.
+    infra = "--share-parent=false --infra-image busybox --infra-command '/bin/sleep 1d'"
+    machine.sh(f"podman pod create {infra} --name shop --network net0 --ip 10.5.0.210 -p 8081:80")
+    machine.sh("podman run -d --pod shop busybox httpd -f -h /www")
+    for step in ("true", "podman network reload --all"):
+        machine.sh(step)
+        for client, address in ((RUN, "shop"), (RUN, "10.5.0.210"), ("ip netns exec outside", "198.51.100.1:8081")):
+            assert machine.until(f"{client} {GET} http://{address}/") == "hello\n"

@@ -199,9 +199,7 @@ class Request:
         requested = {**_field(_field(config, "args", dict, {}), "cni", dict, {}), **{key: value for key, value in runtime.items() if value}}
         mac = _field(requested, "mac", str, arguments.get("MAC", ""))
         texts = _field(requested, "ips", list, list(filter(None, arguments.get("IP", "").split(","))))
-        addresses = sorted((_parsed(ip_interface, text).ip for text in texts[:3]), key=lambda address: address.version)
-        if len({address.version for address in addresses}) < len(addresses):
-            raise CniError(INVALID_CONFIG, f"a container can have only one address of each IP version, not {text_of(texts)}")
+        addresses = _addresses(texts)
         dns, domain = _field(config, "dns", dict, {}), _text(config, "domain", "").lower().removesuffix(".")
         if domain and not _is_domain(domain):
             raise CniError(INVALID_CONFIG, f'"domain" is not a DNS name: {domain!r}')
@@ -211,7 +209,7 @@ class Request:
         return AddParameters(
             _text(config, "switch", self.network),
             mac and _parsed(device_mac, mac),
-            tuple(addresses),
+            addresses,
             _number(config, "mtu", MIN_MTU, MAX_MTU),
             None if config.get("routes") is None else tuple(map(_route, _objects(config, "routes"))),
             {**dns, "search": [domain, *_field(dns, "search", list, [])]} if domain else dns,
@@ -220,6 +218,16 @@ class Request:
             domain,
             tuple(dict.fromkeys(text for text in names if _is_domain(f"{text}.{domain}"))),
         )
+
+
+def _addresses(texts: list[Any]) -> tuple[IPv4Address | IPv6Address, ...]:
+    """The requested addresses, IPv4 first. An address may be repeated, as `podman network reload` does with a fixed one."""
+    by_version: dict[int, IPv4Address | IPv6Address] = {}
+    for text in dict.fromkeys(map(str, texts)):
+        address = _parsed(ip_interface, text).ip
+        if by_version.setdefault(address.version, address) != address:
+            raise CniError(INVALID_CONFIG, f"a container can have only one address of each IP version, not {text_of(texts)}")
+    return tuple(by_version[version] for version in sorted(by_version))
 
 
 def _is_identifier(text: str) -> bool:

@@ -107,6 +107,8 @@ WISHES = [
     ({"CNI_ARGS": "IP=10.5.0.150"}, {}, {"10.5.0.150"}),
     ({}, {"runtimeConfig": {"ips": ["fd05::77/64"]}}, {"10.5.0.2", "fd05::77"}),
     ({}, {"runtimeConfig": {"ips": ["fd05::77/64", "10.5.0.77/24"], "mac": MAC}}, {MAC, "10.5.0.77", "fd05::77"}),
+    # `podman network reload` sends a container's fixed addresses, followed by its current ones.
+    ({}, {"runtimeConfig": {"ips": ["10.5.0.77", "fd05::77", "10.5.0.77/24", "fd05:0::77"]}}, {"10.5.0.77", "fd05::77"}),
 ]
 
 
@@ -163,6 +165,7 @@ MISTAKES = [
     ({"CNI_ARGS": "IP=10.5.0.1"}, {}, 100, "10.5.0.1"),
     ({"CNI_ARGS": "IP=10.5.0.255"}, {}, 100, "10.5.0.255"),
     ({"CNI_ARGS": "IP=10.5.0.7,10.5.0.8"}, {}, 7, "one address"),
+    ({"CNI_ARGS": "IP=10.5.0.7,fd05::7,10.5.0.7,10.5.0.8"}, {}, 7, "one address"),
     ({}, {"cniVersion": "0.2.0"}, 1, "0.3.0, 0.3.1, 0.4.0, 1.0.0, 1.1.0"),
     ({"CNI_COMMAND": "CHECK"}, {"cniVersion": "0.3.1"}, 1, "0.4.0, 1.0.0, 1.1.0"),
     ({"CNI_ARGS": "IP=10.5.0.0"}, {}, 100, "network or broadcast address"),
