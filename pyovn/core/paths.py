@@ -80,6 +80,11 @@ def lock_file_of(path: str) -> str:
     return f"{directory}{slash}.{name}.~lock~"
 
 
+def switch_lock_file(rundir: str, database: str) -> str:
+    """The file that the active ovs-vswitchd locks. `database` is the uuid of its `Open_vSwitch` row."""
+    return f"{rundir}/.ovs-vswitchd.{database}.lock"
+
+
 def in_folder(folder: str, name: str) -> str:
     """Resolve `name` relative to the directory `folder`; an absolute name is returned unchanged."""
     return name if name.startswith("/") else f"{folder.rstrip('/')}/{name}"

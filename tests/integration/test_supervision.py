@@ -194,6 +194,15 @@ def test_a_whole_network_runs_as_another_user():
     assert found == {**servers, "ovn-controller": ("65534", 0x1000), "ovs-vswitchd": ("65534", 0x203400)}
 
 
+def test_change_of_the_switch_user_hands_over_its_lock_file():
+    script = """
+    ovs-ctl start; ovs-vsctl add-br br0
+    ovs-ctl --ovs-user=nobody:nogroup restart
+    stat -c 'owner: %U' $OVS_RUNDIR/.ovs-vswitchd.*.lock
+    """
+    assert re.findall(r"owner: (\w+)", on_private_machine(script)) == ["nobody"]
+
+
 def test_join_refuses_a_user_that_cannot_reach_the_switch():
     output = on_private_machine("ovs-ctl start; if ovn-ctl --ovn-user=nobody:nogroup --timeout=0 join; then exit 1; fi")
     assert "First restart the switch with --ovs-user=nobody:nogroup" in output and "Starting ovn-controller" not in output

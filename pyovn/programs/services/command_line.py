@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import glob
 import signal
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -10,7 +11,7 @@ from pyovn.cli import without_effect
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, parse
 from pyovn.cli.version import version_text
-from pyovn.core.paths import ovn_paths, ovs_paths
+from pyovn.core.paths import ovn_paths, ovs_paths, switch_lock_file
 from pyovn.programs.services import commands, keys, service, systemd
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.database_files import check_file, need_folder
@@ -71,13 +72,15 @@ def _check_options(daemon: Daemon, settings: Settings) -> None:
 
 
 def own_files(daemon: Daemon, place: Folders) -> None:
-    """Make the daemon's user the owner of the standard run, log and database directories, and of the key from an invitation. The
-    operator must prepare any other directories and keys that options name.
+    """Make the daemon's user the owner of the standard run, log and database directories, of the switch's lock file, and of the key from
+    an invitation. The operator must prepare any other directories and keys that options name.
     """
     if daemon.user:
         owned = (place.run, place.logs, *([place.databases] if daemon.file else []))
         make_folders(*owned)
         service.hand_over(daemon.user, *owned)
+        if daemon.name == "ovs-vswitchd":
+            service.hand_over(daemon.user, *glob.glob(switch_lock_file(glob.escape(place.run), "*")))
         keys.hand_over(daemon, place)
 
 

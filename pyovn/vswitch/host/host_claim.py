@@ -8,6 +8,8 @@ from __future__ import annotations
 import fcntl
 import os
 
+from pyovn.core.paths import switch_lock_file
+
 RETRY_S = 0.1
 
 
@@ -23,7 +25,7 @@ class HostClaim:
         """Try to lock the host for the ovs-vswitchd of this database. Returns False if another process holds the lock."""
         try:
             if self._descriptor is None:
-                self._descriptor = os.open(f"{self._rundir}/.ovs-vswitchd.{database}.lock", os.O_RDWR | os.O_CREAT, 0o600)
+                self._descriptor = os.open(switch_lock_file(self._rundir, database), os.O_RDWR | os.O_CREAT, 0o600)
             fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
             # If the lock file cannot be used at all, rely on the OVSDB lock alone.
