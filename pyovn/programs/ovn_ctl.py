@@ -6,7 +6,7 @@ import contextlib
 import os
 import sys
 from collections.abc import Callable, Container, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
@@ -181,9 +181,15 @@ class Control:
         """Stop daemons for a restart: `ovn-controller` leaves its chassis, flows and tunnels in place."""
         self.stop(what, *(["--restart"] if what == "controller" else []))
 
+    def _for_start(self, daemon: Daemon) -> Control:
+        """This command line with the options that apply to a daemon's next start. Its unit can name another file, or a cluster."""
+        return replace(self, settings=systemd.settings_for_start(daemon, self.settings))
+
     def restart(self, what: str) -> int:
         """`restart_X`: check that the daemons can start, then stop and start them."""
-        check_restart(self.daemons(what), self.settings)
+        for daemon in self.daemons(what):
+            own = self._for_start(daemon)
+            check_restart([each for each in own.daemons(what) if each.name == daemon.name], own.settings)
         with uninterrupted():
             self._stop_for_restart(what)
             return self.start(what)
@@ -192,17 +198,18 @@ class Control:
         """`restore_X FILE`: replace a server's file with a backup, and restart the server. Unlike `ovsdb-client restore`, this keeps the
         rows' uuids.
         """
-        server = ovn.server(SERVERS[what], self.settings) if what in SERVERS else None
+        own = self._for_start(ovn.server(SERVERS[what], self.settings)) if what in SERVERS else self
+        server = ovn.server(SERVERS[what], own.settings) if what in SERVERS else None
         if server is None or server.file is None or len(self.settings.words) != 2:
             raise ServiceError("usage: restore_nb_ovsdb FILE; also restore_sb_ovsdb, restore_ic_nb_ovsdb and restore_ic_sb_ovsdb")
         check_backup(server.file, self.settings.words[1])
-        check_restart([server], self.settings, keeps_files=False)
+        check_restart([server], own.settings, keeps_files=False)
         with uninterrupted():
-            self.stop(what)
+            own.stop(what)
             try:
                 replace_file(server.file, self.settings.words[1], say)
             finally:
-                self.start(what)
+                own.start(what)
         return 0
 
     def run(self, what: str) -> int:
@@ -356,7 +363,8 @@ class Control:
         except ServiceError as error:
             if name == token.host:
                 raise
-            raise ServiceError(f"the token is for {token.host}, and this host is the chassis {name}: {error}") from None
+            advice = f"to rename this host, add --ovn-controller-system-id={token.host}"
+            raise ServiceError(f"the token is for {token.host}, and this host is the chassis {name} ({advice}): {error}") from None
         return name, membership
 
 

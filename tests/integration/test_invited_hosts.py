@@ -36,7 +36,8 @@ def test_invited_hosts_bind_their_ports(hosts):
     assert run(hosts, FIRST, "ovn-sbctl get-connection").strip() == 'read-write role="ovn-controller" pssl:6642'
 
     token = run(hosts, FIRST, "ovn-ctl invite compute3 2>/dev/null").strip()
-    assert "this host is the chassis compute2" in run(hosts, SECOND, f"! ovn-ctl join {token} 2>&1")
+    refusal = run(hosts, SECOND, f"! ovn-ctl join {token} 2>&1")
+    assert "this host is the chassis compute2" in refusal and "--ovn-controller-system-id=compute3" in refusal
     run(hosts, SECOND, "ovs-ctl restart; ovn-ctl join")
     kept = run(hosts, SECOND, "ovs-vsctl get open_vswitch . external_ids:system-id external_ids:ovn-remote")
     assert kept.split() == ["compute2", '"ssl:192.0.2.1:6642"']

@@ -1,5 +1,6 @@
 """ovn-ctl with a real server: started twice, with an old schema, with a damaged file, a port that is taken or a silent peer."""
 
+import errno
 import json
 import os
 import signal
@@ -11,7 +12,8 @@ import pytest
 from pyovn.cli.services.units import options_in
 from pyovn.ovsdb.row import schema_of
 from pyovn.programs import ovn_ctl, ovs_ctl
-from pyovn.programs.services import service, systemd
+from pyovn.programs.services import database_files, service, systemd
+from pyovn.programs.services.commands import ServiceError
 from pyovn.schemas import nb, sb, vswitch
 from tests.integration.needs import OVSDB_SERVER
 from tests.integration.test_redundancy import faults
@@ -40,16 +42,97 @@ def test_second_start_of_a_database_server_reports_that_it_is_already_running(pl
     assert "net0" in place.run("ovn-nbctl", "show").stdout
 
 
-def test_database_with_an_old_schema_is_converted_and_backed_up(place):
+def create_with_old_schema(place):
     old = schema_of(nb).to_json()
     del old["tables"]["NB_Global"]["columns"]["options"]
     old["version"] = "7.0.0"
     (place.folder / "old.ovsschema").write_text(json.dumps(old))
     assert place.run("ovsdb-tool", "create", "ovnnb_db.db", "old.ovsschema").returncode == 0
+
+
+def test_database_with_an_old_schema_is_converted_and_backed_up(place):
+    create_with_old_schema(place)
     started = place.run("ovn-ctl", "start_nb_ovsdb")
     assert "Converting" in started.stdout, started.stderr
     assert place.run("ovn-nbctl", "set", "nb_global", ".", "options:a=b").returncode == 0
     assert place.run("ovsdb-tool", "db-version", "ovnnb_db.db.backup7.0.0").stdout == "7.0.0\n"
+
+
+@pytest.mark.parametrize("step", ["copy", "convert"])
+def test_conversion_on_a_full_disk_leaves_no_copy(place, monkeypatch, step):
+    """systemd repeats a failed start every two seconds, so such copies would pile up."""
+    create_with_old_schema(place)
+    before, run = (place.folder / "ovnnb_db.db").read_bytes(), database_files.run
+
+    def fail(*_):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    def run_all_but_convert(*words):
+        if "convert" in words:
+            raise ServiceError("write failed (No space left on device)")
+        return run(*words)
+
+    monkeypatch.setattr(*((os, "fsync", fail) if step == "copy" else (database_files, "run", run_all_but_convert)))
+    assert ovn_ctl.run(["start_nb_ovsdb"], place.env) == 1
+    assert [file.name for file in place.folder.glob("ovnnb_db.db*")] == ["ovnnb_db.db"]
+    assert (place.folder / "ovnnb_db.db").read_bytes() == before
+
+
+@pytest.fixture
+def unit_options(place, monkeypatch):
+    """The options file of an active `ovn-central`. systemd is replaced by the command with which it starts the northbound server."""
+    file = place.folder / "ovn-central"
+
+    def systemctl(verb, *_):
+        if verb == "start":
+            place.run("ovn-ctl", "--supervised=ovsdb-server-nb", "start_ovsdb", *options_in(file.read_text(), "ovn-central"))
+
+    monkeypatch.setattr(systemd, "_unit_for", lambda daemon, settings: "ovn-ovsdb-server-nb")
+    monkeypatch.setattr(systemd, "_show", lambda unit, name: "active")
+    monkeypatch.setattr(systemd, "_systemctl", systemctl)
+    monkeypatch.setattr(systemd, "options_file", lambda group: str(file))
+    return file
+
+
+@pytest.mark.parametrize("state", ["running", "crashed", "group stopped"])
+def test_restore_replaces_the_file_that_the_unit_uses(place, unit_options, monkeypatch, state):
+    unit_options.write_text(f"OVN_CTL_OPTS=--db-nb-file={place.folder}/other.db\n")
+    assert ovn_ctl.run(["start_nb_ovsdb"], place.env) == 0
+    place.run("ovn-nbctl", "ls-add", "kept")
+    (backup := place.folder / "backup").write_text(place.run("ovsdb-client", "backup", "unix:ovnnb_db.sock").stdout)
+    place.run("ovn-nbctl", "ls-del", "kept")
+    if state != "running":
+        place.run("ovn-ctl", "stop_nb_ovsdb")
+    if state == "group stopped":
+        monkeypatch.setattr(systemd, "_show", lambda unit, name: "inactive")
+    assert ovn_ctl.run(["restore_nb_ovsdb", str(backup)], place.env) == 0
+    assert "(kept)" in place.run("ovn-nbctl", "ls-list").stdout
+    assert (place.folder / "other.db.replaced").exists() and not (place.folder / "ovnnb_db.db").exists()
+
+
+def test_restart_checks_the_file_that_the_unit_uses(place, unit_options):
+    """The file at the default path belongs to a cluster, so a start without the unit's options would be refused."""
+    unit_options.write_text(f"OVN_CTL_OPTS=--db-nb-file={place.folder}/other.db\n")
+    (place.folder / "ovnnb_db.db").write_bytes(database_files.CLUSTER_HEADER)
+    assert ovn_ctl.run(["restart_nb_ovsdb"], place.env) == 0
+    pid = (place.folder / "ovnnb_db.pid").read_text()
+    (place.folder / "other.db").write_text("not a database")
+    assert ovn_ctl.run(["restart_nb_ovsdb"], place.env) == 1
+    assert (place.folder / "ovnnb_db.pid").read_text() == pid
+
+
+def test_enable_on_a_full_disk_keeps_the_options_of_the_unit(place, unit_options, monkeypatch):
+    def fail(_):
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    unit_options.write_text(before := "OVN_CTL_OPTS=--db-nb-port=1\n")
+    monkeypatch.setattr(systemd, "is_running", lambda: True)
+    monkeypatch.setattr(systemd, "install_units", lambda folder: [])
+    monkeypatch.setattr(systemd, "_systemctl", lambda *_: "")
+    monkeypatch.setattr(os, "fsync", fail)
+    with pytest.raises(OSError, match="No space"):
+        systemd.enable("ovn-central", ["--db-nb-port=2"], [])
+    assert unit_options.read_text() == before
 
 
 def test_damaged_database_file_is_reported_and_not_modified(place):

@@ -6,6 +6,7 @@ import contextlib
 import os
 import shutil
 from collections.abc import Callable
+from functools import partial
 from hashlib import sha1
 from itertools import chain, count
 
@@ -13,7 +14,7 @@ from pyovn.cli.services.daemon import File
 from pyovn.core.number import whole_number
 from pyovn.programs.services.commands import ServiceError, run
 from pyovn.programs.services.first_member import refuse_second_cluster
-from pyovn.runtime.io.folders import make_folders
+from pyovn.runtime.io.folders import make_folders, sync_folder
 
 CLUSTER_HEADER = b"OVSDB CLUSTER "
 """The first bytes of the file of a cluster member."""
@@ -99,18 +100,27 @@ def replace_file(file: File, backup: str, say: Callable[[str], object]) -> None:
     path = os.path.realpath(file.path)
     make_folders(os.path.dirname(path))
     copy = _unused(f"{path}.restoring")
-    try:
-        shutil.copyfile(backup, copy)
-    except OSError:
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(copy)
-        raise
+    _copy(backup, copy)
     if os.path.exists(path):
         old = _unused(f"{path}.replaced")
         say(f"Replacing {path}; {old} keeps the old file.")
         shutil.copymode(path, copy)
         os.link(path, old)
     os.replace(copy, path)
+    sync_folder(path)
+
+
+def _copy(source: str, target: str) -> None:
+    """Copy a database to a new file that survives a power failure. If that fails, no partial copy is left."""
+    with open(source, "rb") as old, open(target, "xb", opener=partial(os.open, mode=0o640)) as new:
+        try:
+            shutil.copyfileobj(old, new)
+            new.flush()
+            os.fsync(new.fileno())
+            sync_folder(target)
+        except OSError as error:
+            os.unlink(target)
+            raise OSError(error.errno, error.strerror, target) from None
 
 
 def _is_clustered(path: str) -> bool:
@@ -132,8 +142,16 @@ def _convert(file: File, say: Callable[[str], object]) -> None:
         return
     backup = _unused(f"{file.path}.backup{old}")
     say(f"Converting {file.path} from schema {old} to {new}; {backup} keeps the old file.")
-    shutil.copy2(file.path, backup)
-    run("ovsdb-tool", "convert", file.path, file.schema)
+    original = os.stat(file.path)
+    _copy(file.path, backup)
+    shutil.copystat(file.path, backup)
+    try:
+        run("ovsdb-tool", "convert", file.path, file.schema)
+    except ServiceError:
+        # systemd repeats a failed start, and each attempt would add a copy.
+        if os.path.samestat(original, os.stat(file.path)):
+            os.unlink(backup)
+        raise
 
 
 def _numbers(version: str) -> list[int]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import stat
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from pyovn.cli.services.daemon import Daemon
@@ -75,11 +76,26 @@ def supervising_unit(daemon: Daemon, settings: Settings) -> str:
     return unit if unit and pid and _show(unit, "MainPID") == str(pid) else ""
 
 
-def _lacking_options(unit: str, settings: Settings) -> list[str]:
-    """The command line's options that affect the daemon but are missing from its unit's options file."""
+def settings_for_start(daemon: Daemon, settings: Settings) -> Settings:
+    """The settings that apply to a daemon's next start. They are those of its unit, unless the command line has other options, or the
+    daemon runs while the unit's group is inactive.
+    """
+    unit = _unit_for(daemon, settings)
+    if not unit or _lacking_options(unit, settings) or (service.pid_of(daemon) and _show(MEMBERS[unit].group, "ActiveState") != "active"):
+        return settings
+    return replace(_unit_settings(unit, settings), words=settings.words)
+
+
+def _unit_settings(unit: str, settings: Settings) -> Settings:
+    """The options in a unit's options file, with `settings` as their defaults."""
     group = MEMBERS[unit].group
     file = Path(options_file(group))
-    own = parse(options_in(file.read_text() if file.exists() else "", group), settings.options)
+    return parse(options_in(file.read_text() if file.exists() else "", group), settings.options)
+
+
+def _lacking_options(unit: str, settings: Settings) -> list[str]:
+    """The command line's options that affect the daemon but are missing from its unit's options file."""
+    own = _unit_settings(unit, settings)
     differing = (name for name in settings.given if name not in NOT_FOR_DAEMONS and settings[name] not in own.given.get(name, ())[-1:])
     return [*(f"--{name}={settings[name]}" for name in differing), *(word for word in settings.extra if word not in own.extra)]
 
@@ -92,16 +108,22 @@ def replace_options(daemon: Daemon, settings: Settings, values: Mapping[str, str
         return False
     group = MEMBERS[unit].group
     file = Path(options_file(group))
-    text = file.read_text() if file.exists() else ""
-    options = options_in(text, group)
+    options = options_in(file.read_text() if file.exists() else "", group)
     others = [word for word in options if not word.startswith(tuple(f"--{name}=" for name in values))]
     if others == options and _show(group, "ActiveState") != "active":
         return False
     if (wanted := [*(f"--{name}={value}" for name, value in values.items() if value), *others]) != options:
-        is_private = file.exists() and not file.stat().st_mode & stat.S_IROTH
-        pki.write(file.resolve(), with_options(text, group, wanted), is_private=is_private)
-        say(f"Wrote {file}.")
+        _write_options(group, wanted)
     return True
+
+
+def _write_options(group: str, options: Sequence[str]) -> None:
+    """Replace the options in a group's options file. A full disk or a power failure leaves either the old or the new file."""
+    file = Path(options_file(group))
+    text = file.read_text() if file.exists() else ""
+    is_private = file.exists() and not file.stat().st_mode & stat.S_IROTH
+    pki.write(file.resolve(), with_options(text, group, options), is_private=is_private)
+    say(f"Wrote {file}.")
 
 
 def check_restart(daemons: Iterable[Daemon], settings: Settings) -> None:
@@ -147,10 +169,8 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
     # Do not write units if the Debian package provides them, because copies in this directory would hide its later versions.
     if (folder / f"{group}.service").exists() or not _is_ours(Path(PACKAGED_UNITS, f"{group}.service")):
         install_units(folder)
-    file = Path(options_file(group))
     if options:
-        file.write_text(with_options(file.read_text() if file.exists() else "", group, options))
-        say(f"Wrote {file}.")
+        _write_options(group, options)
     before = {daemon.name: _arguments(daemon) for daemon in daemons}
     _systemctl("daemon-reload")
     _systemctl("enable", group)
@@ -159,7 +179,7 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
     # Start the group even if it is already active, because that starts its inactive member units.
     _systemctl("start", group)
     say(f"{group} will start at boot.")
-    _warn_of_lost_options(daemons, before, file)
+    _warn_of_lost_options(daemons, before, Path(options_file(group)))
 
 
 def _arguments(daemon: Daemon) -> set[str]:

@@ -1,4 +1,4 @@
-"""Creates the directories of databases, sockets and logs."""
+"""Creates and syncs the directories of databases, sockets and logs."""
 
 from __future__ import annotations
 
@@ -11,3 +11,12 @@ def make_folders(*folders: str) -> None:
     for directory in folders:
         with contextlib.suppress(OSError):
             os.makedirs(directory, exist_ok=True)
+
+
+def sync_folder(path: str) -> None:
+    """Sync the directory that contains `path`, so that the file's name survives a power failure."""
+    directory = os.open(os.path.dirname(path) or ".", os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        os.fsync(directory)
+    finally:
+        os.close(directory)

@@ -16,6 +16,7 @@ from collections.abc import Callable
 
 from pyovn.core.paths import lock_file_of
 from pyovn.ovsdb.storage.database_file import FindClasses, World
+from pyovn.runtime.io.folders import sync_folder
 
 MODE = 0o640
 """Readable by the owner and group only, because a database may contain secrets."""
@@ -107,11 +108,7 @@ class Disk:
 
     def sync_folder(self, path: str) -> None:
         """Sync the directory that contains `path`."""
-        directory = os.open(os.path.dirname(path) or ".", os.O_RDONLY | os.O_CLOEXEC)
-        try:
-            os.fsync(directory)
-        finally:
-            os.close(directory)
+        sync_folder(path)
 
     def remove(self, path: str) -> None:
         """Delete a file if it exists."""
