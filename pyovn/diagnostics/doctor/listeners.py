@@ -83,7 +83,7 @@ def _evidence_of_hosts(node: Node, local: set[str]) -> str:
 def _configured_names(node: Node) -> Iterator[str]:
     for table in ("Gateway_Chassis", "HA_Chassis"):
         yield from (row["chassis_name"] for row in node.rows(NORTHBOUND, table, "chassis_name"))
-    for row in node.bindings("chassis", [["set", []]]):
+    for row in (row for row in node.bindings("chassis", [["set", []]]) if row["type"] != "remote"):
         yield from (*PortOptions.requested_chassis(row["options"]).split(","), PortOptions.l3gateway_chassis(row["options"]))
 
 

@@ -19,7 +19,7 @@ def devices(node: Node) -> Iterator[Finding]:
         name = row["name"]
         if error := only(row["error"]):
             yield Finding(f"the device {name} of {port} cannot be used", error, vsctl("del-port", name) + "  # if its VM is gone", port)
-        elif row["type"] != "internal" and "UP" not in node.devices.get(name, {"flags": ["UP"]})["flags"]:
+        elif _is_down(node, row):
             yield Finding(f"the device {name} of {port} is down", "it lacks the flag UP", command("ip", "link", "set", name, "up"), port)
         elif row["type"] != "internal" and only(row["link_state"]) == "down":
             yield Finding(
@@ -45,6 +45,12 @@ def devices(node: Node) -> Iterator[Finding]:
             )
             fix = vsctl("del-port", row["name"], "--", *plug)
             yield Finding(f"the device {row['name']} of {port} is not on {node.integration_bridge}", f"it is on {bridge}", fix, port)
+
+
+def _is_down(node: Node, interface: Row) -> bool:
+    """Whether an interface's device lacks the flag UP. An internal port starts that way, so it counts only once it has an address."""
+    device = node.devices.get(interface["name"])
+    return device is not None and "UP" not in device["flags"] and (interface["type"] != "internal" or bool(device["addr_info"]))
 
 
 def bindings(node: Node) -> Iterator[Finding]:

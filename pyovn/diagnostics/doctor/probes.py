@@ -13,6 +13,7 @@ from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, UDP_PORTS, blocked, larg
 from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.diagnostics.why.endpoints import plain_address
 from pyovn.diagnostics.why.words import command, some_of
 from pyovn.packet import ethernet, icmp4, ipv4
 from pyovn.packet.address import parse_mac
@@ -123,7 +124,9 @@ def _answers_ping(node: Node, address: str, size: int) -> bool:
 
 
 def next_hops(node: Node) -> Iterator[Finding]:
-    """Check that each next hop on a physical network answers ARP or ND with the MAC address that the router has learned."""
+    """Check that each next hop on a physical network answers ARP or ND with the MAC address that the router has learned. A next hop
+    with a static MAC binding does not have to answer.
+    """
     answers: dict[tuple[str, int, str], str] = {}
     for port, localnets in node.gateway_ports[:MAX_ROUTERS]:
         flows = node.rows(SOUTHBOUND, "Logical_Flow", "actions", "logical_datapath", [["uuid", port["datapath"]]])
@@ -135,7 +138,8 @@ def next_hops(node: Node) -> Iterator[Finding]:
         }
         ports = node.ports_on([localnets[0]["datapath"]]) if hops else []
         inside = {str(address) for row in ports for address in addresses_in(tuple(as_list(row["mac"])))}
-        for hop in sorted(hops - inside):
+        static = node.rows(SOUTHBOUND, "Static_MAC_Binding", "ip", "logical_port", [port["logical_port"]]) if hops else []
+        for hop in sorted(hops - inside - {plain_address(row["ip"]) for row in static}):
             asked = *_uplink(node, localnets), hop
             article, request, protocol = ("a", "neighbor solicitation", "icmp6") if ":" in hop else ("an", "ARP request", "arp")
             if asked not in answers and not answers.setdefault(asked, node.system.ask_for_mac(*asked)):

@@ -50,7 +50,14 @@ def identity(node: Node) -> Iterator[Finding]:
 
 
 def gateways(node: Node) -> Iterator[Finding]:
-    """Check that each router's gateway has a host."""
+    """Check that each router's gateway has a host, and so has each port of another availability zone that names one."""
+    for row in node.bindings("type", ["remote"]):
+        if not only(row["chassis"]) and (name := PortOptions.requested_chassis(row["options"])):
+            problem = f"{row['logical_port']} leads to another availability zone, but has no host"
+            fix = command(
+                "ovn-sbctl", "--may-exist", "chassis-add", name, "geneve", "IP", "--", "set", "Chassis", name, "other_config:is-remote=true"
+            )
+            yield Finding(problem, f"there is no remote chassis {name}", f"{fix}  # or restart the program that adds it")
     for row in node.bindings("type", ["chassisredirect", "l3gateway"]):
         if only(row["chassis"]) or not (row["type"] == "chassisredirect" or PortOptions.l3gateway_chassis(row["options"])):
             continue
@@ -70,6 +77,19 @@ def endpoint(node: Node) -> Iterator[Finding]:
     yield from list(wrong_endpoints(node)) or _broken_tunnels(node)
     yield from _wrong_types(node)
     yield from _large_keys(node)
+    yield from _not_interconnected(node)
+
+
+def _not_interconnected(node: Node) -> Iterator[Finding]:
+    """The finding if this host has no tunnel to the chassis of other availability zones, and no other host is a gateway to them."""
+    remote = [row for row in node.all_chassis if ChassisConfig.is_remote(row["other_config"])]
+    if not remote or any(ChassisConfig.is_interconn(row["other_config"]) for row in node.all_chassis):
+        return
+    ends = {remote_of(row) for row in node.bridges.get(node.integration_bridge, ()) if row["type"] in UDP_PORTS}
+    if ends.isdisjoint(["flow", *(ip for row in remote for ip in row["ips"])]):
+        evidence = f"they have the chassis {some_of(sorted(row['name'] for row in remote))}, but no host here has ovn-is-interconn"
+        fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-is-interconn=true")
+        yield Finding("there is no tunnel to the other availability zones", evidence, fix)
 
 
 def _hypervisors(node: Node) -> list[Row]:

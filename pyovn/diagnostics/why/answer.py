@@ -16,7 +16,7 @@ from pyovn.diagnostics.why.causes.ordered import causes
 from pyovn.diagnostics.why.causes.owners import owner_of
 from pyovn.diagnostics.why.depends import depends
 from pyovn.diagnostics.why.endpoints import INTERNET, End, check_sender, find_end, member_of, plain_address, unknown_name
-from pyovn.diagnostics.why.entry import aliases, as_target, entry_of, is_inside_address, seen_from_outside
+from pyovn.diagnostics.why.entry import aliases, as_target, is_inside_address, way_in
 from pyovn.diagnostics.why.notes import doubts, notes
 from pyovn.diagnostics.why.packet_trace import packet_traces
 from pyovn.diagnostics.why.path import hops
@@ -110,8 +110,8 @@ def explain(question: Question) -> Answer:
     if start.port is question.goal.port and (start.addresses == question.goal.addresses or _is_to_own_address(question)):
         raise Unclear(f"the source and the destination are both {start.name}")
     check_sender(network, start)
-    goal = question.goal if start.port else seen_from_outside(network, question.goal)
-    question = replace(question, goal=goal, entry=start.port or entry_of(network, goal))
+    entry, goal = (start.port, question.goal) if start.port else way_in(network, start, question.goal)
+    question = replace(question, goal=goal, entry=entry)
     attempts = [(each, list(causes(each))) for each in _sent(question)]
     if contested := [(each, [*found, *reasons]) for each, reasons in attempts if (found := list(duplicate_addresses(each)))]:
         result = _no(*contested[0])
@@ -150,6 +150,8 @@ def _yes(working: list[Question], failing: list[Cause]) -> Answer:
     sentence = f"{question.start.name} reaches {question.goal.name}"
     if question.there and plain_address(question.goal.name) not in ("", question.there.destination):
         sentence += f" at {question.there.destination}"
+    if any(leg.departed and leg.departed.kind == "remote" for each in working for leg in each.legs):
+        sentence += ", unless another availability zone drops it"
     ways = hops(question, question.there), hops(question, question.back)
     seen = dict.fromkeys([*(f"not always: {cause.sentence}" for cause in failing), *notes(question)])
     rests_on = tuple(dict.fromkeys(line for each in working for line in depends(each)))

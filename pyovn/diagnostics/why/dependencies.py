@@ -12,6 +12,7 @@ from typing import Any
 from pyovn.core.value import Value
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
+from pyovn.diagnostics.trace.network import datapath_of
 from pyovn.diagnostics.why.leases import fits_switch, is_equivalent
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import defaults_of, table_schema
@@ -43,6 +44,7 @@ any.
 
 _LEASE = "its VMs get different DHCP replies, or none, when their leases expire"
 _GATEWAY = "the new gateway host must be up and connected to the physical network"
+_KEY = "other availability zones that share it must use the tunnel key {new}"
 NEEDS = {
     (PORT, "addresses"): "its VM must use {new} instead of {old}",
     (PORT, "dynamic_addresses"): "its VM must use {new} instead of {old}",
@@ -59,6 +61,9 @@ NEEDS = {
     (ROUTER_PORT, "gateway_chassis"): _GATEWAY,
     (ROUTER_PORT, "ha_chassis_group"): _GATEWAY,
     ("Logical_Router", "options:chassis"): _GATEWAY,
+    ("Logical_Router", "options:requested-tnl-key"): _KEY,
+    ("Logical_Switch", "other_config:requested-tnl-key"): _KEY,
+    (ROUTER_PORT, "options:requested-tnl-key"): _KEY,
     ("Gateway_Chassis", ""): _GATEWAY,
     ("HA_Chassis", ""): _GATEWAY,
     ("HA_Chassis_Group", ""): _GATEWAY,
@@ -129,7 +134,8 @@ def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: C
         is_critical = (need or table == PORT) and not (
             _adds_standbys(after, key, old, new) or _keeps_vms_connected(after, network, change, key)
         )
-        yield Dependency(table, _name(row), key, sentence, tuple(sorted(_ports(after, row))) if is_critical else ())
+        ports = _remote_ports(network, row) if need == _KEY else _ports(after, row) if is_critical else ()
+        yield Dependency(table, _name(row), key, sentence, tuple(sorted(ports)))
 
 
 def _changed(change: Change) -> Iterator[tuple[str, Any, Any]]:
@@ -179,7 +185,7 @@ def _keeps_host(network: ReadNetwork, old: Any, row: nb.LogicalSwitchPort) -> bo
     port that is not bound and has requested no host, any existing host will do.
     """
     port, first = network.port(row.name), SwitchPortOptions.requested_chassis(row.options).partition(",")[0]
-    if port is None or not first:
+    if port is None or not first or port.kind == "remote":
         return False
     hosts = [network.chassis(network.host_of(port))]
     if port.kind == "" and not port.chassis and old and not SwitchPortOptions.requested_chassis(old.options):
@@ -228,6 +234,14 @@ def _ports(after: Store, row: Any) -> Iterable[str]:
         return [port.name for port in switches if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)]
     groups = {each.uuid for each in after.rows(nb.HAChassisGroup).values() if row.uuid in (each.uuid, *each.ha_chassis)}
     return [port.name for port in routers if row.uuid in port.gateway_chassis or port.ha_chassis_group in groups]
+
+
+def _remote_ports(network: ReadNetwork, row: Any) -> list[str]:
+    """The ports of other availability zones on a switch or router, or on the router of a port."""
+    own = network.port(row.name) if isinstance(row, nb.LogicalRouterPort) else None
+    datapaths = map(datapath_of, network.southbound.where("Datapath_Binding"))
+    uuids = [own.datapath] if own else [each.uuid for each in datapaths if each.northbound == row.uuid]
+    return [port.name for uuid in uuids for port in network.ports(uuid) if port.kind == "remote"]
 
 
 def _of_health_checks(network: ReadNetwork, change: Change) -> Iterator[Dependency]:

@@ -23,6 +23,7 @@ from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
 from pyovn.diagnostics.why.result import Ambiguous, Unclear
 from pyovn.diagnostics.why.words import machine_names, nearest, some_of
+from pyovn.schemas.sb_settings import DatapathIds
 
 LINK_LOCAL = PortAddress(0xA9FE0000, False, 0xFFFF0000)
 ADDRESS = "address:"
@@ -103,9 +104,23 @@ def end_of(network: ReadNetwork, port: LogicalPort) -> End:
 
 
 def check_sender(network: ReadNetwork, end: End) -> None:
-    """Raise `Unclear` if the endpoint is a router port, which opens no connections."""
+    """Raise `Unclear` if the endpoint is a router port, which opens no connections, or an address that a host shares with a router."""
     if end.port is None and end.key != INTERNET.key and network.port(end.key):
         raise Unclear(f"{end.name} is a router port, which does not open connections; name a VM")
+    if end.port is None and end.key != INTERNET.key and any(is_shared_with_host(network, each) for each in end.addresses):
+        fact = f"{end.name} is an address of a gateway router and its host, and the databases do not show the host's routes"
+        raise Unclear(f"{fact}; name the host's management port, or another address on its physical network")
+
+
+def is_shared_with_host(network: ReadNetwork, address: str) -> bool:
+    """Whether a gateway router has this address on a physical network, and uses its host's conntrack zone. It needs that zone to share
+    the address with the host, as in ovn-kubernetes.
+    """
+    for port in (each for each in _holders(network, address) if each.kind == "l3gateway"):
+        row, side = network.southbound.row("Datapath_Binding", port.datapath), network.peer(port)
+        if row and side and DatapathIds.snat_ct_zone(row["external_ids"]) == 0 and network.localnets(side.datapath):
+            return True
+    return False
 
 
 def ips_of(port: LogicalPort) -> tuple[str, ...]:
@@ -138,6 +153,11 @@ def member_of(end: End, address: str, port: LogicalPort | None, *, is_virtual: b
 
 def owners(network: ReadNetwork, address: str) -> list[LogicalPort]:
     """The VM ports that have an IP address."""
+    return [port for port in _holders(network, address) if port.kind in MACHINES]
+
+
+def _holders(network: ReadNetwork, address: str) -> list[LogicalPort]:
+    """The ports of any type that have an IP address."""
     rows, texts = _address_texts(network)
     # Filter cheaply by the last hexadecimal group first: an IPv6 address has several spellings, but all of them contain that group.
     digits = address.rpartition(":")[2]
@@ -146,7 +166,7 @@ def owners(network: ReadNetwork, address: str) -> list[LogicalPort]:
     if "dynamic" in "".join(texts):
         assigned = network.northbound.where("Logical_Switch_Port", columns="name dynamic_addresses")
         names |= {row["name"] for row in assigned if address in "".join(row["dynamic_addresses"]).split()}
-    return [port for name in sorted(names) if (port := network.port(name)) and port.kind in MACHINES]
+    return [port for name in sorted(names) if (port := network.port(name))]
 
 
 @remembered

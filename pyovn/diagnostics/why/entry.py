@@ -20,8 +20,64 @@ from pyovn.schemas.sb_settings import DatapathIds
 FIRST_EPHEMERAL_PORT = 32768
 
 
-def entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
-    """The port by which external packets for an endpoint enter."""
+def way_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool = True) -> tuple[LogicalPort | None, End]:
+    """The port by which the packets of a sender without a port enter, and the goal with the addresses that this sender uses. These
+    are its external addresses if `is_translated`, unless the sender is in another availability zone.
+    """
+    ports = ports_toward_zone(network, sender)
+    if ports and (home := goal.port.datapath if goal.port else next(iter(translating(network, goal.key)), "")):
+        far = distances(network, home)
+        ports = sorted((port for port in ports if port.datapath in far), key=lambda port: far[port.datapath])
+    if ports:
+        return ports[0], goal
+    goal = seen_from_outside(network, goal) if is_translated else goal
+    return _entry_of(network, goal), goal
+
+
+def ports_toward_zone(network: ReadNetwork, end: End) -> list[LogicalPort]:
+    """The remote ports that lead to an endpoint in another availability zone: those that have its address, and the next hops of the
+    routers' best routes to it. A default route does not count.
+    """
+    asked = parse_address(end.addresses[0]) if end.port is None and end.addresses and end.key != INTERNET.key else None
+    remote = _remote_ports(network) if asked else {}
+    if asked is None or not remote or str(asked) in remote:
+        return remote.get(str(asked), [])
+    best = (max((each for each in routes if each[0].covers(asked)), key=_length, default=None) for routes in _routes(network))
+    return [port for route in best if route and _length(route) for port in remote.get(route[1], ())]
+
+
+def _length(route: tuple[PortAddress, str]) -> int:
+    return route[0].mask.bit_count()
+
+
+@remembered
+def _remote_ports(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
+    """The ports of other availability zones, keyed by their addresses."""
+    rows, found = network.southbound.where("Port_Binding", "type", "remote"), dict[str, list[LogicalPort]]()
+    network.southbound.note("Port_Binding", "logical_port", rows)
+    for port in filter(None, map(network.port, sorted(row["logical_port"] for row in rows))):
+        for address in ips_of(port):
+            found.setdefault(address, []).append(port)
+    return found
+
+
+@remembered
+def _routes(network: ReadNetwork) -> list[list[tuple[PortAddress, str]]]:
+    """For each router, its subnets and its routes by destination, each with its next hop, if any."""
+    northbound = network.northbound
+    entries = {
+        row["_uuid"]: [(text, "") for text in as_list(row["networks"])]
+        for row in northbound.where("Logical_Router_Port", columns="networks")
+    }
+    static = (row for row in northbound.where("Logical_Router_Static_Route") if "src-ip" not in as_list(row["policy"]))
+    entries |= {row["_uuid"]: [(row["ip_prefix"], plain_address(row["nexthop"]))] for row in static}
+    routers = northbound.where("Logical_Router", columns="ports static_routes")
+    members = ((*as_list(router["ports"]), *as_list(router["static_routes"])) for router in routers)
+    return [[(prefix, hop) for uuid in own for text, hop in entries.get(uuid, ()) if (prefix := parse_address(text))] for own in members]
+
+
+def _entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
+    """The port by which packets from a physical network enter for an endpoint."""
     asked = parse_address(goal.addresses[0]) if goal.addresses else None
     near = list(external_addresses(network).get(str(asked), ()))
     # Packets for a VIP enter at the router that has it, even if the backend's own switch has a physical network.

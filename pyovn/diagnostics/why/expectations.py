@@ -33,10 +33,12 @@ NOT_EXAMINED = (
 )
 """The traffic that no `never` line covers."""
 TRUSTED = (
-    "senders that forge addresses or headers, or send to broadcast or link-local addresses; machines on physical networks (--well-behaved)"
+    "senders that forge addresses or headers, or send to broadcast or link-local addresses; "
+    "machines on physical networks or in other availability zones (--well-behaved)"
 )
 SAMPLED = f"for `must`, internet addresses other than {' and '.join(INTERNET.addresses)}"
 NODE_PORTS = "for `must`, connections from source ports that are also the ports of VIPs on a router's addresses, such as NodePorts"
+OTHER_ZONES = "for `must`, the part of a path that is in another availability zone"
 _COMMENT = re.compile(r"""('[^']*'|"(?:\\.|[^"\\])*"|\\.)|(?<!\S)#.*""")
 """Matches quoted text or a comment. `shlex` would also start a comment in the middle of a word."""
 
@@ -126,7 +128,8 @@ def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], o
     only_ipv4, only_ipv6 = single_families(network, parts)
     limits = (SAMPLED,) if any(INTERNET in group.get(OUTSIDE, ()) for group in groups) else ()
     skipped = (NODE_PORTS,) if any(part.fails_from_node_ports for part in parts) else ()
-    return replace(found, not_examined=(*limits, *skipped), only_ipv4=only_ipv4, only_ipv6=only_ipv6)
+    zones = (OTHER_ZONES,) if any(part.crosses_zones() for part in parts) else ()
+    return replace(found, not_examined=(*limits, *skipped, *zones), only_ipv4=only_ipv4, only_ipv6=only_ipv6)
 
 
 def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> CheckResult:

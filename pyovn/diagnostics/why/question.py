@@ -90,6 +90,11 @@ class Question(Value, frozen=True):
         return self.families[:1] == (True,)
 
     @property
+    def is_from_other_zone(self) -> bool:
+        """Whether the first packet comes from another availability zone."""
+        return self.entry is not None and self.entry.kind == "remote"
+
+    @property
     def legs(self) -> list[Leg]:
         """The traces of the request and the reply."""
         return [leg for leg in (self.there, self.back) if leg]

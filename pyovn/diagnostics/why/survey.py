@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import cached_property
+from itertools import product
 from typing import NamedTuple
 
 from pyovn.diagnostics.reach.addresses import text_of
@@ -14,11 +15,11 @@ from pyovn.diagnostics.reach.parties import Party, PartyMember
 from pyovn.diagnostics.reach.passage import Passage
 from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, SOURCE_PORT, TARGET, Box, divide, is_to_itself, subtract, tidy
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NO_PORT, as_traffic
-from pyovn.diagnostics.reach.values import OUTPORT, cases
+from pyovn.diagnostics.reach.values import OUTPORT, cases, equal
 from pyovn.diagnostics.reach.walk import Visits, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.endpoints import End, check_sender, member_of
-from pyovn.diagnostics.why.entry import aliases, entry_of, is_inside_address, node_ports, seen_from_outside
+from pyovn.diagnostics.why.entry import aliases, is_inside_address, node_ports, ports_toward_zone, way_in
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, EndSet, ends_in
 from pyovn.diagnostics.why.question import PacketKind
 from pyovn.logical.lexer import quote
@@ -108,10 +109,19 @@ class Reachability:
         return _real(subtract(subtract(boxes, subtract(boxes, tried)), (box for each in others for box in each.answered)))
 
     def assumed(self) -> set[tuple[str, str]]:
-        """The addresses that are assumed to exist, each with the port that leads to it: next hops, and targets behind VMs."""
+        """The addresses that are assumed to exist, each with the port that leads to it: next hops, and targets behind VMs or in
+        other availability zones.
+        """
         found = ((hop, each.ipv6) for passage in self.passages for each in passage.arrivals for hop in each.assumed)
         hops = {(text_of(address, ipv6=ipv6), port) for (address, port), ipv6 in found if isinstance(address, int)}
-        return hops | {each for passage in self.passages for each in _behind_vms(passage)}
+        return hops | {each for passage in self.passages for find in (_behind_vms, _in_other_zones) for each in find(passage)}
+
+    def crosses_zones(self) -> bool:
+        """Whether some of the traffic comes from or goes to another availability zone."""
+        numbers = {each.fields[OUTPORT] for passage in self.passages for each in passage.arrivals}
+        numbers |= {passage.context.sender.port for passage in self.passages}
+        ports = (self._network.port_at(number) for number in numbers if isinstance(number, int))
+        return any(port and port.kind == "remote" for port in ports)
 
     def external_addresses(self) -> set[str]:
         """The addresses to which machines outside send this traffic or its replies. Includes all that are the result of NAT."""
@@ -171,6 +181,16 @@ def _behind_vms(passage: Passage) -> Iterator[tuple[str, str]]:
             yield from ((text_of(address, ipv6=each.ipv6), port.name) for address, _ in cases(each.destination, strangers))
 
 
+def _in_other_zones(passage: Passage) -> Iterator[tuple[str, str]]:
+    """The targets whose packets go to another availability zone, each with its remote port. The backends of a VIP are left out."""
+    for each in passage.arrivals:
+        outport = each.fields[OUTPORT]
+        port = passage.context.network.port_at(outport) if isinstance(outport, int) else None
+        if port and port.kind == "remote" and not each.is_echo_reply:
+            untranslated = equal(each.destination, passage.context.receiver.ip, each.boxes)[0]
+            yield from ((text_of(address, ipv6=each.ipv6), port.name) for address, _ in cases(each.destination, untranslated))
+
+
 def _real(boxes: list[Box]) -> list[Box]:
     return [box for box in tidy(boxes) if not is_to_itself(box)]
 
@@ -206,16 +226,23 @@ def _aliases(network: ReadNetwork, ends: EndSet) -> EndSet:
 
 def _passages(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[Passage]:
     """Follow the traffic from each sender address to each target address. External senders use the nearest entry port."""
-    by_entry: dict[LogicalPort | None, EndSet] = {None: targets}
-    if any(end.port is None for end in senders):
-        behind: dict[LogicalPort | None, list[End]] = {}
-        for end in (end if terms.by_aliases else seen_from_outside(network, end) for end in targets):
-            behind.setdefault(entry_of(network, end), []).append(end)
-        by_entry = {entry: frozenset(ends) for entry, ends in behind.items() if entry}
-    for entry, ends, ipv6 in ((*way, ipv6) for way in by_entry.items() for ipv6 in terms.families):
-        for sender in _parties(network, senders, SENDER, ipv6, entry):
+    ways = _ways_in(network, senders, targets, terms) if any(end.port is None for end in senders) else [(senders, None, targets)]
+    for (some, entry, ends), ipv6 in product(ways, terms.families):
+        for sender in _parties(network, some, SENDER, ipv6, entry):
             for target in _parties(network, ends, TARGET, ipv6, None):
                 yield _passage(network, sender, target, terms._replace(by_aliases=False, families=()))
+
+
+def _ways_in(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[tuple[EndSet, LogicalPort, EndSet]]:
+    """The external senders that enter by the same port, with that port and the targets for which they use it."""
+    alike: dict[tuple[LogicalPort, ...], list[End]] = {}
+    for sender in sorted(senders, key=lambda end: end.key):
+        alike.setdefault(tuple(ports_toward_zone(network, sender)), []).append(sender)
+    for some in alike.values():
+        behind: dict[LogicalPort | None, list[End]] = {}
+        for entry, end in (way_in(network, some[0], end, is_translated=not terms.by_aliases) for end in targets):
+            behind.setdefault(entry, []).append(end)
+        yield from ((frozenset(some), entry, frozenset(ends)) for entry, ends in behind.items() if entry)
 
 
 @remembered

@@ -21,15 +21,21 @@ from pyovn.diagnostics.why.entry import balanced, external_addresses
 from pyovn.diagnostics.why.external_router import failing_anyway, routed_back
 from pyovn.diagnostics.why.question import Question, kind_of
 from pyovn.diagnostics.why.result import Answer
+from pyovn.diagnostics.why.shared_address import for_host
 from pyovn.diagnostics.why.survey import Reachability
 from pyovn.diagnostics.why.unverified import Doubt, unverified_features
 
 
 def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = True) -> list[tuple[list[Box], Answer]]:
-    """The packets whose answer is *unknown* because they or their replies leave by an unexpected port. Each set has an example answer."""
+    """The packets whose answer is *unknown* because they or their replies leave by an unexpected port, or because a host may answer
+    them. Each set has an example answer.
+    """
     results = []
     for passage in part.passages:
-        for boxes in (boxes for stray in passage.strayed for boxes in _may_return(stray, needs_reply=needs_reply)):
+        returning = (boxes for stray in passage.strayed for boxes in _may_return(stray, needs_reply=needs_reply))
+        shared = (boxes for journey in passage.journeys for _, boxes in for_host(network, journey))
+        # A host is not the VM that has the same address as a VIP, so only targets without a port count.
+        for boxes in (*returning, *(divide(boxes, TARGET, passage.context.receiver.portless)[0] for boxes in shared)):
             boxes = [box for box in subtract(as_traffic(boxes), part.answered) if not is_to_itself(box)]
             answer = _explained(network, part, passage, min(boxes), needs_reply=needs_reply) if boxes else None
             if answer and not answer.certain:

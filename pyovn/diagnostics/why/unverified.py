@@ -29,13 +29,14 @@ Doubt: TypeAlias = tuple[str, list[Box]]
 """A sentence that says why the outcome of some packets is unknown, and those packets."""
 
 _PORT_TYPES = {"vtep": "the port of a VTEP gateway", "l2gateway": "the port of an L2 gateway", "external": "an external port"}
+_BETWEEN_ZONES = ChassisConfig.is_interconn, ChassisConfig.is_remote
 _ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distributed load balancer"}
 
 
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
     of_requests = (_committing_routers, _bridged_hairpin, _ambiguous_vip) if journey.is_request else ()
-    of_hosts = _replaced_macs, _unreplaced_macs
+    of_hosts = _replaced_macs, _unreplaced_macs, _not_interconnected
     for find in (_ports, _arp_proxies, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _contested, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
@@ -204,6 +205,25 @@ def _unreplaced_macs(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
             if (chassis := network.chassis(host)) and host != network.host_of(port) and not _has_own_mac(chassis, name):
                 fact = f"router {called(step.datapath)} has redirect-type=bridged, but {chassis['name']} has no"
                 yield f"{fact} ovn-chassis-mac-mappings for {name}, so a learning switch may drop its frames to the gateway", boxes
+
+
+def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report hosts without `ovn-is-interconn` that exchange packets with another availability zone. Only pyovn's ovn-controller gives
+    them the tunnels.
+    """
+    steps = [each for each in journey.steps if not each.datapath.is_router and _has_remote_ports(network, each.datapath.uuid)]
+    ends = ((step, _port_at(network, step.fields[at])) for step in steps for at in (INPORT, OUTPORT))
+    crossing = [box for step, port in ends if port and port.kind == "remote" for box in step.boxes]
+    for step in steps if crossing else ():
+        for host, boxes in cases(step.fields[HOST], subtract(step.boxes, subtract(step.boxes, crossing))):
+            if (chassis := network.chassis(host)) and not any(flag(chassis["other_config"]) for flag in _BETWEEN_ZONES):
+                fact = f"{chassis['name']} lacks external_ids:ovn-is-interconn=true"
+                yield f"{fact}, without which upstream's ovn-controller makes no tunnels to other availability zones", boxes
+
+
+@remembered
+def _has_remote_ports(network: ReadNetwork, switch: str) -> bool:
+    return any(port.kind == "remote" for port in network.ports(switch))
 
 
 def _redirect_network(network: ReadNetwork, port: LogicalPort) -> str:

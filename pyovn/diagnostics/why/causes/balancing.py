@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pyovn.core.value import replace
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.balancers import vips_of, without_port
-from pyovn.diagnostics.reach.network import PHYSICAL
+from pyovn.diagnostics.reach.network import MACHINES, PHYSICAL
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Datapath, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
@@ -109,7 +109,8 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
     if fitting := [row for row in rows if _services(question, row) & {"all", str(traffic)}]:
         is_outside = leg.departed is not None and leg.departed.kind in PHYSICAL
         yield from () if is_outside and leg.stray and any(routed_back(leg.stray)) else [_unmet(question, leg, fitting[0])]
-    elif rows:
+    elif rows and not (leg.arrived and leg.departed and leg.departed.kind in MACHINES):
+        # A VM that gets the packet may serve other ports of the address, as a node of ovn-kubernetes does behind its management port.
         row = max(rows, key=lambda row: _protocol(row) == traffic.protocol)
         name = _name(question, row)
         decided = Row("Load_Balancer", name, "vips", row["_uuid"])

@@ -86,7 +86,16 @@ def wrong_mac(question: Question, port: LogicalPort, row: Columns) -> Iterator[C
 
 def unbound(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
     """The cause if the port is not bound to a host."""
-    if port.kind not in ("", "virtual") or port.chassis or not question.on_hosts:
+    if port.kind not in ("", "virtual", "remote") or port.chassis or not question.on_hosts:
+        return
+    if port.kind == "remote":
+        wanted = REQUESTED(row["options"])
+        reason = (
+            f"the southbound database has no remote chassis {wanted}"
+            if wanted
+            else "it has no requested-chassis, and ovn-ic has given it no gateway"
+        )
+        yield Cause(f"{port.name} leads to another availability zone, but has no host: {reason}", _of(row, "options"))
         return
     if port.kind == "virtual":
         parents = SwitchPortOptions.virtual_parents(row["options"]) or "none"

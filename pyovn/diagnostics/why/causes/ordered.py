@@ -9,24 +9,34 @@ from pyovn.diagnostics.why.causes.balancing import bypassed, hairpin, is_mistran
 from pyovn.diagnostics.why.causes.dropped import dropped
 from pyovn.diagnostics.why.causes.hosts import host_faults
 from pyovn.diagnostics.why.causes.machines import port_faults
-from pyovn.diagnostics.why.causes.outside import private_source, unknown_outside, untranslated, without_snat
+from pyovn.diagnostics.why.causes.outside import decided_elsewhere, private_source, unknown_outside, untranslated, without_snat
 from pyovn.diagnostics.why.causes.permissions import arp_blocked
 from pyovn.diagnostics.why.endpoints import INTERNET
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
+from pyovn.diagnostics.why.shared_address import for_host
 from pyovn.diagnostics.why.words import nbctl
 from pyovn.northd.pipeline import Stage
 
 
 def causes(question: Question) -> Iterator[Cause]:
     """Every cause that stops the packet or its reply, in path order. The first one is reported as the answer."""
-    yield from port_faults(question, question.start.port)
+    yield from port_faults(question, question.entry if question.is_from_other_zone else question.start.port)
+    yield from decided_elsewhere(question)
     yield from no_common_path(question)
     yield from unknown_outside(question)
     there, back = question.there, question.back
     if there is not None:
-        yield from bypassed(question, there)
+        shared = (
+            [Cause(fact, certain=False) for fact, _ in for_host(question.network, there.journey)]
+            if there.journey and not question.goal.port
+            else []
+        )
+        yield from () if shared else bypassed(question, there)
         yield from host_faults(question, there)
+        if shared:
+            yield from shared
+            return
         if not there.arrived:
             # Check the receiver's port first, because a fault there would explain why its logical switch cannot deliver.
             is_undelivered = there.tables and there.tables[-1].stage in (Stage.LS_IN_L2_LKUP, Stage.LS_IN_L2_UNKNOWN)

@@ -49,6 +49,15 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
         yield Cause(fact, Row("Logical_Router", router, "nat"), (remedy,))
 
 
+def decided_elsewhere(question: Question) -> Iterator[Cause]:
+    """The cause if a sender in another availability zone does not reach an address that no port has. In ovn-kubernetes, the sender's
+    own zone translates VIPs, and sends packets for external addresses to its own physical network.
+    """
+    if question.is_from_other_zone and question.goal.port is None and question.there and not question.there.arrived:
+        fact = f"{question.start.name} is in another availability zone, which may translate {question.there.destination}"
+        yield Cause(f"{fact} or route it another way; ask in that zone", certain=False)
+
+
 def _forwarding_vips(question: Question, address: str) -> list[str]:
     """The external load balancer VIPs that forward to `address` on the L4 port that the user asked about, but listen on a different L4
     port.

@@ -1,0 +1,62 @@
+"""`pyovn doctor` on a node of ovn-kubernetes that is an availability zone by itself. The databases are plain rows."""
+
+import pytest
+
+from pyovn.diagnostics.doctor import ports, probes, tunnels
+from pyovn.diagnostics.doctor.listeners import southbound_listeners
+from pyovn.diagnostics.doctor.node import Node
+from tests.diagnostics.doctor.test_listeners import LOCAL, Central, unbound
+
+DEVICE = {"flags": ["UP"], "addr_info": [{"local": "192.0.2.1", "scope": "global"}]}
+
+
+def node_with(state, **cached):
+    node = Node(Central(LOCAL | {"version": ""} | state), {}, {})
+    vars(node).update(cached)
+    return node
+
+
+def problems(check, node):
+    return [finding.problem for finding in check(node)]
+
+
+def test_remote_port_without_its_chassis_is_reported_and_needs_no_listener():
+    state = unbound("remote", requested_chassis="far")
+    assert problems(southbound_listeners, node_with(state, is_host=False)) == []
+    node = node_with({"Port_Binding": [row | {"chassis": []} for row in state["Port_Binding"]]}, is_host=False)
+    assert problems(tunnels.gateways, node) == ["port1 leads to another availability zone, but has no host"]
+
+
+@pytest.mark.parametrize(("flag", "ends", "is_fault"), [("false", [], True), ("true", [], False), ("false", ["192.0.2.7"], False)])
+def test_zone_without_a_tunnel_or_gateway_to_the_others_is_reported(flag, ends, is_fault):
+    hosts = [("host1", "192.0.2.1", {"is-interconn": flag}), ("far", "192.0.2.7", {"is-remote": "true"})]
+    node = node_with(
+        {},
+        all_chassis=[{"name": name, "ips": {ip}, "types": {"geneve"}, "other_config": config} for name, ip, config in hosts],
+        bridges={"br-int": [{"type": "geneve", "options": {"remote_ip": ip}, "error": [], "bfd_status": {}} for ip in ends]},
+        settings={"ovn-encap-ip": "192.0.2.1", "ovn-encap-type": "geneve"},
+        devices={"eth0": DEVICE},
+    )
+    assert problems(tunnels.endpoint, node) == ["there is no tunnel to the other availability zones"] * is_fault
+
+
+@pytest.mark.parametrize(
+    ("devices", "is_fault"),
+    [({"mp0": DEVICE | {"flags": []}}, True), ({"mp0": DEVICE}, False), ({"mp0": {"flags": [], "addr_info": []}}, False), ({}, False)],
+)
+def test_internal_port_is_reported_if_its_device_has_an_address_and_is_down(devices, is_fault):
+    row = {"name": "mp0", "type": "internal", "error": [], "link_state": "down", "external_ids": {"iface-id": "k8s"}}
+    node = node_with({}, bridges={"br-int": [row]}, settings={}, devices=devices)
+    assert problems(ports.devices, node) == ["the device mp0 of k8s is down"] * is_fault
+
+
+@pytest.mark.parametrize("is_static", [False, True])
+def test_only_a_next_hop_without_a_static_mac_binding_has_to_answer(monkeypatch, is_static):
+    state = {
+        "Logical_Flow": [{"logical_datapath": ["uuid", "router"], "actions": 'reg0 = 169.254.0.4; outport = "rtoe";'}],
+        "Static_MAC_Binding": [{"logical_port": "rtoe", "ip": "169.254.0.4"}] * is_static,
+    }
+    node = node_with(state, is_host=False, gateway_ports=[({"datapath": "router", "logical_port": "rtoe"}, [{"datapath": "switch"}])])
+    node.system.ask_for_mac = lambda *_: ""
+    monkeypatch.setattr(probes, "_uplink", lambda *_: ("eth0", 0))
+    assert problems(probes.next_hops, node) == ([] if is_static else ["the next hop 169.254.0.4 of rtoe does not answer"])

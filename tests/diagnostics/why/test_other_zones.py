@@ -1,0 +1,134 @@
+"""Tests the answers for other availability zones, and for the address that a node of ovn-kubernetes shares with its gateway router."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.diagnostics.why.small_network import in_lab, type_in
+from tests.diagnostics.why.test_routed_addresses import NO, UNKNOWN, YES, statuses
+
+FAR = "node1# ovn-sbctl --may-exist chassis-add far geneve 192.168.0.9 -- set Chassis far other_config:is-remote=true"
+INTERCONNECTED = "node1# ovs-vsctl set Open_vSwitch . external_ids:ovn-is-interconn=true"
+TRANSIT = f"""
+{FAR}
+{FAR.replace("far", "farther").replace("0.9", "0.10")}
+{INTERCONNECTED}
+ls-add transit -- set Logical_Switch transit other_config:requested-tnl-key=16711683
+lrp-add r1 r1-transit 02:00:00:00:04:01 100.88.0.1/16 -- lsp-add-router-port transit transit-r1 r1-transit
+lsp-add transit to-far -- lsp-set-type to-far remote -- lsp-set-addresses to-far '02:00:00:00:04:02 100.88.0.2/16'
+lsp-set-options to-far requested-chassis=far -- lr-route-add r1 10.0.9.0/24 100.88.0.2 -- lr-nat-del r1
+"""
+GATEWAY_ROUTER = """
+lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1 options:snat-ct-zone=0
+lb-add node-port 172.16.0.1:30080 10.0.2.2:80 -- lr-lb-add r1 node-port
+"""
+
+
+@pytest.fixture
+def zones():
+    """A lab of its own, because the shared one does not restore the hosts' settings and chassis."""
+    net = in_lab()
+    type_in(net, TRANSIT)
+    return net
+
+
+@pytest.fixture
+def node(net):
+    type_in(net, GATEWAY_ROUTER)
+    return net
+
+
+def why(net, question):
+    return net.sh("node1", f"pyovn why --no-preview {question}").out
+
+
+def check(net, line, options=""):
+    return net.sh("node1", f"echo {line} | pyovn check {options} -")
+
+
+def test_sender_in_another_zone_enters_by_the_route_to_it(zones):
+    type_in(zones, "lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2")
+    assert statuses(zones, "10.0.9.5 vm1 tcp/80") == {YES}
+    assert "path:    network to-far" in why(zones, "10.0.9.5 vm1 tcp/80")
+    assert "path:    network physnet1" in why(zones, "172.16.0.254 vm1 tcp/80")
+    assert check(zones, "must 10.0.9.5,172.16.0.254 vm1 tcp/80").status == YES
+    type_in(zones, "acl-add web to-lport 1 'ip4.src == 10.0.9.5' drop")
+    assert statuses(zones, "10.0.9.5 vm1 tcp/80") == {NO}
+
+
+def test_sender_does_not_enter_from_another_zone_if_a_better_route_leads_elsewhere(zones):
+    type_in(zones, "lr-route-add r1 10.0.9.0/28 172.16.0.254 -- lr-route-add r1 172.16.0.0/12 100.88.0.2")
+    assert all("path:    network physnet1" in why(zones, f"{sender} vm1") for sender in ("10.0.9.5", "172.16.0.254"))
+
+
+def test_address_of_a_remote_port_can_be_the_sender(zones):
+    addresses = "lsp-set-addresses pod '02:00:00:00:01:09 10.0.1.9'"
+    type_in(zones, f"lsp-add web pod -- lsp-set-type pod remote -- {addresses} -- lsp-set-options pod requested-chassis=far")
+    assert statuses(zones, "10.0.1.9 vm1") == {YES}
+
+
+def test_answer_is_unknown_for_a_vip_that_the_zone_of_the_sender_may_translate(zones):
+    type_in(zones, "lb-add service 10.96.0.10:80 10.0.1.2:80 -- ls-lb-add web service")
+    assert statuses(zones, "10.0.9.5 10.96.0.10 tcp/80") == {UNKNOWN}
+
+
+def test_answers_say_that_other_zones_are_not_examined(zones):
+    assert why(zones, "vm1 10.0.9.5").startswith("yes: vm1 reaches 10.0.9.5, unless another availability zone drops it\n")
+    assert all("in another availability zone" in check(zones, f"must {ends}").out for ends in ("vm1 10.0.9.5", "10.0.9.5 vm1"))
+    assert "zone" not in check(zones, "must vm1 vm2").out
+    assert "other availability zones" in check(zones, "never internet vm1", "--well-behaved").out
+
+
+def test_answer_is_no_if_a_remote_port_has_no_chassis(zones):
+    type_in(zones, "node1# ovn-sbctl chassis-del far")
+    for question in ("vm1 10.0.9.5", "10.0.9.5 vm1"):
+        assert statuses(zones, question) == {NO}
+        assert "has no remote chassis far" in why(zones, question)
+
+
+def test_answer_is_unknown_for_a_host_without_ovn_is_interconn(zones):
+    assert statuses(zones, "vm2 10.0.9.5") == statuses(zones, "10.0.9.5 vm2") == {UNKNOWN}
+    assert "node2 lacks external_ids:ovn-is-interconn=true" in why(zones, "vm2 10.0.9.5")
+
+
+@pytest.mark.parametrize(
+    ("commands", "status"),
+    [
+        ("set Logical_Switch transit other_config:requested-tnl-key=16711684", 1),
+        ("lsp-set-options to-far requested-chassis=farther", 1),
+        ("lr-policy-add r1 1 'ip4.dst == 172.16.0.254' reroute 100.88.0.2", 1),
+        ("set Logical_Switch web other_config:requested-tnl-key=77", 0),
+        ("--may-exist lb-add service 10.96.0.10:80 10.0.9.6:80", 0),
+    ],
+    ids=["key of the transit switch", "host of the remote port", "reroute to the other zone", "key of a local switch", "remote backend"],
+)
+def test_check_refuses_only_changes_that_need_something_of_another_zone(zones, commands, status):
+    type_in(zones, "lb-add service 10.96.0.10:80 10.0.2.2:80 -- ls-lb-add web service")
+    zones.must("node1", "echo must vm1 10.0.9.5,10.96.0.10,172.16.0.254 tcp/80 > expected && pyovn check expected")
+    assert zones.sh("node1", f"ovn-nbctl --check=expected {commands}").status == status
+
+
+def test_answer_is_unknown_for_traffic_that_the_host_of_a_gateway_router_may_accept(node):
+    assert statuses(node, "internet 172.16.0.1 tcp/22") == {UNKNOWN}
+    assert "its host may share the address 172.16.0.1" in why(node, "internet 172.16.0.1 tcp/22")
+    assert check(node, "never internet 172.16.0.1 tcp/22").status == UNKNOWN
+    assert statuses(node, "internet 172.16.0.1 tcp/30080") == statuses(node, "internet 172.16.0.1 icmp") == {YES}
+    type_in(node, "remove Logical_Router r1 options snat-ct-zone")
+    assert statuses(node, "internet 172.16.0.1 tcp/22") == {NO}
+
+
+def test_shared_address_does_not_make_the_answers_for_a_node_port_unknown(node):
+    assert check(node, "never internet vm2 tcp/22").status == YES
+    type_in(node, """set Load_Balancer node-port 'vips={"172.16.0.1:30080"=""}' options:reject=true""")
+    assert statuses(node, "internet 172.16.0.1 tcp/30080") == {NO}
+
+
+def test_shared_address_is_refused_as_a_sender(node):
+    assert statuses(node, "172.16.0.1 vm2") == {UNKNOWN}
+    assert "name the host's management port" in node.sh("node1", "pyovn why 172.16.0.1 vm2").err
+
+
+def test_node_port_is_not_blamed_if_a_policy_sends_other_traffic_to_the_management_port(node):
+    type_in(node, "lb-add other 172.16.0.7:30080 10.0.2.2:80 -- ls-lb-add db other")
+    type_in(node, "lr-policy-add r1 1004 'ip4.dst == 172.16.0.7' reroute 10.0.1.3")
+    assert statuses(node, "vm2 172.16.0.7 tcp/22") == {YES}
