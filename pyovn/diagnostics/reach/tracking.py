@@ -267,7 +267,9 @@ def ct_original(walk: SetWalk, packets: PacketSet, action: checks.CtOriginal) ->
 
 @effect(flow.Resubmission)
 def resubmission(walk: SetWalk, packets: PacketSet, action: flow.Resubmission) -> Sequence[PacketSet] | None:
-    """`ct_snat_to_vip;`: replace the source of a hairpin packet by the load balancer's `hairpin_snat_ip`, or else by its VIP."""
+    """`ct_snat_to_vip;`: replace the source of a hairpin packet by the load balancer's `hairpin_snat_ip`, or else by its VIP. The
+    packets go on untracked.
+    """
     if action.keyword != "ct_snat_to_vip":
         return None
     source, vip = (slot.IPV6_SRC, slot.CT_IPV6_DST) if packets.ipv6 else (slot.NW_SRC, slot.CT_NW_DST)
@@ -279,4 +281,5 @@ def resubmission(walk: SetWalk, packets: PacketSet, action: flow.Resubmission) -
             parts.append(packets.copy(boxes))
             parts[-1].fields[source] = address
             _commit(parts[-1], nat_zone(packets, "snat"), sent)
+            ct_clear(walk, parts[-1], conntrack.CtClear())
     return parts

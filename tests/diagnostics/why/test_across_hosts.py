@@ -466,3 +466,9 @@ def test_verdict_is_unknown_for_a_bridged_redirect_from_a_host_without_a_chassis
     lab.must("node2", "ovs-vsctl set open . external_ids:ovn-chassis-mac-mappings=outside:1e:00:00:00:00:02")
     change(lab, "sync")
     assert lab.sh("node1", "pyovn why c internet").status == 0
+
+
+@pytest.mark.parametrize(("action", "connects"), [("allow-related", True), ("allow-stateless", False)])
+def test_backend_reaches_its_own_vip_only_if_the_returned_request_is_tracked(lab, action, connects):
+    change(lab, f"lb-add lb 10.0.9.9:80 10.0.1.2:80 tcp -- ls-lb-add red lb -- acl-add red to-lport 100 tcp.dst==80 {action}")
+    assert verdicts(lab, "a", "10.0.9.9") == (connects,) * 3
