@@ -199,3 +199,10 @@ def test_returning_gateway_that_has_a_vm_behind_one_router_waits_for_the_flows_o
         assert has_flow(far, 1) and not has_flow(far, 2) and not runs_bfd(far.near)
     far.run()
     assert has_flow(far, 2) and runs_bfd(far.near)
+
+
+def test_no_bfd_runs_to_a_chassis_of_another_availability_zone() -> None:
+    db = peers("down", "down")
+    feed(db, sb.Chassis, uuid(0x30), name="far", other_config={"is-remote": "true"})
+    group(db, 20, 10, (uuid(0x20), uuid(0x30)))
+    assert [SESSIONS(db, uuid(number)) for number in (0x20, 0x30)] == [(GROUP,), ()]

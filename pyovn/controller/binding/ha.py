@@ -12,7 +12,7 @@ from pyovn.controller.network import network_option
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb, vswitch
-from pyovn.schemas.sb_settings import GlobalOptions
+from pyovn.schemas.sb_settings import ChassisConfig, GlobalOptions
 from pyovn.schemas.vswitch_settings import BFDConfig, PortIds
 
 GATEWAY_TYPES = ("chassisredirect", "external")
@@ -38,6 +38,7 @@ def sessions_of(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     """The chassis with which this host needs a BFD session for an HA chassis group.
 
     These are the group's other members and, if this host is a member, the chassis that send packets to the group (`ref_chassis`).
+    Chassis of other availability zones are left out, because they do not know the group and would not answer.
     """
     group, ours = db.get(sb.HAChassisGroup, ref), chassis_ref(db)
     if group is None or ours is None:
@@ -48,8 +49,14 @@ def sessions_of(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     if len(group.ha_chassis) < 2 or ours not in (*members, *group.ref_chassis):
         return
     for chassis in dict.fromkeys((*members, *(group.ref_chassis if ours in members else ()))):
-        if chassis != ours:
+        if chassis != ours and (chassis in members or not _is_remote(db, chassis)):
             yield chassis, ref
+
+
+@query
+def _is_remote(db: Engine, chassis: str) -> bool:
+    row = db.get(sb.Chassis, chassis)
+    return row is not None and ChassisConfig.is_remote(row.other_config)
 
 
 SESSIONS = index((sb.HAChassisGroup, sessions_of))
