@@ -116,6 +116,24 @@ class Control:
         """The daemons that a command's suffix (such as `northd`) covers, in the order in which they start."""
         return self.settings.chosen(self._all(what))
 
+    def with_unit_options(self, command: str) -> Control:
+        """This command line, completed by the options of the systemd unit that the command concerns. Commands that start no daemon
+        take only its paths, because options such as --db-sb-port have another meaning for them.
+        """
+        verb, _, what = command.partition("_")
+        if command in ("join", "renew-host") or what == "controller":
+            daemon = ovn.controller(self.settings, self.ovn)
+        elif command in ABOUT_HOSTS:
+            daemon = ovn.server("sb", self.settings)
+        elif what in ROLES:
+            daemon = ovn.server(ROLES[what], self.settings)
+        elif verb != "run" and what in ("northd", "ovsdb", "nb_ovsdb", "sb_ovsdb") and (daemons := self.daemons(what)):
+            daemon = daemons[0]
+        else:
+            return self
+        only_paths = verb not in ("start", "restart", "restore") or self.settings.is_on("enable")
+        return replace(self, settings=systemd.with_unit_options(daemon, self.settings, only_paths=only_paths))
+
     def includes(self, what: str) -> int:
         """`includes_X`: exit status 0 if `start_X` would start any daemon."""
         return 0 if self.daemons(what) else 1
@@ -181,15 +199,9 @@ class Control:
         """Stop daemons for a restart: `ovn-controller` leaves its chassis, flows and tunnels in place."""
         self.stop(what, *(["--restart"] if what == "controller" else []))
 
-    def _for_start(self, daemon: Daemon) -> Control:
-        """This command line with the options that apply to a daemon's next start. Its unit can name another file, or a cluster."""
-        return replace(self, settings=systemd.settings_for_start(daemon, self.settings))
-
     def restart(self, what: str) -> int:
         """`restart_X`: check that the daemons can start, then stop and start them."""
-        for daemon in self.daemons(what):
-            own = self._for_start(daemon)
-            check_restart([each for each in own.daemons(what) if each.name == daemon.name], own.settings)
+        check_restart(self.daemons(what), self.settings)
         with uninterrupted():
             self._stop_for_restart(what)
             return self.start(what)
@@ -198,18 +210,17 @@ class Control:
         """`restore_X FILE`: replace a server's file with a backup, and restart the server. Unlike `ovsdb-client restore`, this keeps the
         rows' uuids.
         """
-        own = self._for_start(ovn.server(SERVERS[what], self.settings)) if what in SERVERS else self
-        server = ovn.server(SERVERS[what], own.settings) if what in SERVERS else None
+        server = ovn.server(SERVERS[what], self.settings) if what in SERVERS else None
         if server is None or server.file is None or len(self.settings.words) != 2:
             raise ServiceError("usage: restore_nb_ovsdb FILE; also restore_sb_ovsdb, restore_ic_nb_ovsdb and restore_ic_sb_ovsdb")
         check_backup(server.file, self.settings.words[1])
-        check_restart([server], own.settings, keeps_files=False)
+        check_restart([server], self.settings, keeps_files=False)
         with uninterrupted():
-            own.stop(what)
+            self.stop(what)
             try:
                 replace_file(server.file, self.settings.words[1], say)
             finally:
-                own.start(what)
+                self.start(what)
         return 0
 
     def run(self, what: str) -> int:
@@ -342,6 +353,9 @@ class Control:
                 self.stop("controller")
         make_folders(self.ovs.settings)
         Path(self.ovs.settings, "system-id.conf").write_text(f"{name}\n")
+        # A name in the options of the switch's unit would override that file.
+        switch = Settings(ovs_defaults(self.ovs))
+        systemd.replace_options(ovs.server(switch, self.ovs), switch, {"system-id": ""})
         if (given := self.settings["ovn-controller-system-id"]) and not self.settings.is_on("enable"):
             systemd.replace_options(ovn.controller(self.settings, self.ovn), self.settings, {"ovn-controller-system-id": given})
 
@@ -408,6 +422,7 @@ def command(control: Control, words: Sequence[str]) -> int:
         raise ServiceError("missing command name (use --help for help)")
     if control.settings.is_on("enable") and words[0] not in ("join", *(f"start_{what}" for what in UNITS)):
         raise ServiceError("--enable is for start_northd, start_controller and join")
+    control = control.with_unit_options(words[0])
     if words[0] == "join":
         return control.join()
     if words[0] in ABOUT_HOSTS:

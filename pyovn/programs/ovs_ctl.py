@@ -16,7 +16,7 @@ from pyovn.cli.services import ovs
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
-from pyovn.programs.services import commands, service
+from pyovn.programs.services import commands, service, systemd
 from pyovn.programs.services.command_line import check_restart, folders, run_command, start, stop
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.exclusive import exclusive, uninterrupted
@@ -264,7 +264,13 @@ def main() -> int:
 def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
     """Run a command line; returns the exit status."""
     place = folders(env)[1]
-    return run_command(NAME, HELP, arguments, ovs_defaults(place), lambda settings: command(Control(settings, place), settings.words))
+
+    def carry_out(settings: Settings) -> int:
+        is_for_ipsec = any(word.endswith("-ovs-ipsec") for word in settings.words[:1])
+        daemon = (ovs.ipsec_monitor if is_for_ipsec else ovs.server)(settings, place)
+        return command(Control(systemd.with_unit_options(daemon, settings), place), settings.words)
+
+    return run_command(NAME, HELP, arguments, ovs_defaults(place), carry_out)
 
 
 def command(control: Control, words: Sequence[str]) -> int:

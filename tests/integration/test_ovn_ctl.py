@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pyovn.cli.services.units import options_in
+from pyovn.cli.services.units import options_in, with_options
 from pyovn.ovsdb.row import schema_of
 from pyovn.programs import ovn_ctl, ovs_ctl
 from pyovn.programs.services import database_files, service, systemd
@@ -119,6 +119,58 @@ def test_restart_checks_the_file_that_the_unit_uses(place, unit_options):
     (place.folder / "other.db").write_text("not a database")
     assert ovn_ctl.run(["restart_nb_ovsdb"], place.env) == 1
     assert (place.folder / "ovnnb_db.pid").read_text() == pid
+
+
+@pytest.mark.parametrize("verb", ["start", "restart"])
+@pytest.mark.parametrize(("state", "file"), [("enabled", "other.db"), ("disabled", "ovnnb_db.db")])
+def test_server_of_a_stopped_group_starts_with_its_options_unless_the_group_is_disabled(
+    place, unit_options, monkeypatch, *, verb, state, file
+):
+    unit_options.write_text(f"OVN_CTL_OPTS=--db-nb-file={place.folder}/other.db\n")
+    monkeypatch.setattr(systemd, "_show", lambda unit, name: state if name == "UnitFileState" else "inactive")
+    assert ovn_ctl.run([f"{verb}_nb_ovsdb"], place.env) == 0
+    assert [each.name for each in place.folder.glob("*.db")] == [file]
+
+
+def test_commands_find_a_server_at_the_paths_of_its_unit(place, unit_options, capfd):
+    paths = (f"--db-nb-{name}={place.folder}/other.{end}" for name, end in (("pidfile", "pid"), ("ctrl-sock", "ctl"), ("sock", "sock")))
+    unit_options.write_text(f'OVN_CTL_OPTS="{" ".join(paths)}"\n')
+    for command in ("start_nb_ovsdb", "restart_nb_ovsdb", "status_nb_ovsdb", "promote_ovnnb", "status_ovnnb", "stop_nb_ovsdb"):
+        assert ovn_ctl.run([command], place.env) == 0, command
+    assert "running/active" in capfd.readouterr().out
+    assert not (place.folder / "other.pid").exists()
+
+
+def test_ovs_ctl_uses_the_database_and_chassis_name_of_its_unit(place, unit_options, monkeypatch):
+    def systemctl(verb, *_):
+        if verb == "start":
+            place.run("ovs-ctl", "--supervised=ovsdb-server", "start", *options_in(unit_options.read_text(), "openvswitch-switch"))
+
+    unit_options.write_text(f'OVS_CTL_OPTS="--db-file={place.folder}/other.db --system-id=host1 --delete-bridges"\n')
+    monkeypatch.setattr(systemd, "_unit_for", lambda daemon, settings: "ovsdb-server")
+    monkeypatch.setattr(systemd, "_systemctl", systemctl)
+    assert ovs_ctl.run(["restart", "--no-ovs-vswitchd"], place.env) == 0
+    place.run("ovs-vsctl", "--no-wait", "add-br", "br0")
+    # `ovn-ctl join` runs this while the switch is in use.
+    assert ovs_ctl.run(["start", "--no-ovs-vswitchd"], place.env) == 0
+    assert place.run("ovs-vsctl", "get", "Open_vSwitch", ".", "external_ids:system-id", "--", "list-br").stdout == "host1\nbr0\n"
+
+
+@pytest.mark.parametrize(
+    ("group", "before", "options", "after"),
+    [
+        ("ovn-central", "--db-nb-file=/a --db-nb-create-insecure-remote=yes", "--rotate=1M", "--db-nb-file=/a --rotate=1M"),
+        ("ovn-central", "--db-nb-file=/a --db-sb-sock=/s", "--db-nb-file=/b -- -vdbg", "--db-sb-sock=/s --db-nb-file=/b -- -vdbg"),
+        ("openvswitch-switch", "--ovs-user=ovn --no-monitor --db-file=/a", "--monitor=yes", "--ovs-user=ovn --db-file=/a --monitor=yes"),
+    ],
+)
+def test_enable_keeps_the_paths_of_databases_and_the_options_of_the_switch(unit_options, monkeypatch, *, group, before, options, after):
+    unit_options.write_text(with_options("", group, before.split()))
+    monkeypatch.setattr(systemd, "is_running", lambda: True)
+    monkeypatch.setattr(systemd, "install_units", lambda folder: [])
+    monkeypatch.setattr(systemd, "_systemctl", lambda *_: "")
+    systemd.enable(group, options.split(), [])
+    assert options_in(unit_options.read_text(), group) == after.split()
 
 
 def test_enable_on_a_full_disk_keeps_the_options_of_the_unit(place, unit_options, monkeypatch):

@@ -36,3 +36,17 @@ def test_join_with_a_new_chassis_name_updates_the_unit_options_and_starts_the_un
     assert started == ["in its unit"]
     assert options_in(file.read_text(), "ovn-host") == [NEW, *others]
     assert OLD not in file.read_text()
+
+
+def test_join_with_a_new_chassis_name_removes_the_old_one_from_the_options_of_the_switch(tmp_path, monkeypatch):
+    (file := tmp_path / "openvswitch-switch").write_text('OVS_CTL_OPTS="--system-id=old --rotate=1M"\n')
+    monkeypatch.setattr(systemd, "options_file", lambda group: str(tmp_path / group))
+    monkeypatch.setattr(systemd, "_unit_for", lambda daemon, _: daemon.name)
+    monkeypatch.setattr(systemd, "_show", lambda *_: "active")
+    for module, name in ((commands, "run"), (ovn_ctl, "vsctl"), (ovn_ctl, "external_id"), (ovn_ctl, "start")):
+        monkeypatch.setattr(module, name, lambda *_: "")
+    env = {f"{project}_{kind}DIR": str(tmp_path) for project in ("OVS", "OVN") for kind in ("RUN", "LOG", "DB", "SYSCONF")}
+
+    assert ovn_ctl.run(["join", NEW, "--encap-ip=127.0.0.1", "--timeout=0"], env) == 0
+
+    assert options_in(file.read_text(), "openvswitch-switch") == ["--rotate=1M"]

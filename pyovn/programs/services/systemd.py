@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import os
+import re
 import stat
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from itertools import takewhile
 from pathlib import Path
 
 from pyovn.cli.services.daemon import Daemon
@@ -29,6 +31,12 @@ NOT_FOR_DAEMONS = frozenset((
 """Options that select daemons, or that ovn-ctl and ovs-ctl act on themselves. They are not passed to the daemon, so a unit's options
 file need not have them.
 """
+ONLY_FOR_THE_UNIT = frozenset((
+    "ovn-manage-ovsdb", "ovsdb-server", "ovs-vswitchd", "supervised", "enable", "external-id", "delete-bridges", "delete-transient-ports",
+))  # fmt: skip
+"""Options that a command does not take from a unit's options file, because they select daemons or change the switch's database."""
+DATABASE_PATH = re.compile(r"db-(file|sock|[ns]b-(file|sock|ctrl-sock|pidfile))")
+"""The options that say where a database and its server are."""
 
 
 def is_running() -> bool:
@@ -59,15 +67,16 @@ def _is_ours(unit: Path) -> bool:
 
 
 def _unit_for(daemon: Daemon, settings: Settings) -> str:
-    """The name of pyovn's systemd unit for a daemon. Empty if no such unit is installed, if the daemon uses a non-default run
-    directory, or if a unit itself runs this command.
+    """The name of pyovn's systemd unit for a daemon. Empty if no such unit is installed, if the daemon has a pid file of its own
+    outside the default run directory, or if a unit itself runs this command.
     """
     unit = next((name for name, member in MEMBERS.items() if member.daemon == daemon.name), "")
     if not unit or settings["supervised"] or not is_running():
         return ""
     rundirs = {os.path.realpath(paths({}).rundir) for paths in (ovn_paths, ovs_paths)}
     is_standard = os.path.realpath(os.path.dirname(daemon.pidfile)) in rundirs
-    return unit if is_standard and _is_ours(Path(_show(unit, "FragmentPath"))) else ""
+    is_of_unit = is_standard or any(word.endswith(f"-pidfile={daemon.pidfile}") for word in _options_of(MEMBERS[unit].group))
+    return unit if is_of_unit and _is_ours(Path(_show(unit, "FragmentPath"))) else ""
 
 
 def supervising_unit(daemon: Daemon, settings: Settings) -> str:
@@ -76,21 +85,34 @@ def supervising_unit(daemon: Daemon, settings: Settings) -> str:
     return unit if unit and pid and _show(unit, "MainPID") == str(pid) else ""
 
 
-def settings_for_start(daemon: Daemon, settings: Settings) -> Settings:
-    """The settings that apply to a daemon's next start. They are those of its unit, unless the command line has other options, or the
-    daemon runs while the unit's group is inactive.
+def with_unit_options(daemon: Daemon, settings: Settings, *, only_paths: bool = False) -> Settings:
+    """A command line, completed by the options of the daemon's unit, unless the unit's group is both disabled and inactive. With
+    `only_paths`, the unit only supplies the defaults for the paths of databases.
     """
-    unit = _unit_for(daemon, settings)
-    if not unit or _lacking_options(unit, settings) or (service.pid_of(daemon) and _show(MEMBERS[unit].group, "ActiveState") != "active"):
+    if not (unit := _unit_for(daemon, settings)):
         return settings
-    return replace(_unit_settings(unit, settings), words=settings.words)
+    group = MEMBERS[unit].group
+    if not _options_of(group) or (_show(group, "UnitFileState") == "disabled" and _show(group, "ActiveState") != "active"):
+        return settings
+    own = _unit_settings(unit, settings)
+    added = {name: values for name, values in own.given.items() if name not in settings.given and name not in ONLY_FOR_THE_UNIT}
+    options = {**settings.options, **{name: own[name] for name in added if not only_paths or DATABASE_PATH.fullmatch(name)}}
+    if only_paths:
+        return replace(settings, options=options)
+    return replace(settings, options=options, given={**added, **settings.given}, extra=settings.extra or own.extra)
+
+
+def _options_of(group: str) -> list[str]:
+    """The words in a group's options file. A user who cannot read it can still ask for the status."""
+    try:
+        return options_in(Path(options_file(group)).read_text(), group)
+    except (FileNotFoundError, PermissionError):
+        return []
 
 
 def _unit_settings(unit: str, settings: Settings) -> Settings:
     """The options in a unit's options file, with `settings` as their defaults."""
-    group = MEMBERS[unit].group
-    file = Path(options_file(group))
-    return parse(options_in(file.read_text() if file.exists() else "", group), settings.options)
+    return parse(_options_of(MEMBERS[unit].group), settings.options)
 
 
 def _lacking_options(unit: str, settings: Settings) -> list[str]:
@@ -107,8 +129,7 @@ def replace_options(daemon: Daemon, settings: Settings, values: Mapping[str, str
     if not (unit := _unit_for(daemon, settings)):
         return False
     group = MEMBERS[unit].group
-    file = Path(options_file(group))
-    options = options_in(file.read_text() if file.exists() else "", group)
+    options = _options_of(group)
     others = [word for word in options if not word.startswith(tuple(f"--{name}=" for name in values))]
     if others == options and _show(group, "ActiveState") != "active":
         return False
@@ -162,7 +183,7 @@ def stop_unit(unit: str) -> None:
 
 def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> None:
     """Let systemd start a group's daemons, now and at boot. Daemons that run outside systemd are restarted in their units. If `options` is
-    empty, the group keeps its current options.
+    empty, the group keeps its current options. Otherwise they are replaced, except for `_lasting_options`.
     """
     need_systemd()
     folder = Path(UNIT_FOLDER)
@@ -170,7 +191,7 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
     if (folder / f"{group}.service").exists() or not _is_ours(Path(PACKAGED_UNITS, f"{group}.service")):
         install_units(folder)
     if options:
-        _write_options(group, options)
+        _write_options(group, [*_lasting_options(group, options), *options])
     before = {daemon.name: _arguments(daemon) for daemon in daemons}
     _systemctl("daemon-reload")
     _systemctl("enable", group)
@@ -180,6 +201,18 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
     _systemctl("start", group)
     say(f"{group} will start at boot.")
     _warn_of_lost_options(daemons, before, Path(options_file(group)))
+
+
+def _lasting_options(group: str, new: Sequence[str]) -> list[str]:
+    """The options of a group that stay unless `new` sets them. Without its path, a server would start with an empty database. The
+    switch keeps all its options, because ovn-ctl cannot repeat those of ovs-ctl.
+    """
+
+    def name_of(word: str) -> str:
+        return word.partition("=")[0].removeprefix("--").removeprefix("no-")
+
+    others = (word for word in takewhile("--".__ne__, _options_of(group)) if name_of(word) not in map(name_of, new))
+    return [word for word in others if group == "openvswitch-switch" or DATABASE_PATH.fullmatch(name_of(word))]
 
 
 def _arguments(daemon: Daemon) -> set[str]:
