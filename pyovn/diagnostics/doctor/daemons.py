@@ -26,6 +26,7 @@ RECONNECTION_S = 2.0
 """How long `ovn-controller` gets to connect again, as it does after a renewal of its certificate."""
 _OLDER_DATA = re.compile(r"[^|\n]*(?:behind another server of its cluster|server has stale data).*")
 """The log messages of pyovn's daemons and of upstream's."""
+_WRITE_FAILURE = re.compile(r"I/O error: (\S+): \w+ failed")
 
 
 def _failure(read: Callable[[], object]) -> str:
@@ -112,7 +113,11 @@ def _refused_rows(node: Node, daemon: str) -> Iterator[Finding]:
     from pyovn.core.management import LEFT_OUT
 
     with suppress(CannotCheck):
-        if lines := node.system.ask(daemon, LEFT_OUT).splitlines():
+        lines = node.system.ask(daemon, LEFT_OUT).splitlines()
+        if failure := next(filter(None, map(_WRITE_FAILURE.search, lines)), None):
+            fix = command("df", "-h", failure[1]) + "  # on that database's machine; free some space there, or repair the disk"
+            yield Finding(f"a database cannot write the changes of {daemon} to its disk", failure.string, fix)
+        elif lines:
             fix = f"ovn-appctl -t {daemon} {LEFT_OUT}  # lists them all; correct or remove the rows that they conflict with"
             yield Finding(f"a database refuses {counted(len(lines), 'row')} of {daemon}", lines[0], fix)
 

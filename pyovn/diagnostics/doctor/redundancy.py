@@ -20,6 +20,10 @@ def clusters(node: Node) -> Iterator[Finding]:
     for database, status in node.settled_clusters.items():
         if other := conflicting_cluster(node, database, status):
             yield _second_cluster(node, database, status, other)
+        elif status.fault == "failed":
+            problem = f"this machine's server of {database} has failed, and does not recover by itself"
+            fix = f"ovn-ctl restart_{_SHORT[database]}_ovsdb  # with its options, after you have fixed the cause, such as a full disk"
+            yield Finding(problem, "its cluster/status is `failed`, and its log has the reason", fix)
         elif status.fault:
             problem = f"this machine's server of {database} is not connected to its cluster"
             advice = "on the other members; a majority must run, and reach each other's cluster ports"

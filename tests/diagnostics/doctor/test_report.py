@@ -2,15 +2,18 @@
 
 import json
 from io import StringIO
+from types import SimpleNamespace
 
 import pytest
 
 from pyovn.cli import doctor
 from pyovn.cli.why.servers import fetch_through
+from pyovn.diagnostics.doctor import redundancy
 from pyovn.diagnostics.doctor.daemons import SETTLING_S, central_daemons, certificates, local_northd
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.probes import next_hops, path_mtus, tunnel_traffic
 from pyovn.diagnostics.doctor.system import CannotCheck, NoAnswer
+from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 from tests.diagnostics.why.small_network import in_lab
 
 DEVICES = [{"ifname": "ens3", "mtu": 9000, "flags": ["UP"], "addr_info": [{"local": "192.168.0.2", "scope": "global"}]}]
@@ -251,6 +254,21 @@ def test_doctor_reports_rows_that_a_database_refused_from_a_daemon(system, daemo
     system.files = ["/var/run/ovn/ovnnb_db.sock"] * (daemon == "ovn-northd")
     status, text = run(system, "--sb=tcp:192.168.0.1:6642")
     assert status == 1 and f"a database refuses 2 rows of {daemon}" in text and "Interface a: constraint violation" in text, text
+
+
+def test_doctor_blames_the_disk_for_rows_that_a_database_cannot_write(system):
+    ask = system.ask
+    line = "southbound database: everything is left out: I/O error: /srv/sb.db: write failed (No space left on device)\n"
+    system.ask = lambda *words: line if words == ("ovn-controller", "debug/left-out") else ask(*words)
+    status, text = run(system)
+    assert status == 1 and "a database cannot write the changes of ovn-controller" in text and "df -h /srv/sb.db" in text, text
+    assert "remove the rows" not in text
+
+
+def test_doctor_advises_restarting_a_cluster_member_that_has_failed():
+    status = parse_cluster_status("Address: tcp:192.0.2.1:6643\nStatus: failed\n")
+    (finding,) = redundancy.clusters(SimpleNamespace(settled_clusters={"OVN_Southbound": status}))
+    assert finding.fix.startswith("ovn-ctl restart_sb_ovsdb") and "other members" not in finding.fix
 
 
 def test_host_that_kept_its_nb_cfg_from_before_a_restore_is_reported_as_lagging():
