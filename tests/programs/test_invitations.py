@@ -46,6 +46,16 @@ def request_for(folder, name):
     return Path(folder, f"{name}-req.pem").read_text()
 
 
+def test_invitation_server_writes_to_a_new_log_after_a_rotation(central, tmp_path):
+    tokens = central.invite("before"), central.invite("after")
+    redeem(tokens[0], tmp_path / "before")
+    (log,) = central.folder.rglob("ovn-invitations.log")
+    log.rename(tmp_path / "rotated")
+    log.touch()
+    redeem(tokens[1], tmp_path / "after")
+    eventually(lambda: "after has received its certificate" in log.read_text())
+
+
 def test_invited_host_gets_a_certificate_once_and_rbac_restricts_its_writes(central, tmp_path):
     token = central.invite("host1")
     remote, (key, certificate, authority) = redeem(token, tmp_path)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import fcntl
 import glob
 import logging
+import logging.handlers
 import os
 import select
 import signal
@@ -172,7 +173,9 @@ def _detach(log_file: str, kept: tuple[int, int]) -> None:
     for number in set(map(int, os.listdir("/proc/self/fd"))) - {0, 1, 2, *kept}:
         with suppress(OSError):
             os.close(number)
-    logging.basicConfig(filename=log_file, level=logging.INFO, format="%(asctime)s|%(levelname)s|%(message)s", force=True)
+    # The server has no control socket through which logrotate could make it reopen the file.
+    handler = logging.handlers.WatchedFileHandler(log_file)
+    logging.basicConfig(handlers=[handler], level=logging.INFO, format="%(asctime)s|%(levelname)s|%(message)s", force=True)
 
 
 def _serve(invitations: Invitations, listener: socket.socket, record: Record, running: int) -> None:
