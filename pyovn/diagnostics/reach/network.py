@@ -141,6 +141,11 @@ class ReadNetwork:
         """A switch's ports of type localnet."""
         return [port for port in self.ports(datapath) if port.kind == "localnet"]
 
+    @remembered
+    def remote_ports(self, datapath: str) -> list[LogicalPort]:
+        """The ports of a datapath that belong to other availability zones."""
+        return [port for port in self.ports(datapath) if port.kind == "remote"]
+
     def segment(self, localnet: LogicalPort) -> tuple[str, int]:
         """The physical network of a port, and its VLAN or 0."""
         row = self.southbound.one("Port_Binding", "logical_port", localnet.name)

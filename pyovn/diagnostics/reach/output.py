@@ -218,15 +218,24 @@ def _leave(walk: SetWalk, packets: PacketSet) -> None:
 
 
 def _placed(walk: SetWalk, packets: PacketSet, peer: LogicalPort) -> list[PacketSet]:
-    """The packets that go to a router port, with those from unbound ports moved to its gateway chassis if the switch has no localnet
-    port. No other host could route them, and ovn-kubernetes puts all pods of such a switch there.
+    """The packets that go to a router port, with some moved to its gateway chassis.
+
+    Other availability zones send their packets to that host. Packets from unbound ports are moved too if the switch has no localnet
+    port: no other host could route them, and ovn-kubernetes puts all pods of such a switch there.
     """
     network, name = walk.network, PortOptions.chassis_redirect_port(peer.options)
-    unbound, others = having(packets.fields[HOST], NO_HOST, -1, packets.boxes) if name else ([], packets.boxes)
-    gateway = network.port(name) if unbound and not network.localnets(packets.datapath.uuid) else None
+    if not name:
+        return [packets]
+    moving, others = having(packets.fields[HOST], NO_HOST, -1, packets.boxes)
+    if moving and network.localnets(packets.datapath.uuid):
+        moving, others = [], packets.boxes
+    for port in network.remote_ports(packets.datapath.uuid):
+        more, others = equal(packets.fields[INPORT], network.port_number(port.name), others)
+        moving = moving + more
+    gateway = network.port(name) if moving else None
     if gateway is None:
         return [packets]
-    moved = packets.copy(unbound)
+    moved = packets.copy(moving)
     moved.fields[HOST] = network.host_of(gateway)
     return [moved, packets.copy(others)] if others else [moved]
 

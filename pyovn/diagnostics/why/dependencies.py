@@ -13,6 +13,7 @@ from pyovn.core.value import Value
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
 from pyovn.diagnostics.trace.network import datapath_of
+from pyovn.diagnostics.why.entry import remote_ports
 from pyovn.diagnostics.why.leases import fits_switch, is_equivalent
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import defaults_of, table_schema
@@ -45,6 +46,8 @@ any.
 _LEASE = "its VMs get different DHCP replies, or none, when their leases expire"
 _GATEWAY = "the new gateway host must be up and connected to the physical network"
 _KEY = "other availability zones that share it must use the tunnel key {new}"
+_READ_BY_IC = "options:ic-", "other_config:interconn-", "options:interconn-"
+"""The prefixes of the keys by which ovn-ic decides what to share with other availability zones."""
 NEEDS = {
     (PORT, "addresses"): "its VM must use {new} instead of {old}",
     (PORT, "dynamic_addresses"): "its VM must use {new} instead of {old}",
@@ -129,6 +132,10 @@ def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: C
             continue
         if _removes_standbys(after, southbound, change, key):
             yield Dependency(table, _name(row), key, "the removed standby gateway can no longer take over")
+            continue
+        if key.startswith(_READ_BY_IC):
+            sentence = f"ovn-ic must keep the routes and ports between the availability zones although {key} changes"
+            yield Dependency(table, _name(row), key, sentence, tuple(port.name for port in remote_ports(network)))
             continue
         sentence = need.format(old=_shown(old), new=_shown(new)) if need else f"the effect of {key} is not examined"
         is_critical = (need or table == PORT) and not (
@@ -241,7 +248,7 @@ def _remote_ports(network: ReadNetwork, row: Any) -> list[str]:
     own = network.port(row.name) if isinstance(row, nb.LogicalRouterPort) else None
     datapaths = map(datapath_of, network.southbound.where("Datapath_Binding"))
     uuids = [own.datapath] if own else [each.uuid for each in datapaths if each.northbound == row.uuid]
-    return [port.name for uuid in uuids for port in network.ports(uuid) if port.kind == "remote"]
+    return [port.name for uuid in uuids for port in network.remote_ports(uuid)]
 
 
 def _of_health_checks(network: ReadNetwork, change: Change) -> Iterator[Dependency]:

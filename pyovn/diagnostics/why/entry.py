@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pyovn.diagnostics.reach.addresses import PortAddress, is_private, parse_address
+from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, is_private, parse_address
 from pyovn.diagnostics.reach.balancers import vips_of, without_port
 from pyovn.diagnostics.reach.links import distances, links
 from pyovn.diagnostics.reach.memory import remembered
@@ -39,11 +39,12 @@ def ports_toward_zone(network: ReadNetwork, end: End) -> list[LogicalPort]:
     routers' best routes to it. A default route does not count.
     """
     asked = parse_address(end.addresses[0]) if end.port is None and end.addresses and end.key != INTERNET.key else None
-    remote = _remote_ports(network) if asked else {}
-    if asked is None or not remote or str(asked) in remote:
-        return remote.get(str(asked), [])
+    if asked is None or not remote_ports(network):
+        return []
+    if own := _remote_ports_for(network, str(asked)):
+        return own
     best = (max((each for each in routes if each[0].covers(asked)), key=_length, default=None) for routes in _routes(network))
-    return [port for route in best if route and _length(route) for port in remote.get(route[1], ())]
+    return [port for route in best if route and _length(route) for port in _remote_ports_for(network, route[1])]
 
 
 def _length(route: tuple[PortAddress, str]) -> int:
@@ -51,14 +52,28 @@ def _length(route: tuple[PortAddress, str]) -> int:
 
 
 @remembered
-def _remote_ports(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
-    """The ports of other availability zones, keyed by their addresses."""
-    rows, found = network.southbound.where("Port_Binding", "type", "remote"), dict[str, list[LogicalPort]]()
+def remote_ports(network: ReadNetwork) -> list[LogicalPort]:
+    """The ports of other availability zones."""
+    rows = network.southbound.where("Port_Binding", "type", "remote")
     network.southbound.note("Port_Binding", "logical_port", rows)
-    for port in filter(None, map(network.port, sorted(row["logical_port"] for row in rows))):
+    return list(filter(None, map(network.port, sorted(row["logical_port"] for row in rows))))
+
+
+def _remote_ports_for(network: ReadNetwork, text: str) -> list[LogicalPort]:
+    """The remote ports that have an address, or else those of transit routers that have its subnet."""
+    (by_address, subnets), asked = _remote_addresses(network), parse_address(text)
+    return by_address.get(text) or [port for port, subnet in subnets if asked and subnet.covers(asked)]
+
+
+@remembered
+def _remote_addresses(network: ReadNetwork) -> tuple[dict[str, list[LogicalPort]], list[tuple[LogicalPort, PortAddress]]]:
+    """The remote ports keyed by their addresses, and those of routers with each of their subnets."""
+    by_address: dict[str, list[LogicalPort]] = {}
+    for port in remote_ports(network):
         for address in ips_of(port):
-            found.setdefault(address, []).append(port)
-    return found
+            by_address.setdefault(address, []).append(port)
+    of_routers = (port for port in remote_ports(network) if network.datapath(port.datapath).is_router)
+    return by_address, [(port, subnet) for port in of_routers for subnet in addresses_in(port.addresses)]
 
 
 @remembered

@@ -16,6 +16,7 @@ from pyovn.diagnostics.reach.ranges import Undecidable
 from pyovn.diagnostics.reach.space import Box, subtract
 from pyovn.diagnostics.why.answer import traffic_of
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
+from pyovn.diagnostics.why.entry import remote_ports
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_groups, grouped
 from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_families
@@ -39,6 +40,7 @@ TRUSTED = (
 SAMPLED = f"for `must`, internet addresses other than {' and '.join(INTERNET.addresses)}"
 NODE_PORTS = "for `must`, connections from source ports that are also the ports of VIPs on a router's addresses, such as NodePorts"
 OTHER_ZONES = "for `must`, the part of a path that is in another availability zone"
+FORWARDED = "packets that another availability zone translates, or forwards from the internet"
 _COMMENT = re.compile(r"""('[^']*'|"(?:\\.|[^"\\])*"|\\.)|(?<!\S)#.*""")
 """Matches quoted text or a comment. `shlex` would also start a comment in the middle of a word."""
 
@@ -137,6 +139,7 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
     spoofed packets.
     """
     limits = list(_strangers(network, {end for group in groups for end in group.get(OUTSIDE, ())}))
+    limits += [FORWARDED] if OUTSIDE in groups[0] | groups[1] and remote_ports(network) else []
     known = [grouped(end for end in ends_in(group) if end.addresses) for group in groups]
     parts = survey(network, known[0], known[1], SurveyTerms(expected.traffic, False, by_aliases=True)) if all(known) else []
     plain = _judged(network, expected, parts, on_hosts=False)

@@ -68,16 +68,20 @@ def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expo
             continue
         ends = _plan(network, senders, targets, terms, ipv6).senders
         for target, packets, doubt in _at_targets(attack, targets, terms):
-            own = sum(1 << element for element in members(spread(packets.boxes, SENDER)) if _is_same(ends[element], target, attack.watch))
+            elements = members(spread(packets.boxes, SENDER))
+            own = sum(1 << element for element in elements if _is_same(ends[element], target, attack.watch, packets))
             boxes = tidy(_asked(packets.copy(divide(packets.boxes, SENDER, own)[1]), terms.traffic))
             sure = [] if doubt else headers.certain(boxes, ipv6=ipv6)
             yield from [Arrival(attack, ends, target, packets.copy(sure))] if sure else []
             yield from [Arrival(attack, ends, target, packets.copy(boxes), doubt or DATAPATHS)] if boxes else []
 
 
-def _is_same(sender: End, target: End, watch: Watch) -> bool:
+def _is_same(sender: End, target: End, watch: Watch, packets: PacketSet) -> bool:
     """Whether two endpoints are the same VM, or are both external with no NAT between them."""
-    return sender.port is target.port and (sender.port is not None or not span_of(target, ipv6=watch.ipv6) & watch.translated)
+    if sender.port is not None or target.port is not None:
+        return sender.port is target.port
+    is_backend = target not in (sender, INTERNET, NEIGHBOR) and not is_chosen(packets.destination)
+    return not is_backend and not span_of(target, ipv6=watch.ipv6) & watch.translated
 
 
 @remembered

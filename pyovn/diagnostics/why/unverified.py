@@ -64,6 +64,8 @@ def _unverified_ports(network: ReadNetwork, datapath: str, number: int | None) -
 
 
 def _feature_of(network: ReadNetwork, port: LogicalPort) -> str:
+    if port.kind == "remote" and network.datapath(port.datapath).is_router:
+        return "another availability zone's port of a transit router"
     if SwitchPortOptions.is_nf(port.options):
         return "the port of a network function"
     if SwitchPortOptions.ethtype(port.options) == "802.1ad":
@@ -211,7 +213,7 @@ def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     """Report hosts without `ovn-is-interconn` that exchange packets with another availability zone. Only pyovn's ovn-controller gives
     them the tunnels.
     """
-    steps = [each for each in journey.steps if not each.datapath.is_router and _has_remote_ports(network, each.datapath.uuid)]
+    steps = [each for each in journey.steps if not each.datapath.is_router and network.remote_ports(each.datapath.uuid)]
     ends = ((step, _port_at(network, step.fields[at])) for step in steps for at in (INPORT, OUTPORT))
     crossing = [box for step, port in ends if port and port.kind == "remote" for box in step.boxes]
     for step in steps if crossing else ():
@@ -219,11 +221,6 @@ def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Doub
             if (chassis := network.chassis(host)) and not any(flag(chassis["other_config"]) for flag in _BETWEEN_ZONES):
                 fact = f"{chassis['name']} lacks external_ids:ovn-is-interconn=true"
                 yield f"{fact}, without which upstream's ovn-controller makes no tunnels to other availability zones", boxes
-
-
-@remembered
-def _has_remote_ports(network: ReadNetwork, switch: str) -> bool:
-    return any(port.kind == "remote" for port in network.ports(switch))
 
 
 def _redirect_network(network: ReadNetwork, port: LogicalPort) -> str:

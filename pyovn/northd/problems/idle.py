@@ -25,6 +25,7 @@ from pyovn.schemas.nb import (
     LogicalSwitchPort,
     PortGroup,
 )
+from pyovn.schemas.nb_settings import RouterPortOptions
 
 PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
 
@@ -89,9 +90,11 @@ def members(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def attached(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a router port that is connected to neither a switch nor a peer."""
+    """Reports a router port that is connected to neither a switch nor a peer. The port of a transit router may be connected in
+    another availability zone, where its `requested-chassis` is.
+    """
     row = db.get(LogicalRouterPort, ref)
-    if row and not row.peer and not topology.PORTS_TOWARDS(db, row.name):
+    if row and not row.peer and not RouterPortOptions.requested_chassis(row.options) and not topology.PORTS_TOWARDS(db, row.name):
         yield Problem(ROUTER_PORT, row.name, "nothing is connected to it", nbctl("lsp-add-router-port", "SWITCH", "PORT", row.name))
 
 

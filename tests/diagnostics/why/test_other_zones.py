@@ -18,6 +18,12 @@ lrp-add r1 r1-transit 02:00:00:00:04:01 100.88.0.1/16 -- lsp-add-router-port tra
 lsp-add transit to-far -- lsp-set-type to-far remote -- lsp-set-addresses to-far '02:00:00:00:04:02 100.88.0.2/16'
 lsp-set-options to-far requested-chassis=far -- lr-route-add r1 10.0.9.0/24 100.88.0.2 -- lr-nat-del r1
 """
+TRANSIT_ROUTER = """
+lr-add between -- lrp-add between near-side 02:00:00:00:05:01 100.65.0.1/30 peer=r1-between
+lrp-add r1 r1-between 02:00:00:00:05:02 100.65.0.2/30 peer=near-side -- lr-route-add r1 10.0.8.0/24 100.65.0.1
+lrp-add between far-side 02:00:00:00:05:05 100.65.0.5/30 -- lrp-set-options far-side requested-chassis=far
+lr-route-add between 10.0.8.0/24 100.65.0.6 -- lr-route-add between 10.0.1.0/24 100.65.0.2
+"""
 GATEWAY_ROUTER = """
 lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1 options:snat-ct-zone=0
 lb-add node-port 172.16.0.1:30080 10.0.2.2:80 -- lr-lb-add r1 node-port
@@ -91,16 +97,63 @@ def test_answer_is_unknown_for_a_host_without_ovn_is_interconn(zones):
     assert "node2 lacks external_ids:ovn-is-interconn=true" in why(zones, "vm2 10.0.9.5")
 
 
+def test_packets_from_another_zone_arrive_on_the_gateway_chassis(zones):
+    type_in(zones, "lrp-set-gateway-chassis r1-transit node1")
+    assert statuses(zones, "vm2 10.0.9.5 tcp/80") == statuses(zones, "10.0.9.5 vm1 tcp/80") == {YES}
+    assert check(zones, "never 10.0.9.0/24 vm1", "--well-behaved").status == NO
+    type_in(zones, "lrp-del-gateway-chassis r1-transit node1 -- lrp-set-gateway-chassis r1-transit missing")
+    assert statuses(zones, "vm2 10.0.9.5 tcp/80") == statuses(zones, "10.0.9.5 vm1 tcp/80") == {NO}
+
+
+def test_answer_is_unknown_across_a_transit_router(zones):
+    type_in(zones, TRANSIT_ROUTER)
+    for question in ("vm1 10.0.8.5", "10.0.8.5 vm1"):
+        assert statuses(zones, question) == {UNKNOWN}
+        assert "transit router" in why(zones, question).splitlines()[0]
+    assert "far-side" not in zones.sh("node1", "ovn-nbctl problems").out
+
+
+def test_answer_is_unknown_if_only_another_zone_can_lead_to_the_target(zones):
+    type_in(zones, "ls-del outside -- lrp-del r1-outside -- lr-route-del r1 -- lr-route-add r1 0.0.0.0/0 100.88.0.2")
+    assert statuses(zones, "10.0.9.5 vm1") == statuses(zones, "internet vm1") == {UNKNOWN}
+    assert "another availability zone translates" in check(zones, "never internet vm1").out
+
+
+def test_never_line_fails_if_a_vip_leads_from_the_internet_to_another_zone(zones):
+    assert check(zones, "never internet 10.0.9.5").status == YES
+    type_in(zones, "lb-add service 172.16.0.9:80 10.0.9.5:80 -- lr-lb-add r1 service")
+    assert check(zones, "never internet 10.0.9.5").status == check(zones, "never internet 10.0.9.0/24").status == NO
+    assert check(zones, "never internet 10.0.9.6").status == YES
+    assert statuses(zones, "internet 10.0.9.5 tcp/80") == {UNKNOWN}
+
+
+def test_answer_is_unknown_if_the_source_is_a_nat_address(net):
+    type_in(net, "lr-nat-add r1 dnat_and_snat 172.16.0.8 10.0.2.2 -- lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2")
+    for question in ("172.16.0.8 172.16.0.9 tcp/80", "172.16.0.8 internet", "172.16.0.1 172.16.0.9"):
+        assert statuses(net, question) == {UNKNOWN}
+        assert "name the VM behind it" in why(net, question)
+
+
 @pytest.mark.parametrize(
     ("commands", "status"),
     [
         ("set Logical_Switch transit other_config:requested-tnl-key=16711684", 1),
         ("lsp-set-options to-far requested-chassis=farther", 1),
         ("lr-policy-add r1 1 'ip4.dst == 172.16.0.254' reroute 100.88.0.2", 1),
+        ("set NB_Global . options:ic-route-learn=false", 1),
+        ("set Logical_Router r1 options:ic-route-filter-adv=10.9.0.0/16", 1),
         ("set Logical_Switch web other_config:requested-tnl-key=77", 0),
         ("--may-exist lb-add service 10.96.0.10:80 10.0.9.6:80", 0),
     ],
-    ids=["key of the transit switch", "host of the remote port", "reroute to the other zone", "key of a local switch", "remote backend"],
+    ids=[
+        "key of the transit switch",
+        "host of the remote port",
+        "reroute to the other zone",
+        "learning routes",
+        "advertising routes",
+        "key of a local switch",
+        "remote backend",
+    ],
 )
 def test_check_refuses_only_changes_that_need_something_of_another_zone(zones, commands, status):
     type_in(zones, "lb-add service 10.96.0.10:80 10.0.2.2:80 -- ls-lb-add web service")

@@ -9,7 +9,15 @@ from pyovn.diagnostics.why.causes.balancing import bypassed, hairpin, is_mistran
 from pyovn.diagnostics.why.causes.dropped import dropped
 from pyovn.diagnostics.why.causes.hosts import host_faults
 from pyovn.diagnostics.why.causes.machines import port_faults
-from pyovn.diagnostics.why.causes.outside import decided_elsewhere, private_source, unknown_outside, untranslated, without_snat
+from pyovn.diagnostics.why.causes.outside import (
+    decided_elsewhere,
+    private_source,
+    transit_router,
+    unknown_entry,
+    unknown_outside,
+    untranslated,
+    without_snat,
+)
 from pyovn.diagnostics.why.causes.permissions import arp_blocked
 from pyovn.diagnostics.why.endpoints import INTERNET
 from pyovn.diagnostics.why.question import Question
@@ -22,6 +30,8 @@ from pyovn.northd.pipeline import Stage
 def causes(question: Question) -> Iterator[Cause]:
     """Every cause that stops the packet or its reply, in path order. The first one is reported as the answer."""
     yield from port_faults(question, question.entry if question.is_from_other_zone else question.start.port)
+    yield from transit_router(question)
+    yield from unknown_entry(question)
     yield from decided_elsewhere(question)
     yield from no_common_path(question)
     yield from unknown_outside(question)

@@ -20,7 +20,7 @@ from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.causes.route_commands import network_of
 from pyovn.diagnostics.why.endpoints import INTERNET, ips_of
-from pyovn.diagnostics.why.entry import balanced, external_addresses
+from pyovn.diagnostics.why.entry import balanced, external_addresses, is_inside_address, remote_ports
 from pyovn.diagnostics.why.packet_trace import Leg
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
@@ -47,6 +47,31 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
             "no NAT rule gives it an external address"
         )
         yield Cause(fact, Row("Logical_Router", router, "nat"), (remedy,))
+
+
+def unknown_entry(question: Question) -> Iterator[Cause]:
+    """The cause if the packets of a sender without a port do not arrive from a physical network, but may come another way."""
+    network, start, goal = question.network, question.start, question.goal
+    if start.port is not None or (question.there and question.there.arrived and question.back and question.back.arrived):
+        return
+    if not question.is_from_other_zone and is_inside_address(network, start):
+        fact = f"{start.name} is an address of a router, a NAT rule or a load balancer, and not of a machine outside"
+        yield Cause(f"{fact}; name the VM behind it", certain=False)
+    elif question.entry is None and goal.port is None and not is_inside_address(network, goal):
+        yield Cause(f"neither {start.name} nor {goal.name} is in this network; name a VM, a VIP or a NAT address", certain=False)
+    elif question.entry is None and (zones := remote_ports(network)):
+        linked = distances(network, goal.port.datapath) if goal.port else None
+        if port := next((each for each in zones if linked is None or each.datapath in linked), None):
+            fact = f"no physical network leads to {goal.name}, but the availability zone behind {port.name} may forward the packets"
+            yield Cause(f"{fact}; ask in that zone", certain=False)
+
+
+def transit_router(question: Question) -> Iterator[Cause]:
+    """The cause if the packet comes from or is routed to a router's port in another availability zone."""
+    outports = (question.network.port_at(leg.tables[-1].packet[OUTPORT]) for leg in question.legs if leg.tables)
+    for port in (question.entry, *outports):
+        if port and port.kind == "remote" and (router := question.network.datapath(port.datapath)).is_router:
+            yield Cause(f"the path crosses the transit router {called(router)}, which is not analyzed", certain=False)
 
 
 def decided_elsewhere(question: Question) -> Iterator[Cause]:
