@@ -74,12 +74,16 @@ def _why(call: QuestionRun) -> int:
     result = value_at(reply)[0] if reply else None
     # Use ovn-northd's answer if there is one. Compute the answer here if there is none, or if `pyovn doctor` finds faults on this host
     # that must be added to it.
-    amend = _local_faults(call, as_host=bool(interfaces)) if result is None or interfaces else None
+    amend = _local_faults(call, as_host=True) if result and interfaces else None
     if result is None or amend:
         from pyovn.cli.why.replies import about_groups, about_pair
 
+        def add_local_faults(found: Answer) -> Answer:
+            add = _local_faults(call, as_host=bool(interfaces))
+            return add(found) if add else found
+
         network = call.network()
-        pair = about_pair(network, words, options, interfaces, call.copy, amend=amend or (lambda found: found))
+        pair = about_pair(network, words, options, interfaces, call.copy, amend=amend or add_local_faults)
         result = pair or result or about_groups(network, words, options)
     call.out.write(result[1])
     return int(result[0])

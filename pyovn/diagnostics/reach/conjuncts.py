@@ -3,39 +3,35 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from functools import lru_cache
 
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 
 _STRUCTURE = re.compile(r'"(?:[^"\\]|\\.)*"|[()]|&&|\|\||/[/*]')
-_NOT_FLAT = re.compile(r'["()|]|/[/*]')
+_FLAT = re.compile(r'[^"()|/]*(?:(?:/(?![/*])|"[^"\\&]*")[^"()|/]*)*')
+"""Matches a text in which every `&&` is a top-level operator: it has no parentheses, `||`, comments or unusual strings."""
 _IN_GROUP = re.compile(r"(in|out)port == @([A-Za-z_][\w.]*)")
 KEPT = 1 << 15
 """The maximum number of entries in each cache that is keyed by the text of a match or of actions."""
 
 
-def conjuncts(match: str) -> Iterator[str]:
+def conjuncts(match: str) -> list[str]:
     """The operands of a match's top-level `&&`, including those of conjunctions in parentheses."""
+    if "&&" not in match or _FLAT.fullmatch(match):
+        return list(map(str.strip, match.split("&&")))
     text, depth, start, closed = match.strip(), 0, 0, 0
-    if "&&" not in text or not _NOT_FLAT.search(text):
-        yield from map(str.strip, text.split("&&"))
-        return
     parts = []
     for token in _STRUCTURE.finditer(text):
         depth += (token[0] == "(") - (token[0] == ")")
         if token[0][0] == "/" or depth < 0 or (token[0] == "||" and not depth):
-            yield text
-            return
+            return [text]
         if token[0] == "&&" and not depth:
             parts.append(text[start : token.start()])
             start = token.end()
         closed = closed or (0 if depth else token.end())
     if parts:
-        for part in (*parts, text[start:]):
-            yield from conjuncts(part)
-    else:
-        yield from conjuncts(text[1:-1]) if text.startswith("(") and closed == len(text) and text.count("(") < 100 else (text,)
+        return [operand for part in (*parts, text[start:]) for operand in conjuncts(part)]
+    return conjuncts(text[1:-1]) if text.startswith("(") and closed == len(text) and text.count("(") < 100 else [text]
 
 
 @lru_cache(maxsize=KEPT)

@@ -5,7 +5,7 @@ flows are stored once.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache, partial
 from operator import itemgetter
 from typing import NamedTuple, TypeAlias
@@ -55,9 +55,9 @@ class PossibleFlows(NamedTuple):
     """
 
 
-GroupsOf: TypeAlias = Callable[[int, Collection[str]], Iterable[str]]
-"""Given the index of the field `inport` or `outport` and port group names, returns the groups that may contain that port for the
-packets being traced.
+GroupsOf: TypeAlias = Callable[[int, Mapping[str, list[Row]]], Iterable[str]]
+"""Given the index of the field `inport` or `outport` and the flows of each port group, returns the groups that may contain that port
+for the packets being traced.
 """
 
 
@@ -67,10 +67,9 @@ class LogicalTable:
     __slots__ = ("_guarded", "_indexes", "_listed", "_parts", "_possible", "_top", "is_idle")
 
     def __init__(self, parts: list[FlowIndex]) -> None:
-        rest: dict[str, Row] = {}
-        for part in parts:
-            rest |= part.flows if len(part.flows) <= LARGE else {}
-        self._parts, indexes = parts, [*(part for part in parts if len(part.flows) > LARGE), FlowIndex(rest)]
+        self._parts, small = parts, [part for part in parts if len(part.flows) <= LARGE]
+        merged = small[0] if len(small) == 1 else FlowIndex({uuid: flow for part in small for uuid, flow in part.flows.items()})
+        indexes = [*(part for part in parts if len(part.flows) > LARGE), merged]
         flows = sorted((flow for index in indexes for flow in index.unkeyed()), key=precedence)
         self._listed = [(flow, guard_of(flow["match"])) for flow in flows]
         self._indexes = [index for index in indexes if index.top >= 0]
@@ -96,7 +95,7 @@ class LogicalTable:
         return PossibleFlows([flow for flow in flows if not port_group_of(flow["match"])], loads, by_group)
 
     def candidates(
-        self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str], groups_of: GroupsOf = lambda at, names: names
+        self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str], groups_of: GroupsOf = lambda at, flows: flows
     ) -> list[Row]:
         """The flows that some of these packets may match, by precedence. `name_of` returns the name of a port number."""
         listed, _, by_group = self.possible_flows(fields)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from functools import lru_cache, partial
 
 from pyovn.diagnostics.reach.addresses import parse_address
@@ -24,6 +24,7 @@ from pyovn.logical.parser import NO_SCOPE, Scope, parse
 from pyovn.logical.sets import Range, merge
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.logical.tables import Pipeline
+from pyovn.packet.address import parse_ipv4
 
 _IN_SET = re.compile(r"ip([46])\.(src|dst) == \$([A-Za-z_][\w.]*)")
 _SET = re.compile(r"([$@])([A-Za-z_][\w.]*)")
@@ -93,15 +94,19 @@ def _ports_for_host(network: ReadNetwork, group: Row, host: int) -> list[str]:
     return [port.name for port in map(network.port, names) if port and network.host_of(port) in (ANY_HOST, NO_HOST, host)]
 
 
-def groups_of(network: ReadNetwork, packets: PacketSet, at: int, names: Collection[str]) -> Collection[str]:
-    """The port groups in `names` that may contain the packets' `inport` or `outport`; `at` is the index of that field.
+def groups_of(network: ReadNetwork, packets: PacketSet, at: int, flows: Mapping[str, list[Row]]) -> Collection[str]:
+    """The port groups that may contain the packets' `inport` or `outport`; `at` is the index of that field. `flows` has the flows of
+    each group.
 
-    If the packets have many different ports, this is all of `names`.
+    If the packets have many different ports, all groups are returned, and the sets that their flows need are fetched together.
     """
-    ports = few_numbers(packets.fields[at], packets.boxes, len(names) // 2)
+    ports = few_numbers(packets.fields[at], packets.boxes, len(flows) // 2)
     if ports is None:
-        return names
-    by_port = _groups_by_port(network, packets.datapath.key, tuple(names))
+        sets = _SET.findall(" ".join(flow["match"] for some in flows.values() for flow in some))
+        network.southbound.prefetch("Address_Set", "name", {name for sign, name in sets if sign == "$"})
+        network.southbound.prefetch("Port_Group", "name", [f"{packets.datapath.key}_{name}" for name in flows])
+        return flows
+    by_port = _groups_by_port(network, packets.datapath.key, tuple(flows))
     return {name: None for port in ports for name in by_port.get(port, ())}
 
 
@@ -151,9 +156,18 @@ def _named(network: ReadNetwork, part: str, datapath_key: int, host: int) -> Pre
 def _in_addresses(version: str, side: str, texts: tuple[str, ...]) -> Predicate | None:
     """A fast predicate for `ip4.src == $set`. None unless all members are plain addresses or prefixes of that family."""
     symbol = SYMBOLS[f"ip{version}.{side}"]
-    found = [each for each in map(parse_address, texts) if each and each.ipv6 == (version == "6")]
-    ranges = merge((each.ip & each.mask, each.ip | symbol.full & ~each.mask) for each in found)
-    return every([_plain(f"ip{version}"), among(symbol.subfield().field.slot, ranges)]) if len(found) == len(texts) else None
+    found = [each for text in texts if (each := _range_of(text, version))]
+    return every([_plain(f"ip{version}"), among(symbol.subfield().field.slot, merge(found))]) if len(found) == len(texts) else None
+
+
+def _range_of(text: str, version: str) -> Range | None:
+    """The first and last address of a prefix. None unless it is a valid address or prefix of that IP version."""
+    if version == "4" and (number := parse_ipv4(text)) is not None:
+        return number, number
+    prefix = parse_address(text)
+    if prefix is None or prefix.ipv6 != (version == "6"):
+        return None
+    return prefix.ip & prefix.mask, prefix.ip | SYMBOLS[f"ip{version}.src"].full & ~prefix.mask
 
 
 @lru_cache(maxsize=KEPT)

@@ -12,7 +12,8 @@ from typing import Any, TypeVar, cast
 
 F = TypeVar("F", bound=Callable[..., Any])
 T = TypeVar("T")
-WORTH_KEEPING = 50
+ROWS_PER_ENTRY = 4
+"""The memory that an entry of a `RowListCache` needs apart from its rows, in rows."""
 KEPT_ROWS = 60_000
 """The capacity of a `RowListCache`, in rows: enough for the flows of a large router and a few switches."""
 
@@ -80,10 +81,10 @@ def remembered(function: F) -> F:
 
 
 class RowListCache:
-    """An LRU cache of values that were computed from long lists of rows. An entry is valid while its rows are unchanged."""
+    """An LRU cache of values that were computed from lists of rows. An entry is valid while its rows are unchanged."""
 
     def __init__(self, max_rows: int = 0) -> None:
-        self._room = max_rows
+        self._capacity = self._room = max_rows
         self._made: dict[Hashable, tuple[Sequence[Any], Any, object]] = {}
 
     def at_version(self, key: Hashable, version: object) -> Any:
@@ -96,12 +97,17 @@ class RowListCache:
 
     def get(self, key: Hashable, rows: Sequence[Any], make: Callable[[], T], version: object = None) -> T:
         """The cached value for these rows, or else the result of `make`."""
-        if len(rows) < WORTH_KEEPING:
-            return make()
-        old, kept, _ = self._made.pop(key, ((), None, None))
-        value: T = kept if kept is not None and (old is rows or old == rows) else make()
-        self._made[key] = rows, value, version
-        self._room += len(old) - len(rows)
-        while self._room < 0:
-            self._room += len(self._made.pop(next(iter(self._made)))[0])
+        old, kept = self._remove(key) if key in self._made else (None, None)
+        value = cast("T", kept) if old is rows or old == rows else make()
+        if len(rows) + ROWS_PER_ENTRY <= self._capacity:
+            self._made[key] = rows, value, version
+            self._room -= len(rows) + ROWS_PER_ENTRY
+            while self._room < 0:
+                self._remove(next(iter(self._made)))
         return value
+
+    def _remove(self, key: Hashable) -> tuple[Sequence[Any], Any]:
+        """Remove an entry, and return its rows and its value."""
+        rows, value, _ = self._made.pop(key)
+        self._room += len(rows) + ROWS_PER_ENTRY
+        return rows, value

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from operator import itemgetter
 
 from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, parse_address
 from pyovn.diagnostics.reach.flows import LogicalTables
@@ -112,13 +113,18 @@ class ReadNetwork:
         return self.port(PortOptions.peer(port.options)) if port.kind in PAIRED else None
 
     @remembered
-    def ports(self, datapath: str) -> list[LogicalPort]:
-        """The ports of a datapath, sorted by name."""
+    def bindings(self, datapath: str) -> list[Row]:
+        """The Port_Binding rows of a datapath, sorted by name."""
         rows = self.southbound.where("Port_Binding", "datapath", datapath)
         self.southbound.note("Port_Binding", "logical_port", rows)
         dynamic = [row["logical_port"] for row in rows if is_dynamic(row)]
         self.northbound.prefetch("Logical_Switch_Port", "name", dynamic, columns="dynamic_addresses")
-        return [port for name in sorted(row["logical_port"] for row in rows) if (port := self.port(name))]
+        return sorted(rows, key=itemgetter("logical_port"))
+
+    @remembered
+    def ports(self, datapath: str, kind: str | None = None) -> list[LogicalPort]:
+        """The ports of a datapath, or those of one type, sorted by name."""
+        return [port for row in self.bindings(datapath) if kind in (None, row["type"]) and (port := self.port(row["logical_port"]))]
 
     def peers(self, datapath: str) -> list[LogicalPort]:
         """The ports of other datapaths that are linked to this one."""
@@ -136,20 +142,18 @@ class ReadNetwork:
                 joined.append(port.datapath)
         return sorted(addresses, key=lambda each: each[1].ip)
 
-    @remembered
     def localnets(self, datapath: str) -> list[LogicalPort]:
         """A switch's ports of type localnet."""
-        return [port for port in self.ports(datapath) if port.kind == "localnet"]
+        return self.ports(datapath, "localnet")
 
-    @remembered
     def remote_ports(self, datapath: str) -> list[LogicalPort]:
         """The ports of a datapath that belong to other availability zones."""
-        return [port for port in self.ports(datapath) if port.kind == "remote"]
+        return self.ports(datapath, "remote")
 
     def segment(self, localnet: LogicalPort) -> tuple[str, int]:
         """The physical network of a port, and its VLAN or 0."""
         row = self.southbound.one("Port_Binding", "logical_port", localnet.name)
-        return PortOptions.network_name(localnet.options), sum(as_list(row["tag"])) if row else 0
+        return segment_of(row) if row else (PortOptions.network_name(localnet.options), 0)
 
     @remembered
     def multicast_group(self, datapath: str, name: str) -> list[LogicalPort]:
@@ -216,6 +220,11 @@ class ReadNetwork:
 def is_dynamic(binding: Row) -> bool:
     """Whether ovn-northd assigns addresses to a port."""
     return "dynamic" in "".join(binding["mac"])
+
+
+def segment_of(binding: Row) -> tuple[str, int]:
+    """The physical network of a localnet port's Port_Binding row, and its VLAN or 0."""
+    return PortOptions.network_name(binding["options"]), sum(as_list(binding["tag"]))
 
 
 def bridge_mappings(chassis: Row | None) -> dict[str, str]:

@@ -14,13 +14,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
+from operator import itemgetter
 from typing import NamedTuple
 
 from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, is_within, mac_in, parse_address, text_of
 from pyovn.diagnostics.reach.hosts import is_mapped
 from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, PAIRED, ReadNetwork
-from pyovn.diagnostics.reach.outside import physical_ports
+from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, PAIRED, ReadNetwork, segment_of
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import on_segments
 from pyovn.diagnostics.reach.space import Box, divide, subtract, tidy
@@ -69,7 +69,7 @@ def _always_tunnels(network: ReadNetwork) -> bool:
 @remembered
 def _tunnelled_ports(network: ReadNetwork, switch: str) -> Sequence[Range]:
     """The ports of migrating VMs and of network functions, which are always reached through a tunnel."""
-    rows = network.southbound.where("Port_Binding", "datapath", switch)
+    rows = network.bindings(switch)
     names = (row["logical_port"] for row in rows if as_list(row["additional_chassis"]) or SwitchPortOptions.is_nf(row["options"]))
     return merge((number, number) for number in map(network.port_number, names))
 
@@ -91,8 +91,7 @@ def misdirected(network: ReadNetwork, packets: PacketSet, outport: Bits, by_vxla
 @remembered
 def _beyond_vxlan(network: ReadNetwork, datapath: str) -> Sequence[tuple[int, int]]:
     """The ports of a datapath whose tunnel keys VXLAN cannot carry."""
-    rows = network.southbound.where("Port_Binding", "datapath", datapath)
-    names = (row["logical_port"] for row in rows if row["tunnel_key"] > VXLAN_FLOOD_KEY)
+    names = (row["logical_port"] for row in network.bindings(datapath) if row["tunnel_key"] > VXLAN_FLOOD_KEY)
     return merge((number, number) for number in map(network.port_number, names))
 
 
@@ -111,7 +110,8 @@ def is_vxlan(network: ReadNetwork, near: int, far: int) -> bool:
 class Attachment(NamedTuple):
     """A logical switch on a physical network and VLAN, with the addresses that its VMs and routers have there."""
 
-    localnet: LogicalPort
+    localnet: str
+    """The name of its localnet port."""
     macs: Sequence[Range]
     ips: Mapping[bool, Sequence[Range]]
     """The IP addresses, keyed by whether they are IPv6."""
@@ -121,25 +121,30 @@ class Attachment(NamedTuple):
 @remembered
 def attachments(network: ReadNetwork, segment: tuple[str, int]) -> list[Attachment]:
     """The logical switches on `segment`, which is a physical network and a VLAN."""
-    localnets = (port for ports in physical_ports(network).values() for port in ports if port.kind == "localnet")
-    found = [port for port in localnets if network.segment(port) == segment]
+    localnets = sorted(network.southbound.where("Port_Binding", "type", "localnet"), key=itemgetter("logical_port"))
+    network.southbound.note("Port_Binding", "logical_port", localnets)
+    found = {row["logical_port"]: row["datapath"] for row in localnets if segment_of(row) == segment}
     # Read only the columns with addresses, because ovn-kubernetes has a switch on the segment for each host.
-    rows = network.southbound.among("Port_Binding", "datapath", [port.datapath for port in found], columns=_ADDRESS_COLUMNS)
+    rows = network.southbound.among("Port_Binding", "datapath", list(dict.fromkeys(found.values())), columns=_ADDRESS_COLUMNS)
     sides = {PortOptions.peer(row["options"]): row["datapath"] for row in rows if row["type"] in PAIRED}
-    machines: dict[str, list[str]] = {port.datapath: [] for port in found}
-    peers: dict[str, list[tuple[PortAddress, ...]]] = {port.datapath: [] for port in found}
+    machines: dict[str, list[str]] = {switch: [] for switch in found.values()}
+    peers: dict[str, list[tuple[PortAddress, ...]]] = {switch: [] for switch in found.values()}
     # Leave out `external` ports, because their machines are on the physical network rather than behind the switch.
     for row in (row for row in rows if row["type"] in ("", "virtual")):
         machines[row["datapath"]] += network.addresses(row)
     for row in network.southbound.among("Port_Binding", "logical_port", list(sides), columns="logical_port mac"):
         peers[sides[row["logical_port"]]].append(addresses_in(network.addresses(row)))
-    return [_attachment(network, port, machines[port.datapath], peers[port.datapath]) for port in found]
+    return [_attachment(name, machines[switch], _routers(network, switch, peers[switch])) for name, switch in found.items()]
 
 
-def _attachment(network: ReadNetwork, localnet: LogicalPort, entries: list[str], peers: list[tuple[PortAddress, ...]]) -> Attachment:
-    """`entries` are the `addresses` of the switch's VMs, and `peers` has the addresses of each port that is linked to the switch."""
+def _routers(network: ReadNetwork, switch: str, peers: list[tuple[PortAddress, ...]]) -> list[PortAddress]:
+    """The addresses of a switch's routers. `peers` has the addresses of each port that is linked to the switch."""
     # A peer without addresses may be a port of another switch, with routers behind it.
-    routers = list(chain(*peers)) if all(peers) else [address for _, address in network.routers(localnet.datapath)]
+    return list(chain(*peers)) if all(peers) else [address for _, address in network.routers(switch)]
+
+
+def _attachment(localnet: str, entries: list[str], routers: list[PortAddress]) -> Attachment:
+    """`entries` are the `addresses` of the switch's VMs."""
     addresses = [*routers, *(address for entry in entries for address in addresses_in((entry,)))]
     macs = {address.mac for address in routers} | {mac_in((entry,)) for entry in entries}
     ips = {ipv6: merge([(each.ip, each.ip) for each in addresses if each.ipv6 == ipv6]) for ipv6 in (False, True)}
@@ -153,7 +158,7 @@ def is_foreign(network: ReadNetwork, localnet: LogicalPort, mac: Bits) -> bool:
     if not isinstance(mac, int) or _floods(network, localnet):
         return False
     owners = [each.localnet for each in attachments(network, network.segment(localnet)) if contains(each.macs, mac)]
-    return localnet not in owners and (bool(owners) or mac == UNKNOWN_MAC)
+    return localnet.name not in owners and (bool(owners) or mac == UNKNOWN_MAC)
 
 
 @remembered
@@ -202,7 +207,7 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
     network, mac = context.network, packets.fields[slot.ETH_DST]
     is_request, asked = cut(mac, MULTICAST_BIT, 1) == 1, packets.fields[slot.ND_TARGET] or packets.destination
     switches, outside = attachments(network, network.segment(localnet)), packets.boxes
-    entering: dict[LogicalPort, list[Box]] = {}
+    entering: dict[str, list[Box]] = {}
     for switch in switches:
         boxes = (within(asked, switch.ips[packets.ipv6], packets.boxes) if is_request else within(mac, switch.macs, packets.boxes))[0]
         if boxes:
@@ -218,12 +223,13 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
     # Also follow the remaining frames to the receiver's switch, because the receiver may have addresses that are in no database.
     for port, machines in on_segments(network, context.receiver).items() if outside else ():
         if network.segment(port) == network.segment(localnet):
-            boxes = subtract(divide(outside, context.receiver.dimension, machines)[0], entering.get(port, ()))
-            entering[port] = entering.get(port, []) + boxes
+            boxes = subtract(divide(outside, context.receiver.dimension, machines)[0], entering.get(port.name, ()))
+            entering[port.name] = entering.get(port.name, []) + boxes
     # A frame from an unbound port need not enter the sending switch again, which has already delivered it to all of its own ports.
     # The exception is a router whose gateway is bound, because it accepts the frame only on that host.
     own = localnet.datapath if packets.fields[HOST] == NO_HOST and not _has_bound_gateway(network, localnet.datapath) else ""
-    return Distribution([(port, boxes) for port, boxes in entering.items() if boxes and port.datapath != own], outside)
+    inside = ((network.port(name), boxes) for name, boxes in entering.items() if boxes)
+    return Distribution([(port, boxes) for port, boxes in inside if port and port.datapath != own], outside)
 
 
 @remembered

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from functools import partial
 from itertools import chain, islice, repeat
 from operator import attrgetter
 from typing import Any
 
-from pyovn.diagnostics.reach.memory import WORTH_KEEPING, RowListCache
+from pyovn.diagnostics.reach.memory import RowListCache
 from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.diagnostics.trace.network import Row
 from pyovn.ovsdb.data.condition import ATTRIBUTE
@@ -16,30 +15,34 @@ from pyovn.ovsdb.data.plain import plain
 from pyovn.ovsdb.row import Table, table_schema
 from pyovn.ovsdb.store import Store
 
+MANY_CONDITIONS = 50
+"""The results of a request with more conditions than this are cached as one entry, because each condition selects only a few rows."""
+
 
 def fetch_in(store: Store, tables: Mapping[str, type[Table]], kept_rows: int = 0) -> Fetch:
-    """Fetch rows from a store. `tables` has its row classes by name. Up to `kept_rows` rows of long results are cached."""
+    """Fetch rows from a store. `tables` has its row classes by name. Up to `kept_rows` rows are cached."""
     kept = RowListCache(kept_rows)
 
     def fetch(name: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[Row]]:
-        table = tables[name]
-        version = store.version(table)
-        keys = [(name, str(condition), *columns) for condition in conditions]
-        results = [kept.at_version(key, version) for key in keys]
-        short: dict[int, list[Table]] = {}
-        for at in (at for at, result in enumerate(results) if result is None):
-            rows = _meeting(store, table, conditions[at])
-            if len(rows) < WORTH_KEEPING:
-                short[at] = rows
-            else:
-                results[at] = kept.get(keys[at], rows, partial(plain_rows, table, rows, columns), version)
-        # Convert all short results together, which is faster.
-        converted = iter(plain_rows(table, list(chain.from_iterable(short.values())), columns))
-        for at, rows in short.items():
-            results[at] = list(islice(converted, len(rows)))
+        batches = [conditions] if len(conditions) > MANY_CONDITIONS or not kept_rows else [[condition] for condition in conditions]
+        return [rows for batch in batches for rows in select(tables[name], batch, columns)]
+
+    def select(table: type[Table], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[Row]]:
+        key, version = (table, str(conditions), *columns), store.version(table)
+        results: list[list[Row]] | None = kept.at_version(key, version)
+        if results is None:
+            found = [_meeting(store, table, condition) for condition in conditions]
+            rows = list(chain.from_iterable(found))
+            results = kept.get(key, rows, lambda: _regrouped(plain_rows(table, rows, columns), found), version)
         return results
 
     return fetch
+
+
+def _regrouped(rows: list[Row], groups: list[list[Table]]) -> list[list[Row]]:
+    """Split `rows` into lists with the lengths of `groups`."""
+    remaining = iter(rows)
+    return [list(islice(remaining, len(group))) for group in groups]
 
 
 def _meeting(store: Store, table: type[Table], condition: list[Any]) -> list[Table]:

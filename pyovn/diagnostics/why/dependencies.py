@@ -13,8 +13,8 @@ from pyovn.core.value import Value
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
 from pyovn.diagnostics.trace.network import datapath_of
-from pyovn.diagnostics.why.entry import remote_ports
 from pyovn.diagnostics.why.leases import fits_switch, is_equivalent
+from pyovn.diagnostics.why.zones import all_remote_ports
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import defaults_of, table_schema
 from pyovn.ovsdb.store import Store
@@ -135,13 +135,13 @@ def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: C
             continue
         if key.startswith(_READ_BY_IC):
             sentence = f"ovn-ic must keep the routes and ports between the availability zones although {key} changes"
-            yield Dependency(table, _name(row), key, sentence, tuple(port.name for port in remote_ports(network)))
+            yield Dependency(table, _name(row), key, sentence, tuple(port.name for port in all_remote_ports(network)))
             continue
         sentence = need.format(old=_shown(old), new=_shown(new)) if need else f"the effect of {key} is not examined"
         is_critical = (need or table == PORT) and not (
             _adds_standbys(after, key, old, new) or _keeps_vms_connected(after, network, change, key)
         )
-        ports = _remote_ports(network, row) if need == _KEY else _ports(after, row) if is_critical else ()
+        ports = _ports_of_other_zones(network, row) if need == _KEY else _ports(after, row) if is_critical else ()
         yield Dependency(table, _name(row), key, sentence, tuple(sorted(ports)))
 
 
@@ -243,7 +243,7 @@ def _ports(after: Store, row: Any) -> Iterable[str]:
     return [port.name for port in routers if row.uuid in port.gateway_chassis or port.ha_chassis_group in groups]
 
 
-def _remote_ports(network: ReadNetwork, row: Any) -> list[str]:
+def _ports_of_other_zones(network: ReadNetwork, row: Any) -> list[str]:
     """The ports of other availability zones on a switch or router, or on the router of a port."""
     own = network.port(row.name) if isinstance(row, nb.LogicalRouterPort) else None
     datapaths = map(datapath_of, network.southbound.where("Datapath_Binding"))

@@ -7,6 +7,7 @@ installs. If the switch does not answer ARP for the ports, both VMs do.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import lru_cache
 from itertools import combinations
 from typing import NamedTuple
 
@@ -74,7 +75,8 @@ def _affected(network: ReadNetwork, duplicate: Duplicate, step: Step, *, ipv6: b
         return [box for at in sides for box in equal(fields[at], duplicate.address, step.boxes)[0]]
     if duplicate.ipv6 != ipv6 or not duplicate.is_routed or step.datapath.is_router:
         return []
-    listed = [each for port in duplicate.ports for each in addresses_in(_entries(network, port)) if each.ipv6 == ipv6]
+    entries = _entries(network, duplicate.ports[0].datapath)
+    listed = [each for port in duplicate.ports for each in addresses_in(entries[port.name]) if each.ipv6 == ipv6]
     macs = merge((each.mac, each.mac) for each in listed if each.ip == duplicate.address)
     others = merge((each.ip, each.ip) for each in listed if each.ip != duplicate.address)
     return within(fields[slot.IPV6_DST if ipv6 else slot.NW_DST], others, within(fields[slot.ETH_DST], macs, step.boxes)[0])[1]
@@ -82,28 +84,34 @@ def _affected(network: ReadNetwork, duplicate: Duplicate, step: Step, *, ipv6: b
 
 @remembered
 def _duplicates(network: ReadNetwork, switch: str) -> list[Duplicate]:
-    ports = network.ports(switch)
-    peers = [PortOptions.peer(port.options) for port in ports if port.kind in PAIRED]
-    network.southbound.prefetch("Port_Binding", "logical_port", peers, columns="mac")
-    owners: dict[tuple[int, bool | None], list[LogicalPort]] = {}
-    for port in (each for each in ports if each.kind != "chassisredirect"):
-        entries = _entries(network, port)
-        for key in {*((each.ip, each.ipv6) for each in addresses_in(entries)), *((mac, None) for mac in macs_in(entries))}:
-            owners.setdefault(key, []).append(port)
+    owners: dict[tuple[int, bool | None], list[str]] = {}
+    for name, entries in _entries(network, switch).items():
+        for key in _addresses(entries):
+            owners.setdefault(key, []).append(name)
+    shared = {key: filter(None, map(network.port, names)) for key, names in owners.items() if len(names) > 1}
     found = []
-    for (address, ipv6), pair in ((key, pair) for key, some in owners.items() if len(some) > 1 for pair in combinations(some, 2)):
+    for (address, ipv6), pair in ((key, pair) for key, ports in shared.items() for pair in combinations(ports, 2)):
         enabled = [_is_enabled(network, port) for port in pair]
         if any(enabled) and (ipv6 is None or not (_is_parent(*pair) or _is_parent(*reversed(pair)))):
             found.append(Duplicate(pair, address, ipv6, all(enabled)))
     return sorted(found, key=lambda each: (each.ipv6 is None, each.sentence))
 
 
-def _entries(network: ReadNetwork, port: LogicalPort) -> tuple[str, ...]:
-    """The `addresses` of a switch port, and those of the router port behind it."""
-    if port.kind not in PAIRED:
-        return port.addresses
-    rows = network.southbound.where("Port_Binding", "logical_port", PortOptions.peer(port.options), columns="mac")
-    return (*port.addresses, *(entry for row in rows for entry in as_list(row["mac"])))
+@lru_cache(maxsize=1 << 14)
+def _addresses(entries: tuple[str, ...]) -> frozenset[tuple[int, bool | None]]:
+    """The `address` and `ipv6` of each `Duplicate` that a port with these `addresses` could have."""
+    return frozenset({*((each.ip, each.ipv6) for each in addresses_in(entries)), *((mac, None) for mac in macs_in(entries))})
+
+
+@remembered
+def _entries(network: ReadNetwork, switch: str) -> dict[str, tuple[str, ...]]:
+    """Maps the name of each port of a switch to its `addresses`, and those of the router port behind it."""
+    rows = [row for row in network.bindings(switch) if row["type"] != "chassisredirect"]
+    entries = {row["logical_port"]: network.addresses(row) for row in rows}
+    sides = {PortOptions.peer(row["options"]): row["logical_port"] for row in rows if row["type"] in PAIRED}
+    for row in network.southbound.among("Port_Binding", "logical_port", list(sides), columns="logical_port mac"):
+        entries[sides[row["logical_port"]]] += tuple(as_list(row["mac"]))
+    return entries
 
 
 def _is_enabled(network: ReadNetwork, port: LogicalPort) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, is_private, parse_address
+from pyovn.diagnostics.reach.addresses import PortAddress, is_private, parse_address
 from pyovn.diagnostics.reach.balancers import vips_of, without_port
 from pyovn.diagnostics.reach.links import distances, links
 from pyovn.diagnostics.reach.memory import remembered
@@ -14,6 +14,7 @@ from pyovn.diagnostics.reach.physical import is_routed_only_by_ovn, physical_rou
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of
 from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, ips_of, plain_address
 from pyovn.diagnostics.why.result import Ambiguous
+from pyovn.diagnostics.why.zones import ports_toward_zone
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.schemas.sb_settings import DatapathIds
 
@@ -32,63 +33,6 @@ def way_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool 
         return ports[0], goal
     goal = seen_from_outside(network, goal) if is_translated else goal
     return _entry_of(network, goal), goal
-
-
-def ports_toward_zone(network: ReadNetwork, end: End) -> list[LogicalPort]:
-    """The remote ports that lead to an endpoint in another availability zone: those that have its address, and the next hops of the
-    routers' best routes to it. A default route does not count.
-    """
-    asked = parse_address(end.addresses[0]) if end.port is None and end.addresses and end.key != INTERNET.key else None
-    if asked is None or not remote_ports(network):
-        return []
-    if own := _remote_ports_for(network, str(asked)):
-        return own
-    best = (max((each for each in routes if each[0].covers(asked)), key=_length, default=None) for routes in _routes(network))
-    return [port for route in best if route and _length(route) for port in _remote_ports_for(network, route[1])]
-
-
-def _length(route: tuple[PortAddress, str]) -> int:
-    return route[0].mask.bit_count()
-
-
-@remembered
-def remote_ports(network: ReadNetwork) -> list[LogicalPort]:
-    """The ports of other availability zones."""
-    rows = network.southbound.where("Port_Binding", "type", "remote")
-    network.southbound.note("Port_Binding", "logical_port", rows)
-    return list(filter(None, map(network.port, sorted(row["logical_port"] for row in rows))))
-
-
-def _remote_ports_for(network: ReadNetwork, text: str) -> list[LogicalPort]:
-    """The remote ports that have an address, or else those of transit routers that have its subnet."""
-    (by_address, subnets), asked = _remote_addresses(network), parse_address(text)
-    return by_address.get(text) or [port for port, subnet in subnets if asked and subnet.covers(asked)]
-
-
-@remembered
-def _remote_addresses(network: ReadNetwork) -> tuple[dict[str, list[LogicalPort]], list[tuple[LogicalPort, PortAddress]]]:
-    """The remote ports keyed by their addresses, and those of routers with each of their subnets."""
-    by_address: dict[str, list[LogicalPort]] = {}
-    for port in remote_ports(network):
-        for address in ips_of(port):
-            by_address.setdefault(address, []).append(port)
-    of_routers = (port for port in remote_ports(network) if network.datapath(port.datapath).is_router)
-    return by_address, [(port, subnet) for port in of_routers for subnet in addresses_in(port.addresses)]
-
-
-@remembered
-def _routes(network: ReadNetwork) -> list[list[tuple[PortAddress, str]]]:
-    """For each router, its subnets and its routes by destination, each with its next hop, if any."""
-    northbound = network.northbound
-    entries = {
-        row["_uuid"]: [(text, "") for text in as_list(row["networks"])]
-        for row in northbound.where("Logical_Router_Port", columns="networks")
-    }
-    static = (row for row in northbound.where("Logical_Router_Static_Route") if "src-ip" not in as_list(row["policy"]))
-    entries |= {row["_uuid"]: [(row["ip_prefix"], plain_address(row["nexthop"]))] for row in static}
-    routers = northbound.where("Logical_Router", columns="ports static_routes")
-    members = ((*as_list(router["ports"]), *as_list(router["static_routes"])) for router in routers)
-    return [[(prefix, hop) for uuid in own for text, hop in entries.get(uuid, ()) if (prefix := parse_address(text))] for own in members]
 
 
 def _entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:

@@ -16,7 +16,6 @@ from pyovn.diagnostics.reach.ranges import Undecidable
 from pyovn.diagnostics.reach.space import Box, subtract
 from pyovn.diagnostics.why.answer import traffic_of
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
-from pyovn.diagnostics.why.entry import remote_ports
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_groups, grouped
 from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_families
@@ -25,6 +24,7 @@ from pyovn.diagnostics.why.result import Answer, Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.why.unknown import is_stranger, may_be_outside, undecided, unexamined
 from pyovn.diagnostics.why.witness import Exposed, best_witness
+from pyovn.diagnostics.why.zones import all_remote_ports
 
 OK, FAILED, UNCLEAR = "ok", "failed", "unclear"
 NOT_EXAMINED = (
@@ -139,7 +139,7 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
     spoofed packets.
     """
     limits = list(_strangers(network, {end for group in groups for end in group.get(OUTSIDE, ())}))
-    limits += [FORWARDED] if OUTSIDE in groups[0] | groups[1] and remote_ports(network) else []
+    limits += [FORWARDED] if OUTSIDE in groups[0] | groups[1] and all_remote_ports(network) else []
     known = [grouped(end for end in ends_in(group) if end.addresses) for group in groups]
     parts = survey(network, known[0], known[1], SurveyTerms(expected.traffic, False, by_aliases=True)) if all(known) else []
     plain = _judged(network, expected, parts, on_hosts=False)

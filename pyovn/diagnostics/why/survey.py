@@ -19,9 +19,10 @@ from pyovn.diagnostics.reach.values import OUTPORT, cases, equal
 from pyovn.diagnostics.reach.walk import Visits, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.endpoints import End, check_sender, member_of
-from pyovn.diagnostics.why.entry import aliases, is_inside_address, node_ports, ports_toward_zone, way_in
+from pyovn.diagnostics.why.entry import aliases, is_inside_address, node_ports, way_in
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, EndSet, ends_in
 from pyovn.diagnostics.why.question import PacketKind
+from pyovn.diagnostics.why.zones import ports_toward_zone
 from pyovn.logical.lexer import quote
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac

@@ -27,6 +27,7 @@ ATOMS = (
     "ip4.dst == 10.0.0.0/31", "ip4.dst == {10.0.0.1, 10.0.1.0/24}", "ip4.dst == 10.0.0.1/255.255.0.255", "ip4.dst == 167772161", "tcp",
     "ip4.dst == 0.0.0.0/0", "ip4.dst[0]", "tcp.dst == 80", "udp.dst > 80", "80 <= tcp.dst < 443", "tcp.dst[0] == 1", "tcp.dst != {80, 443}",
     "ip6.dst == ::1", "1 /* && ip4.dst == 10.0.0.9 && */", "eth.dst == 00:00:00:00:00:0A", "eth.dst == 00:00:00:00:00:0a",
+    'outport == "a" && reg0 == 10.0.0.1', "arp.tpa == 10.0.0.1 && arp.op == 1", 'inport == "a/*" && tcp', 'inport == "(" && udp',
     "1", "ip4", "ip6", "arp", "ip", "reg0[3] == 0", "reg0[3] == 1", "!reg9[0]", "reg8 == 0", "ct.est", "!ct.trk", "arp.tpa == 10.0.0.1",
 )  # fmt: skip
 

@@ -4,9 +4,9 @@ import random
 
 import pytest
 
-from pyovn.diagnostics.reach.memory import ResultCache
+from pyovn.diagnostics.reach.memory import ROWS_PER_ENTRY, ResultCache, RowListCache
 from pyovn.diagnostics.reach.rows import FEW, MANY, FetchedRows
-from pyovn.diagnostics.reach.store import fetch_in
+from pyovn.diagnostics.reach.store import MANY_CONDITIONS, fetch_in
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import Condition, Delete, Insert, Update
 from pyovn.ovsdb.row import tables_of
@@ -38,20 +38,28 @@ def counting(store):
     return FetchedRows(counted, {TABLE: "name protocol"}, ResultCache()), requests
 
 
-@pytest.mark.parametrize("seed", range(5))
-def test_kept_results_follow_changes_of_the_table(seed):
+@pytest.mark.parametrize("capacity", [0, 50, 1000])
+@pytest.mark.parametrize("seed", range(3))
+def test_kept_results_follow_changes_of_the_table(seed, capacity):
     rng, store = random.Random(seed), balancers(100)
-    fetch = fetch_in(store, tables_of(nb), 1000)
+    fetch, names = fetch_in(store, tables_of(nb), capacity), [f"lb{each}" for each in range(MANY_CONDITIONS + 1)]
     for step in range(60):
         where, row = [Condition("name", "==", f"lb{rng.randrange(100)}")], {"name": f"new{step}", "protocol": rng.choice(PROTOCOLS)}
         commit(
             store,
             *rng.choice(([], [Insert(nb.LoadBalancer, row)], [Update(nb.LoadBalancer, where, row)], [Delete(nb.LoadBalancer, where)])),
         )
-        asked = rng.sample(PROTOCOLS, 2)
-        results = fetch(TABLE, [["protocol", "==", each] for each in asked], ("_uuid", "name"))
-        expected = [{row.name for row in store.rows(nb.LoadBalancer).values() if row.protocol == each} for each in asked]
-        assert [{row["name"] for row in rows} for rows in results] == expected
+        for column, asked in (("protocol", rng.sample(PROTOCOLS, 2)), ("name", names)):
+            results = fetch(TABLE, [[column, "==", each] for each in asked], ("_uuid", "name"))
+            expected = [{row.name for row in store.rows(nb.LoadBalancer).values() if getattr(row, column) == each} for each in asked]
+            assert [{row["name"] for row in rows} for rows in results] == expected
+
+
+def test_cache_drops_the_least_recently_used_entry_and_refuses_one_beyond_its_capacity():
+    cache, version = RowListCache(2 * (10 + ROWS_PER_ENTRY)), object()
+    for key, size in (("first", 10), ("second", 10), ("first", 10), ("third", 10), ("huge", 100)):
+        assert cache.get(key, [key] * size, key.upper, version) == key.upper()
+    assert [cache.at_version(key, version) for key in ("first", "second", "third", "huge")] == ["FIRST", None, "THIRD", None]
 
 
 def test_few_requests_do_not_fetch_the_whole_table():

@@ -10,6 +10,7 @@ from pyovn.diagnostics.why.causes.dropped import dropped
 from pyovn.diagnostics.why.causes.hosts import host_faults
 from pyovn.diagnostics.why.causes.machines import port_faults
 from pyovn.diagnostics.why.causes.outside import (
+    answered_by_host,
     decided_elsewhere,
     private_source,
     transit_router,
@@ -22,7 +23,6 @@ from pyovn.diagnostics.why.causes.permissions import arp_blocked
 from pyovn.diagnostics.why.endpoints import INTERNET
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
-from pyovn.diagnostics.why.shared_address import for_host
 from pyovn.diagnostics.why.words import nbctl
 from pyovn.northd.pipeline import Stage
 
@@ -37,16 +37,11 @@ def causes(question: Question) -> Iterator[Cause]:
     yield from unknown_outside(question)
     there, back = question.there, question.back
     if there is not None:
-        shared = (
-            [Cause(fact, certain=False) for fact, _ in for_host(question.network, there.journey)]
-            if there.journey and not question.goal.port
-            else []
-        )
-        yield from () if shared else bypassed(question, there)
-        yield from host_faults(question, there)
-        if shared:
-            yield from shared
+        if shared := list(answered_by_host(question, there)):
+            yield from (*host_faults(question, there), *shared)
             return
+        yield from bypassed(question, there)
+        yield from host_faults(question, there)
         if not there.arrived:
             # Check the receiver's port first, because a fault there would explain why its logical switch cannot deliver.
             is_undelivered = there.tables and there.tables[-1].stage in (Stage.LS_IN_L2_LKUP, Stage.LS_IN_L2_UNKNOWN)

@@ -20,11 +20,13 @@ from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.causes.route_commands import network_of
 from pyovn.diagnostics.why.endpoints import INTERNET, ips_of
-from pyovn.diagnostics.why.entry import balanced, external_addresses, is_inside_address, remote_ports
+from pyovn.diagnostics.why.entry import balanced, external_addresses, is_inside_address
 from pyovn.diagnostics.why.packet_trace import Leg
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
+from pyovn.diagnostics.why.shared_address import for_host
 from pyovn.diagnostics.why.words import atom, called, nbctl, some_of
+from pyovn.diagnostics.why.zones import all_remote_ports
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas.sb_settings import PortOptions
@@ -59,7 +61,7 @@ def unknown_entry(question: Question) -> Iterator[Cause]:
         yield Cause(f"{fact}; name the VM behind it", certain=False)
     elif question.entry is None and goal.port is None and not is_inside_address(network, goal):
         yield Cause(f"neither {start.name} nor {goal.name} is in this network; name a VM, a VIP or a NAT address", certain=False)
-    elif question.entry is None and (zones := remote_ports(network)):
+    elif question.entry is None and (zones := all_remote_ports(network)):
         linked = distances(network, goal.port.datapath) if goal.port else None
         if port := next((each for each in zones if linked is None or each.datapath in linked), None):
             fact = f"no physical network leads to {goal.name}, but the availability zone behind {port.name} may forward the packets"
@@ -81,6 +83,12 @@ def decided_elsewhere(question: Question) -> Iterator[Cause]:
     if question.is_from_other_zone and question.goal.port is None and question.there and not question.there.arrived:
         fact = f"{question.start.name} is in another availability zone, which may translate {question.there.destination}"
         yield Cause(f"{fact} or route it another way; ask in that zone", certain=False)
+
+
+def answered_by_host(question: Question, leg: Leg) -> Iterator[Cause]:
+    """The cause if a gateway router refuses a request that its host may answer, because they share the address."""
+    if leg.journey and question.goal.port is None:
+        yield from (Cause(fact, certain=False) for fact, _ in for_host(question.network, leg.journey))
 
 
 def _forwarding_vips(question: Question, address: str) -> list[str]:
