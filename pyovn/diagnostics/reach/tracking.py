@@ -30,13 +30,17 @@ def _zone(walk: SetWalk, packets: PacketSet, of_router: str) -> Zone:
     """The conntrack zone that the packets use. A logical switch has one zone for each port, and a router has a DNAT and an SNAT zone;
     `of_router` selects between those two.
 
-    The zones of routers, and of router ports with ACLs, exist separately on each host.
+    The zones of routers, and of router ports with ACLs, exist separately on each host. A patch port without ACLs has no zone, so
+    packets on their way to it stay in the zone of their input port.
     """
     if packets.datapath.is_router:
         return nat_zone(packets, of_router)
-    number = packets.fields[INPORT if packets.pipeline is Pipeline.INGRESS else OUTPORT]
-    port = walk.network.port_at(number) if isinstance(number, int) else None
-    has_acls = port is not None and SwitchPortOptions.enable_router_port_acl in port.options
+    for at in (INPORT,) if packets.pipeline is Pipeline.INGRESS else (OUTPORT, INPORT):
+        number = packets.fields[at]
+        port = walk.network.port_at(number) if isinstance(number, int) else None
+        has_acls = port is not None and SwitchPortOptions.enable_router_port_acl in port.options
+        if has_acls or port is None or port.kind != "patch":
+            break
     return packets.datapath.uuid, packets.fields[HOST] if has_acls else ANY_HOST, number
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TypeAlias
 
-from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.addresses import PortAddress, parse_address, text_of
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
@@ -21,6 +21,7 @@ from pyovn.diagnostics.trace.network import LogicalPort, Row
 from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
 from pyovn.diagnostics.why.entry import balanced
 from pyovn.diagnostics.why.words import called
+from pyovn.diagnostics.why.zones import all_remote_ports, ports_on_route
 from pyovn.packet import slot
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, FlowIds, PortOptions
@@ -35,7 +36,7 @@ _ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distribu
 
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
-    of_requests = (_committing_routers, _bridged_hairpin, _ambiguous_vip) if journey.is_request else ()
+    of_requests = (_committing_routers, _bridged_hairpin, _ambiguous_vip, _past_other_zones) if journey.is_request else ()
     of_hosts = _replaced_macs, _unreplaced_macs, _not_interconnected
     for find in (_ports, _arp_proxies, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _contested, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
@@ -221,6 +222,21 @@ def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Doub
             if (chassis := network.chassis(host)) and not any(flag(chassis["other_config"]) for flag in _BETWEEN_ZONES):
                 fact = f"{chassis['name']} lacks external_ids:ovn-is-interconn=true"
                 yield f"{fact}, without which upstream's ovn-controller makes no tunnels to other availability zones", boxes
+
+
+def _past_other_zones(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report packets that a router sends to a physical network although its best route leads to another availability zone, as it does
+    because of a routing policy.
+    """
+    ipv6 = journey.sent.ipv6
+    for step in (each for each in journey.steps if not each.datapath.is_router):
+        inport, outport = (_port_at(network, step.fields[at]) for at in (INPORT, OUTPORT))
+        side = network.peer(inport) if inport and outport and outport.kind == "localnet" and all_remote_ports(network) else None
+        router = network.datapath(side.datapath) if side else None
+        for address, boxes in cases(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], step.boxes) if router else ():
+            if router and ports_on_route(network, router.northbound, PortAddress(address, ipv6, -1)):
+                fact = f"router {called(router)} has a route to another availability zone for {text_of(address, ipv6=ipv6)}"
+                yield f"{fact}, but sends the packets to a physical network", boxes
 
 
 def _redirect_network(network: ReadNetwork, port: LogicalPort) -> str:

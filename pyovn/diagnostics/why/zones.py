@@ -18,8 +18,13 @@ def ports_toward_zone(network: ReadNetwork, end: End) -> list[LogicalPort]:
         return []
     if own := _remote_ports_for(network, str(asked)):
         return own
-    best = (max((each for each in routes if each[0].covers(asked)), key=_length, default=None) for routes in _routes(network))
-    return [port for route in best if route and _length(route) for port in _remote_ports_for(network, route[1])]
+    return [port for router in _routes(network) for port in ports_on_route(network, router, asked)]
+
+
+def ports_on_route(network: ReadNetwork, router: str, address: PortAddress) -> list[LogicalPort]:
+    """The remote ports that are the next hop of a router's best route to an address. `router` is the UUID of a northbound row."""
+    best = max((each for each in _routes(network).get(router, ()) if each[0].covers(address)), key=_length, default=None)
+    return _remote_ports_for(network, best[1]) if best and _length(best) else []
 
 
 def _length(route: tuple[PortAddress, str]) -> int:
@@ -52,7 +57,7 @@ def _remote_addresses(network: ReadNetwork) -> tuple[dict[str, list[LogicalPort]
 
 
 @remembered
-def _routes(network: ReadNetwork) -> list[list[tuple[PortAddress, str]]]:
+def _routes(network: ReadNetwork) -> dict[str, list[tuple[PortAddress, str]]]:
     """For each router, its subnets and its routes by destination, each with its next hop, if any."""
     northbound = network.northbound
     entries = {
@@ -62,5 +67,8 @@ def _routes(network: ReadNetwork) -> list[list[tuple[PortAddress, str]]]:
     static = (row for row in northbound.where("Logical_Router_Static_Route") if "src-ip" not in as_list(row["policy"]))
     entries |= {row["_uuid"]: [(row["ip_prefix"], plain_address(row["nexthop"]))] for row in static}
     routers = northbound.where("Logical_Router", columns="ports static_routes")
-    members = ((*as_list(router["ports"]), *as_list(router["static_routes"])) for router in routers)
-    return [[(prefix, hop) for uuid in own for text, hop in entries.get(uuid, ()) if (prefix := parse_address(text))] for own in members]
+    members = {router["_uuid"]: (*as_list(router["ports"]), *as_list(router["static_routes"])) for router in routers}
+    return {
+        router: [(prefix, hop) for uuid in own for text, hop in entries.get(uuid, ()) if (prefix := parse_address(text))]
+        for router, own in members.items()
+    }

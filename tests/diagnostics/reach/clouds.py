@@ -28,6 +28,8 @@ SERVICES = ("tcp.dst == 80", "tcp.dst == {80, 8080}", "udp.dst == 53", "udp", "t
 class Cloud(Plan):
     """A network plan, extended with the settings of its hosts."""
 
+    hosts: tuple[str, ...] = HOSTS
+    """The hosts of the availability zone. The first one is also its central node."""
     settings: dict[str, list[str]] = field(default_factory=lambda: {host: [] for host in HOSTS})
     addresses: list[str] = field(default_factory=list)
     """Floating IPs, VIPs and the addresses of routers."""
@@ -72,7 +74,7 @@ class Cloud(Plan):
     def add_machine(self, switch, number, host=""):
         v4, v6 = self.both_addresses(switch, number)
         mac, name = 0xFA163E000000 | switch << 8 | number, f"m{switch}-{number}"
-        machine = Machine(name, host or self.random.choice(HOSTS), switch, mac, int(ip_address(v4)), int(ip_address(v6)))
+        machine = Machine(name, host or self.random.choice(self.hosts), switch, mac, int(ip_address(v4)), int(ip_address(v6)))
         own = f"{format_mac(mac)} {v4} {v6 * self.has_ipv6}".strip()
         self.run(
             f"lsp-add s{switch} {name}", f"lsp-set-addresses {name} '{own}'", f"lsp-set-options {name} requested-chassis={machine.node}"
@@ -134,13 +136,13 @@ def neutron(cloud):
     for number in range(cloud.random.randint(0, 2)):
         cloud.add_machine(PROVIDER, 20 + number)
     for tenant in (1, 2):
-        _neutron_tenant(cloud, tenant, is_distributed)
-    _security_groups(cloud)
+        neutron_tenant(cloud, tenant, is_distributed)
+    security_groups(cloud)
     for number, host in enumerate(HOSTS, 1) if is_distributed else ():
         cloud.settings[host].append(f"ovn-chassis-mac-mappings=physnet:1e:00:00:00:00:0{number}")
 
 
-def _neutron_tenant(cloud, tenant, is_distributed):
+def neutron_tenant(cloud, tenant, is_distributed):
     router, switches = f"r{tenant}", [tenant, tenant + 2][: cloud.random.randint(1, 2)]
     has_vlans = cloud.chance(0.35)
     cloud.run(
@@ -151,7 +153,7 @@ def _neutron_tenant(cloud, tenant, is_distributed):
     cloud.run(
         *(
             f"lrp-set-gateway-chassis {gateway} {host} {9 - rank}"
-            for rank, host in enumerate(cloud.random.sample(HOSTS, cloud.random.randint(1, 2)))
+            for rank, host in enumerate(cloud.random.sample(cloud.hosts, cloud.random.randint(1, min(2, len(cloud.hosts)))))
         )
     )
     cloud.add_default_routes(router, gateway)
@@ -187,7 +189,7 @@ def _neutron_balancers(cloud, router, switches, machines):
             cloud.run(f"lr-lb-add {router} {name}", *(f"ls-lb-add s{switch} {name}" for switch in switches))
 
 
-def _security_groups(cloud):
+def security_groups(cloud):
     guarded, groups = cloud.some(cloud.machines, len(cloud.machines) // 2), ("sg1", "sg2")
     cloud.run(f"pg-add neutron_pg_drop {_names(guarded)}")
     for direction, port in (("from-lport", "inport"), ("to-lport", "outport")):
@@ -207,12 +209,16 @@ def _security_groups(cloud):
 
 def kubernetes(cloud):
     """A switch and a gateway router for each node, services, NodePorts and network policies."""
+    kubernetes_nodes(cloud)
+    services(cloud)
+    network_policies(cloud)
+
+
+def kubernetes_nodes(cloud):
     cloud.run("lr-add cluster", "ls-add s8", "set logical_router cluster options:always_learn_from_arp_request=false")
     cloud.attach("cluster", 8, 1)
-    for number, host in enumerate(HOSTS, 1):
-        _kubernetes_node(cloud, number, host)
-    _services(cloud)
-    _network_policies(cloud)
+    for host in cloud.hosts:
+        _kubernetes_node(cloud, HOSTS.index(host) + 1, host)
 
 
 def _kubernetes_node(cloud, number, host):
@@ -237,7 +243,7 @@ def _kubernetes_node(cloud, number, host):
     cloud.addresses.append(f"{PUBLIC}{10 + number}")
 
 
-def _services(cloud):
+def services(cloud):
     places = [*(f"ls-lb-add s{number}" for number in (1, 2, 3)), *(f"lr-lb-add gr{number}" for number in (1, 2, 3))]
     for number in range(cloud.random.randint(1, 3)):
         ipv6 = cloud.has_ipv6 and cloud.chance()
@@ -257,7 +263,7 @@ def _services(cloud):
             )
 
 
-def _network_policies(cloud):
+def network_policies(cloud):
     """Add ACLs in two tiers: administrators' policies in tier 1, which may pass a packet on to the namespaces' policies in tier 2."""
     groups = ("ns1", "ns2")
     cloud.run(*(f"pg-add {group} {_names(cloud.some(cloud.machines))}" for group in groups))
@@ -343,21 +349,35 @@ def plan_cloud(seed):
 
 def bring_up(cloud):
     """Build the planned network in a lab. Its VMs are silent; tests send frames on their behalf."""
-    lab = Network()
+    lab = start_hosts([cloud])
+    commit(lab, [cloud])
+    return lab
+
+
+def start_hosts(zones):
+    """Make a lab with the hosts of these availability zones, and plug in their VMs."""
+    lab, zone_of = Network(), {host: zone for zone in zones for host in zone.hosts}
     for number, host in enumerate(HOSTS, 1):
-        lab.node(host, f"192.168.0.{number}", central=number == 1)
-    lab.must(HOSTS[0], "ovn-sbctl set-connection ptcp:6642")
+        lab.node(host, f"192.168.0.{number}", central=host == zone_of[host].hosts[0])
+    for zone in zones:
+        lab.must(zone.hosts[0], "ovn-sbctl set-connection ptcp:6642")
     lab.lan("physnet", *((host, "eth1") for host in HOSTS))
-    for number, host in enumerate(HOSTS, 1):
-        own = (f"system-id={host}", "ovn-remote=tcp:192.168.0.1:6642", f"ovn-encap-ip=192.168.0.{number}")
-        settings = " ".join(f"external_ids:{each}" for each in (*own, *cloud.settings[host]))
-        plugged = (each.name for each in cloud.machines if each.node == host and each.name not in cloud.trunks)
+    for host, zone in zone_of.items():
+        own = (f"system-id={host}", f"ovn-remote=tcp:{lab.addresses[zone.hosts[0]]}:6642", f"ovn-encap-ip={lab.addresses[host]}")
+        settings = " ".join(f"external_ids:{each}" for each in (*own, *zone.settings[host]))
+        plugged = (each.name for each in zone.machines if each.node == host and each.name not in zone.trunks)
         ports = (f"add-port br-int {name} -- set interface {name} type=internal external_ids:iface-id={name}" for name in plugged)
         lab.must(host, " -- ".join(["ovs-vsctl add-br br-ex", "add-port br-ex eth1", f"set open . {settings}"]))
         lab.wait(0.1)
         lab.must(host, " -- ".join(["ovs-vsctl comment", *ports]))
-    lab.must(HOSTS[0], " -- ".join(["ovn-nbctl --wait=hv", *cloud.commands]))
+    return lab
+
+
+def commit(lab, zones):
+    """Run the planned commands of each availability zone, and wait until the hosts have applied them."""
+    for zone in zones:
+        lab.must(zone.hosts[0], " -- ".join(["ovn-nbctl --wait=hv", *zone.commands]))
     # Wait for the BFD sessions between the gateways to come up.
     lab.wait(4)
-    lab.must(HOSTS[0], "ovn-nbctl --wait=hv sync")
-    return lab
+    for zone in zones:
+        lab.must(zone.hosts[0], "ovn-nbctl --wait=hv sync")

@@ -67,6 +67,13 @@ def test_sender_does_not_enter_from_another_zone_if_a_better_route_leads_elsewhe
     assert all("path:    network physnet1" in why(zones, f"{sender} vm1") for sender in ("10.0.9.5", "172.16.0.254"))
 
 
+def test_answer_is_unknown_if_a_policy_sends_packets_for_another_zone_to_the_physical_network(zones):
+    type_in(zones, "lr-policy-add r1 1 'ip4.src == 10.0.1.2' reroute 172.16.0.254")
+    assert statuses(zones, "vm1 10.0.9.5") == {UNKNOWN}
+    assert "has a route to another availability zone" in why(zones, "vm1 10.0.9.5")
+    assert statuses(zones, "vm1 172.16.0.254") == {YES}
+
+
 def test_address_of_a_remote_port_can_be_the_sender(zones):
     addresses = "lsp-set-addresses pod '02:00:00:00:01:09 10.0.1.9'"
     type_in(zones, f"lsp-add web pod -- lsp-set-type pod remote -- {addresses} -- lsp-set-options pod requested-chassis=far")

@@ -1,0 +1,20 @@
+"""Tests that the answers agree with real packets in clouds with several availability zones."""
+
+import pytest
+
+from tests.diagnostics.reach.zones import ask
+from tests.histories.seeds import seeds
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", seeds(2))
+def test_answers_of_all_zones_together_agree_with_real_packets(seed):
+    results, wrong = ask(seed, 60)
+    assert not wrong
+    assert results["yes"] and results["no"]
+
+
+@pytest.mark.long
+def test_acl_with_a_label_commits_in_the_conntrack_zone_of_the_sender_on_the_way_to_a_router():
+    results, _ = ask(43, 1, lambda sender, address, kind: (sender.name, address, kind.port) == ("m2-10", "1.1.1.1", 22))
+    assert results == {"yes": 1}

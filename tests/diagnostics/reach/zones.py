@@ -1,0 +1,173 @@
+"""Compares the answers of `pyovn why` and `pyovn check` with simulated packets, in random clouds with several availability zones.
+
+python -m tests.diagnostics.reach.zones 0:100 [QUESTIONS_FOR_EACH_SEED]
+
+`ovn-ic` joins the zones by the transit switch s7. As the manual advises, a question about two VMs is asked in the zones of both.
+"""
+
+from __future__ import annotations
+
+import gc
+import re
+import sys
+from collections import Counter
+from dataclasses import replace
+from ipaddress import ip_address
+from random import Random
+
+from pyovn.cli.why.invocation import NO, YES
+from pyovn.packet.flow import ICMP
+from tests.diagnostics.reach import clouds
+from tests.diagnostics.reach.cloud_options import add_options
+from tests.diagnostics.reach.cloud_questions import KINDS, OUTSIDE, CloudWires
+from tests.diagnostics.reach.clouds import HOSTS, PROVIDER, PUBLIC, Cloud
+from tests.diagnostics.reach.wires import Packet
+
+TRANSIT = 7
+
+
+def _zone(cloud, hosts):
+    """A plan with its own commands and VMs. It shares everything else with `cloud`."""
+    return replace(cloud, hosts=hosts, commands=[], machines=[])
+
+
+def kubernetes(cloud):
+    """A zone for each node, with static routes to the pods and gateway routers of the others, as in ovn-kubernetes."""
+    zones, families = [_zone(cloud, (host,)) for host in HOSTS], 1 + cloud.has_ipv6
+    for number, zone in enumerate(zones, 1):
+        clouds.kubernetes_nodes(zone)
+        zone.run(f"lrp-add cluster transit{number} 02:00:00:02:07:0{number} {cloud.networks(TRANSIT, number)}")
+        zone.run(f"lsp-add-router-port s{TRANSIT} to-node{number} transit{number}")
+        for other in sorted({1, 2, 3} - {number}):
+            subnets = (f"10.0.{other}.0/24", f"fd00:{other}::/64")[:families]
+            for subnet, join, hop in zip(subnets, cloud.both_addresses(8, 10 + other), cloud.both_addresses(TRANSIT, other)):
+                zone.run(f"lr-route-add cluster {subnet} {hop}", f"lr-route-add cluster {join} {hop}")
+    shared = replace(cloud, commands=[], machines=[machine for zone in zones for machine in zone.machines])
+    clouds.services(shared)
+    for number, zone in enumerate(zones, 1):
+        of_other_node = re.compile(rf"(?:-lb-add s|-lb-add gr|nodeport)(?!{number})\d")
+        zone.run(*(command for command in shared.commands if not of_other_node.search(command)))
+        clouds.network_policies(zone)
+    return zones
+
+
+def neutron(cloud):
+    """Two sites on one provider network. Each has a tenant whose router learns the other's routes from `ovn-ic`."""
+    zones = [_zone(cloud, HOSTS[:2]), _zone(cloud, HOSTS[2:])]
+    for tenant, zone in enumerate(zones, 1):
+        zone.run(f"ls-add s{PROVIDER}")
+        zone.add_localnet(f"s{PROVIDER}", cloud.vlan)
+        clouds.neutron_tenant(zone, tenant, is_distributed=False)
+        clouds.security_groups(zone)
+        port = zone.attach(f"r{tenant}", TRANSIT, tenant)
+        zone.run(f"lrp-set-gateway-chassis {port} {cloud.random.choice(zone.hosts)}")
+        zone.run("set NB_Global . options:ic-route-adv=true options:ic-route-learn=true")
+        zone.run(f"set NB_Global . options:ic-route-denylist='\"{PUBLIC}0/24,{clouds.PUBLIC6}/64\"'")
+    return zones
+
+
+def plan_zones(seed):
+    """Plan the random cloud for a seed. Returns the whole, and each of its zones."""
+    cloud = Cloud(Random(seed))
+    cloud.vlan, cloud.has_ipv6 = cloud.random.choice((0, 0, 100)), cloud.chance()
+    zones = (kubernetes, neutron)[seed % 2](cloud)
+    for zone in zones:
+        add_options(zone)
+        cloud.commands += zone.commands
+        cloud.machines += zone.machines
+    for settings in cloud.settings.values():
+        settings += ["ovn-encap-type=geneve", "ovn-bridge-mappings=physnet:br-ex", "ovn-is-interconn=true"]
+    return cloud, zones
+
+
+def bring_up(zones):
+    lab = clouds.start_hosts(zones)
+    lab.must(HOSTS[0], "ovn-ctl --db-ic-nb-create-insecure-remote=yes --db-ic-sb-create-insecure-remote=yes start_ic_ovsdb")
+    for central in (zone.hosts[0] for zone in zones):
+        lab.must(central, f"ovn-nbctl set NB_Global . name=zone-{central}")
+        lab.must(central, f"ovn-ctl start_ic --ovn-ic-nb-db=tcp:{HOSTS[0]}:6645 --ovn-ic-sb-db=tcp:{HOSTS[0]}:6646")
+    lab.must(HOSTS[0], f"ovn-ic-nbctl ts-add s{TRANSIT}")
+    lab.wait(1)
+    clouds.commit(lab, zones)
+    return lab
+
+
+def _answer(lab, zone, question):
+    """What a zone says: `yes`, `yes so far` if the path ends in another zone, `no`, or `unknown`. Also returns the first line."""
+    why = lab.sh(zone.hosts[0], f"pyovn why --no-preview {question}")
+    must = lab.sh(zone.hosts[0], f"echo must {question} | pyovn check -")
+    line = (why.out or why.err).partition("\n")[0]
+    if must.status == YES:
+        return "wrong: must holds" if why.status == NO else "yes so far" if "availability zone" in must.out else "yes", line
+    return "no" if why.status == NO else "unknown", line
+
+
+def _text(machine, *, ipv6):
+    return str(ip_address(machine.v6 if ipv6 else machine.v4))
+
+
+def _has_address(zone, address):
+    """Whether a zone's own rows have a VIP, a NAT address or a router's address."""
+    return any(re.search(rf"(?<![\w.:]){re.escape(address)}(?![\d.])", command) for command in zone.commands)
+
+
+def _is_fair(zone, sender, receiver, address):
+    """Whether the assumptions of the analysis hold. Without SNAT, another zone's router replies by the transit switch instead of the
+    physical network.
+    """
+    return receiver is not sender if receiver else _has_address(zone, address) or any(" snat " in each for each in zone.commands)
+
+
+def _compare(wires, zones, sender, target, kind):
+    """The result for one question, and its description. `target` is a VM or the internet with an address, or None with an address."""
+    (receiver, address), home = target, {machine.name: zone for zone in zones for machine in zone.machines}
+    source = _text(sender, ipv6=":" in address)
+    asked = [home[each.name] for each in (sender, receiver) if each and each.name in home]
+    asked = asked or [zone for zone in zones if _has_address(zone, address)][:1]
+    answers = [_answer(wires.network, zone, f"{source} {address} {kind}") for zone in zones if any(zone is each for each in asked)]
+    packet = Packet(int(ip_address(source)), int(ip_address(address)), kind.number, kind.source_port, kind.port)
+    real = any(wires.exchange(sender, packet, receiver)[1] for _ in range(wires.attempts))
+    said, line = {word for word, _ in answers}, f"{source} → {address} {kind}: {answers}"
+    if "wrong: must holds" in said or ("no" in said and real):
+        return "wrong no", line
+    if "no" in said or "unknown" in said:
+        return "no" if "no" in said else "unknown", line
+    is_complete = len(answers) == 2 or (said == {"yes"} and (receiver is not None or _has_address(asked[0], address)))
+    return "yes" if real else "wrong yes" if is_complete else "lost in another zone", line
+
+
+def ask(seed, count, is_wanted=lambda sender, address, kind: True):
+    """Ask random questions in the cloud for `seed`. Returns the number of each kind of result, and a line for each wrong answer."""
+    cloud, zones = plan_zones(seed)
+    wires, results, wrong = CloudWires(bring_up(zones), cloud), Counter(), []
+    machines = [*cloud.machines, OUTSIDE]
+    targets = [(each, _text(each, ipv6=ipv6)) for each in machines for ipv6 in (False, True)[: 1 + cloud.has_ipv6]]
+    targets += [(None, address) for address in cloud.addresses]
+    pairs = [(sender, end) for zone in zones for sender in zone.machines for end in targets if _is_fair(zone, sender, *end)]
+    pairs += [(OUTSIDE, (None, address)) for address in cloud.addresses if address.startswith(PUBLIC)]
+    # Skip pings if SNAT has a port range. That changes the ICMP id, which the simulated VMs do not copy into their replies.
+    has_port_range = any("external_port_range" in command for command in cloud.commands)
+    kinds = [kind for kind in KINDS if kind.number != ICMP or not has_port_range]
+    questions = [(sender, target, kind) for sender, target in pairs for kind in kinds if is_wanted(sender, target[1], kind)]
+    for question in cloud.random.choices(questions, k=count):
+        result, line = _compare(wires, zones, *question)
+        results[result] += 1
+        wrong += [f"seed {seed}: {result}: {line}"] if result.startswith("wrong") else []
+    return results, wrong
+
+
+def main():
+    gc.set_threshold(100_000)
+    total = Counter()
+    for seed in range(*map(int, sys.argv[1].split(":"))):
+        results, wrong = ask(seed, int(sys.argv[2]) if sys.argv[2:] else 100)
+        total += results
+        gc.unfreeze()
+        gc.collect()
+        print(*wrong, sep="\n", end="\n" * bool(wrong), flush=True)
+    print(f"{total.total()} questions: {dict(total)}")
+    return int(any(result.startswith("wrong") for result in total))
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())
