@@ -38,6 +38,12 @@ from pyovn.schemas.nb_settings import RouterAdvertisements, RouterOptions, Route
 POLICY, ROUTE, ROUTER, PORT = "Logical_Router_Policy", "Logical_Router_Static_Route", "Logical_Router", "Logical_Router_Port"
 
 
+def _is_disabled(db: Engine, router: str | None) -> bool:
+    """Whether a router is disabled. Its ports are then ignored, which is no mistake of the rows that need them."""
+    facts = topology.router(db, router) if router else None
+    return facts is not None and not facts.enabled
+
+
 def policy(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a policy that uses the deprecated `nexthop` column, has no usable next hop, or jumps to a missing chain."""
     row, router = db.get(LogicalRouterPolicy, ref), router_of_policy(db, ref)
@@ -52,7 +58,7 @@ def policy(db: Engine, ref: str) -> Iterator[Problem]:
     elif row.action == "reroute" and row.output_port and len(row.nexthops) != 1:
         fact = f"{whose}: output_port only supported on non-ECMP reroute policies; clear it or name one next hop"
         yield Problem(POLICY, name, fact, nbctl("clear", POLICY, ref, "output_port"))
-    elif row.action == "reroute" and not hops(db, row, router):
+    elif row.action == "reroute" and not hops(db, row, router) and not _is_disabled(db, router):
         yield Problem(POLICY, name, "no port of the router leads to a next hop", nbctl("set", POLICY, ref, "output_port=PORT"))
     if row.action == "jump" and not row.jump_chain:
         yield Problem(POLICY, name, f"{whose} action 'jump' has empty target", nbctl("set", POLICY, ref, "jump_chain=CHAIN"))
@@ -73,7 +79,7 @@ def route(db: Engine, ref: str) -> Iterator[Problem]:
     elif row.nexthop not in ("", "discard") and (next_hop is None or not next_hop.is_host):
         fact = f"bad 'nexthop' {row.nexthop} in static route; it must be an address, discard, or empty"
         yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, "nexthop=IP"))
-    elif configured_route(db, ref) is None:
+    elif configured_route(db, ref) is None and not _is_disabled(db, holders[0]):
         facts = topology.router(db, holders[0])
         where = f"No path for static route {row.ip_prefix} on router {facts.name if facts else ''}; next hop {row.nexthop}"
         yield Problem(
@@ -95,7 +101,7 @@ def session(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a BFD session on a router port that does not exist."""
     row = db.get(BFD, ref)
     named = topology.router_port_named(db, row.logical_port) if row else None
-    if row is not None and (named is None or topology.router_port(db, named) is None):
+    if row is not None and (named is None or not (topology.router_port(db, named) or _is_disabled(db, topology.router_of(db, named)))):
         fact = f'no router port is called "{row.logical_port}"; the BFD session does not run'
         yield Problem("BFD", f"{row.logical_port} {row.dst_ip}", fact, nbctl("set", "BFD", ref, "logical_port=PORT"))
 
@@ -213,13 +219,13 @@ def translation(db: Engine, ref: str) -> Iterator[Problem]:
     if row is None:
         return
     name = f"{row.type} {row.external_ip} {row.logical_ip}"
-    facts = nat(db, ref)
+    facts, holders = nat(db, ref), db.referrers(LogicalRouter, "nat", ref)
     if facts is None:
-        if db.referrers(LogicalRouter, "nat", ref):
+        if holders:
             fact = contradiction(db, ref) or "external_ip and logical_ip are not two addresses of one family"
             yield Problem("NAT", name, f"{fact}; it is ignored", nbctl("set", "NAT", ref, "external_ip=IP", "logical_ip=IP"))
         return
-    if not facts.is_placed:
+    if not facts.is_placed and not _is_disabled(db, holders[0]):
         fact = "no chassis applies it: no port of the router has a gateway chassis"
         yield Problem("NAT", name, fact, nbctl("lrp-set-gateway-chassis", "PORT", "CHASSIS"))
     if facts.port and facts.external_mac and not row.logical_port:

@@ -70,3 +70,17 @@ def test_valid_router_has_no_problems() -> None:
         nb.DHCPRelay("relay", name="relay", servers="172.16.0.1"),
     ]  # fmt: skip
     assert not engine(rows).items(PROBLEMS)
+
+
+@pytest.mark.parametrize("enabled", [True, False])
+def test_disabling_a_router_does_not_make_its_correct_rows_problems(enabled: bool) -> None:
+    rows = [
+        nb.LogicalRouterPolicy("policy", priority=1, match="ip4", action="reroute", nexthops=("172.16.0.254",)),
+        nb.LogicalRouterStaticRoute("route", ip_prefix="0.0.0.0/0", nexthop="172.16.0.254", bfd="session"),
+        nb.BFD("session", logical_port="out", dst_ip="172.16.0.254"),
+        nb.NAT("nat", type="snat", external_ip="172.16.0.1", logical_ip="10.0.0.0/24"),
+        nb.GatewayChassis("gateway", name="gateway", chassis_name="node1"),
+    ]
+    uplink = router_port("out", MAC, "172.16.0.1/24", gateway_chassis=("gateway",))
+    owner = router(uplink, enabled=enabled, policies=("policy",), static_routes=("route",), nat=("nat",))
+    assert not list(engine([*owner, *rows]).items(PROBLEMS))
