@@ -48,7 +48,7 @@ def add_options(cloud):
     for kind, settings in OPTIONS.items():
         for setting in settings.split():
             if cloud.chance(CHANCE / 4 if setting.startswith(BLOCK_MOST_TRAFFIC) else CHANCE):
-                names = ["."] if kind == "NB_Global" else cloud.some(_planned(cloud, NAMES[kind]))
+                names = ["."] if kind == "NB_Global" else cloud.some(planned(cloud, NAMES[kind]))
                 table = kind if kind[0].isupper() else "Logical_Switch_Port"
                 cloud.run(*(f"set {table} {name} {setting}" for name in (names[:1] if setting.startswith(FOR_ONE_ROW) else names)))
     for feature in FEATURES:
@@ -56,7 +56,7 @@ def add_options(cloud):
             feature(cloud)
 
 
-def _planned(cloud, pattern):
+def planned(cloud, pattern):
     """All matches of `pattern` in the commands that have been planned so far."""
     return [found for command in cloud.commands for found in re.findall(pattern, command)]
 
@@ -64,12 +64,12 @@ def _planned(cloud, pattern):
 def _tenant_machine(cloud):
     """A random VM behind a router, with the names of that router and of its port."""
     machine = cloud.random.choice([each for each in cloud.machines if each.switch != PROVIDER])
-    return machine, *_planned(cloud, rf"^lrp-add (\S+) (\S+-s{machine.switch}) ")[0]
+    return machine, *planned(cloud, rf"^lrp-add (\S+) (\S+-s{machine.switch}) ")[0]
 
 
 def _uplink(cloud):
     """A random router on the physical network, and the name of its port there."""
-    return cloud.random.choice(_planned(cloud, rf"^lrp-add (\S+) (\S+-s{PROVIDER}) "))
+    return cloud.random.choice(planned(cloud, rf"^lrp-add (\S+) (\S+-s{PROVIDER}) "))
 
 
 def _next_hops(cloud, port):
@@ -155,7 +155,7 @@ def static_mac_bindings(cloud):
 
 
 def snat_for_some_destinations(cloud):
-    if rules := _planned(cloud, r"^lr-nat-add (\S+) snat \S+ (10\S+)"):
+    if rules := planned(cloud, r"^lr-nat-add (\S+) snat \S+ (10\S+)"):
         router, subnet = cloud.random.choice(rules)
         _address_set(cloud, "destinations")
         row = f"type=snat external_ip={cloud.public_address()} logical_ip={subnet.replace('/24', '/25')}"
@@ -166,9 +166,9 @@ def snat_for_some_destinations(cloud):
 def nat_options(cloud):
     machine, router, _ = _tenant_machine(cloud)
     # Skip a VM that already has a NAT rule, because it is undefined which of two rules for one address applies.
-    if _planned(cloud, rf"lr-nat-add .* ({ip_address(machine.v4)})\b"):
+    if planned(cloud, rf"lr-nat-add .* ({ip_address(machine.v4)})\b"):
         return
-    router, port = next(iter(_planned(cloud, rf"^lrp-add ({router}|gr{machine.switch}) (\S+-s{PROVIDER}) ")))
+    router, port = next(iter(planned(cloud, rf"^lrp-add ({router}|gr{machine.switch}) (\S+-s{PROVIDER}) ")))
     kind = cloud.random.choice(("snat", "dnat", "dnat_and_snat"))
     options = ["match=tcp priority=100", "options:add_route=true", *["external_port_range=20000-30000"] * (kind == "snat")]
     options += [] if router.startswith("gr") else ["gateway_port=@uplink"]
@@ -178,7 +178,7 @@ def nat_options(cloud):
 
 
 def forced_snat(cloud):
-    for number in _planned(cloud, r"^lr-add gr(\d)"):
+    for number in planned(cloud, r"^lr-add gr(\d)"):
         option = cloud.random.choice(("dnat_force_snat_ip", "lb_force_snat_ip"))
         cloud.run(f"set Logical_Router gr{number} options:{option}=10.0.8.{10 + int(number)}")
 
@@ -209,7 +209,7 @@ def unknown_addresses(cloud):
 
 
 def _overlay_switches(cloud):
-    return sorted(set(_planned(cloud, NAMES["Logical_Switch"])) - set(_planned(cloud, r"^lsp-add-localnet-port (\S+)")))
+    return sorted(set(planned(cloud, NAMES["Logical_Switch"])) - set(planned(cloud, r"^lsp-add-localnet-port (\S+)")))
 
 
 def vlan_passthru(cloud):
@@ -217,7 +217,7 @@ def vlan_passthru(cloud):
 
 
 def arp_proxy(cloud):
-    ports = (port for name in _overlay_switches(cloud) for port in _planned(cloud, rf"^lsp-add-router-port {name} (\S+)"))
+    ports = (port for name in _overlay_switches(cloud) for port in planned(cloud, rf"^lsp-add-router-port {name} (\S+)"))
     cloud.run(*[f"set Logical_Switch_Port {port} options:arp_proxy=10.0.0.0/16" for port in ports])
 
 

@@ -138,7 +138,7 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True):
         result, line = _compare(wires, network, part, (start, goal, kind))
         results[result] += 1
         if is_centralized and part.targets[goal].port is None:
-            _forget_macs(lab)
+            forget_macs(lab)
         wrong += [f"seed {seed}: {result}: {line}"] if result.startswith("wrong") else []
     return results, wrong, settings_in(lab)
 
@@ -173,7 +173,7 @@ def _verdict(predicted, real):
     return f"{'' if real == predicted else 'wrong '}{'yes' if predicted else 'no'}"
 
 
-def _forget_macs(lab):
+def forget_macs(lab):
     """Flush the MAC tables of the provider bridges.
 
     Every host answers ARP for a VIP with the router's MAC address, so the bridges misdirect the router's traffic until the entry ages

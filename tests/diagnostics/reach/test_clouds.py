@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.diagnostics.reach.cloud_changes import change
 from tests.diagnostics.reach.cloud_questions import KINDS, ask, ask_by_names
 from tests.histories.seeds import seeds
 
@@ -11,6 +12,14 @@ def test_reachability_verdicts_agree_with_real_packets_in_random_networks(seed):
     results, wrong, _ = ask(seed, 60)
     assert not wrong
     assert results["yes"] and results["no"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", seeds(1))
+def test_random_changes_that_check_commits_break_no_expectation(seed):
+    results, wrong = change(seed, 12)
+    assert not wrong
+    assert results["committed"]
 
 
 @pytest.mark.long
