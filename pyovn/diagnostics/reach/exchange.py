@@ -31,6 +31,7 @@ from pyovn.diagnostics.reach.space import (
     subtract,
     tidy,
 )
+from pyovn.diagnostics.reach.ties import Tie
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at, within
 from pyovn.diagnostics.reach.walk import MULTICAST_BIT, SetWalk, Step, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -52,8 +53,7 @@ class Journey(NamedTuple):
     next_hop: Bits | None
     steps: list[Step]
     is_request: bool
-    contested: list[Box]
-    """The packets for which it is undefined whether a router undoes their DNAT."""
+    ties: list[Tie]
 
 
 class Stray(NamedTuple):
@@ -78,7 +78,7 @@ class Sending(Value, frozen=True):
     def journey(self, *, is_request: bool) -> Journey:
         """The journey of all the packets and their copies."""
         steps = [*self.walk.forwarded, *(Step(each.datapath, each.fields, each.boxes) for each in self.walk.lost)] if self.walk else []
-        return Journey(self.packets, self.next_hop, steps, is_request, self.walk.contested if self.walk else [])
+        return Journey(self.packets, self.next_hop, steps, is_request, self.walk.ties if self.walk else [])
 
     def departures(self) -> list[PacketSet]:
         """The packets that have left the network, without the flooded copies that VMs ignore."""

@@ -44,7 +44,7 @@ _FORMATS: dict[int, Callable[[int], str]] = {
 _UNKNOWN = ("", -1, "")
 
 
-def _required(match: str) -> str:
+def required_part(match: str) -> str:
     """The parts of a match that every matching packet must satisfy: negated and alternative parts in parentheses are replaced by `_`.
     Empty if the match is too unusual for `_COMPARISON`.
     """
@@ -62,7 +62,7 @@ def keys_of(match: str) -> tuple[tuple[str, int, str], ...]:
     """The index keys of a match, as field, mask and value. A matching packet has at least one of them."""
     if (common := _FOR_EACH_VM.fullmatch(match)) and (group := common.lastindex):
         return ((_FOR_EACH_VM_FIELDS[group], -1, common[group]),)
-    comparisons = _COMPARISON.findall(_required(match))
+    comparisons = _COMPARISON.findall(required_part(match))
     if not comparisons:
         return (_UNKNOWN,)
     # Index ARP flows by `arp.tpa`, which is more selective than their `eth.dst` or `inport`.

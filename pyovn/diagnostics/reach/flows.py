@@ -34,11 +34,12 @@ one index.
 
 def precedence(flow: Row) -> tuple[int, bool, str, str]:
     """The sort key for trying flows. OVN leaves the order of equal priorities undefined; here, a flow that drops comes first."""
-    return -flow["priority"], _lets_pass(flow["actions"]), flow["match"], flow["actions"]
+    return -flow["priority"], lets_pass(flow["actions"]), flow["match"], flow["actions"]
 
 
 @lru_cache(maxsize=KEPT)
-def _lets_pass(actions: str) -> bool:
+def lets_pass(actions: str) -> bool:
+    """Whether actions neither drop nor reject a packet."""
     return not _DROPS.search(actions)
 
 

@@ -21,6 +21,7 @@ from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party
 from pyovn.diagnostics.reach.space import Box, Divided, is_to_itself, tidy
+from pyovn.diagnostics.reach.ties import Rivals, Tie
 from pyovn.diagnostics.reach.values import HOST, Bits, cases, cut, number_at
 from pyovn.diagnostics.trace.network import Datapath, Row
 from pyovn.logical.actions.environment import Action
@@ -117,8 +118,8 @@ class SetWalk:
         """The packets that were dropped, rejected, or sent to ovn-controller."""
         self.forwarded: list[Step] = []
         """The packets at each flow that `is_forwarding`, in the order of their paths."""
-        self.contested: list[Box] = []
-        """The packets for which it is undefined whether a router undoes their DNAT."""
+        self.ties: list[Tie] = []
+        """The packets for which it is undefined which of two flows applies."""
         self._waiting: dict[tuple[int, int, str], list[PacketSet]] = {}
         self._order: list[tuple[int, int, str]] = []
         self.network.pause()
@@ -172,27 +173,28 @@ class SetWalk:
         table = self.network.tables.table((packets.datapath.uuid, (_WORDS[packets.pipeline], packets.table)))
         name_of, groups = self.network.port_number.names.__getitem__, partial(groups_of, self.network, packets)
         flows = table.candidates(packets.fields, packets.boxes, name_of, groups)
-        if packets.pipeline is Pipeline.EGRESS and packets.datapath.is_router:
-            self._note_contested(flows, packets)
         if left := self._try_all(flows, packets):
             self.lost.append(self._matched({"_uuid": table.any_uuid()}, packets, left))
-
-    def _note_contested(self, flows: list[Row], packets: PacketSet) -> None:
-        """Record the packets that match two flows of the same priority, of which only one undoes DNAT."""
-        undoing = [flow for flow in flows if flow["actions"].startswith("ct_dnat")]
-        for rival in (flow for flow in flows if not flow["actions"].startswith("ct_dnat")) if undoing else ():
-            equals = [flow for flow in undoing if flow["priority"] == rival["priority"]]
-            if equals and (boxes := self._split(rival, packets, packets.boxes)[0]):
-                self.contested += (box for flow in equals for box in self._split(flow, packets, boxes)[0])
 
     def _try_all(self, flows: list[Row], packets: PacketSet) -> list[Box]:
         """Apply to each packet the first flow that it matches. Returns the packets that match no flow."""
         left = packets.boxes
-        for flow in flows:
-            left = self._try(flow, packets, left)
+        rivals: dict[int, Rivals] = {}
+        for after, flow in enumerate(flows, 1):
+            before, left = left, self._try(flow, packets, left)
+            if left is not before and after < len(flows) and (priority := flow["priority"]) == flows[after]["priority"]:
+                if priority not in rivals:
+                    rivals[priority] = Rivals([each for each in flows[after - 1 :] if each["priority"] == priority])
+                self._note_ties(flow, list(rivals[priority].of(flow)), packets, before)
             if not left:
                 break
         return left
+
+    def _note_ties(self, flow: Row, rivals: list[Row], packets: PacketSet, boxes: list[Box]) -> None:
+        taken = self._split(flow, packets, boxes)[0] if rivals else []
+        for rival in rivals if taken else ():
+            if both := self._split(rival, packets, taken)[0]:
+                self.ties.append(Tie(packets.datapath, flow, rival, both))
 
     def _split(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> Divided:
         """Divide packets by whether they match a flow."""

@@ -148,7 +148,7 @@ def _journey(sending: Sending, last: PacketSet, *, is_request: bool) -> Journey:
     """The journey of the one copy of a packet that ends as `last`."""
     steps = [Step(datapath, fields, last.boxes, flow["_uuid"], flow.get("actions", "")) for datapath, flow, fields in _steps(last)]
     forwarded = [step for step in steps[:-1] if is_forwarding(step.actions)]
-    return Journey(sending.packets, sending.next_hop, forwarded + steps[-1:], is_request, sending.walk.contested if sending.walk else [])
+    return Journey(sending.packets, sending.next_hop, forwarded + steps[-1:], is_request, sending.walk.ties if sending.walk else [])
 
 
 def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] = ()) -> tuple[TraceStep, ...]:

@@ -5,6 +5,7 @@ An answer whose path uses one of them is *unknown*, and a `must` line is unclear
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import TypeAlias
 
@@ -15,13 +16,16 @@ from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.physical import distributed_addresses
 from pyovn.diagnostics.reach.space import Box, subtract
+from pyovn.diagnostics.reach.ties import decision_of
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, equal, within
 from pyovn.diagnostics.reach.walk import ROUTING, Step
 from pyovn.diagnostics.trace.network import LogicalPort, Row
 from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
 from pyovn.diagnostics.why.entry import balanced
+from pyovn.diagnostics.why.stages import ACL_EVAL, stage_named
 from pyovn.diagnostics.why.words import called
 from pyovn.diagnostics.why.zones import all_remote_ports, ports_on_route
+from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, FlowIds, PortOptions
@@ -32,13 +36,25 @@ Doubt: TypeAlias = tuple[str, list[Box]]
 _PORT_TYPES = {"vtep": "the port of a VTEP gateway", "l2gateway": "the port of an L2 gateway", "external": "an external port"}
 _BETWEEN_ZONES = ChassisConfig.is_interconn, ChassisConfig.is_remote
 _ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distributed load balancer"}
+_RULES = {
+    **dict.fromkeys(ACL_EVAL, "ACLs"),
+    Stage.LR_IN_POLICY: "routing policies",
+    Stage.LR_IN_IP_ROUTING: "routes",
+    Stage.LR_IN_DNAT: "NAT rules",
+    Stage.LS_IN_LB: "load balancers",
+}
+"""The stages whose flows come from northbound rules that can contradict each other."""
+_ABOVE_ACLS = 34000
+"""Flows from this priority upward are ovn-northd's own."""
+_ADDED_TO_MATCH = re.compile(r"(?:reg[078](?:\[[\d.]+\])? == \d+|!?ct\.\w+) && ")
+_NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
 
 
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
     of_requests = (_committing_routers, _bridged_hairpin, _ambiguous_vip, _past_other_zones) if journey.is_request else ()
     of_hosts = _replaced_macs, _unreplaced_macs, _not_interconnected
-    for find in (_ports, _arp_proxies, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _contested, doubtful_routers):
+    for find in (_ports, _arp_proxies, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _ties, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
 
@@ -104,10 +120,27 @@ def _learned_routes(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
                 yield f"the path depends on a learned route to {route['ip_prefix']}, which is not analyzed", step.boxes
 
 
-def _contested(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
-    """Report conflicting flows for replies, as for a backend of two load balancers of which only one has `skip_snat`."""
-    fact = "two load balancers or NAT rules of a router disagree on translating the sender's address back"
-    yield f"{fact}, and it is undefined which applies; compare their options, such as skip_snat", journey.contested
+def _ties(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report the northbound rules that disagree about a packet and have the same priority."""
+    ties = [tie for tie in journey.ties if tie.flow["priority"] < _ABOVE_ACLS]
+    conditions = [["_uuid", "==", ["uuid", tie.flow["_uuid"]]] for tie in ties]
+    for tie, rows in zip(ties, network.southbound.fetch("Logical_Flow", conditions, ("_uuid", "external_ids")) if ties else ()):
+        stage = stage_named(FlowIds.stage_name(rows[0]["external_ids"])) if rows else None
+        if stage is Stage.LR_OUT_UNDNAT:
+            fact = "two load balancers or NAT rules of a router disagree on translating the sender's address back"
+            yield f"{fact}, and it is undefined which applies; compare their options, such as skip_snat", tie.boxes
+        elif stage in _RULES:
+            kind = "load balancers" if "ct_lb" in tie.flow["actions"] + tie.rival["actions"] else _RULES[stage]
+            place = f"{'router' if tie.datapath.is_router else 'switch'} {called(tie.datapath)}"
+            fact = f"two {kind} of {place} match with the same priority, and it is undefined which applies"
+            yield f"{fact}: {_rule(tie.flow)}, or {_rule(tie.rival)}", tie.boxes
+
+
+def _rule(flow: Row) -> str:
+    """A flow's match without ovn-northd's tests of registers, and its decision."""
+    match = _ADDED_TO_MATCH.sub("", flow["match"])
+    decision = ", ".join(each for each in decision_of(flow["actions"]) if each != "ct_dnat" and not each.startswith("reg8"))
+    return f"{match} ⇒ {_NEXT_HOP.sub('via ', decision) or 'continue'}"
 
 
 def _switches(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:

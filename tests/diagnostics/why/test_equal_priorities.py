@@ -1,0 +1,44 @@
+"""Tests the answers for packets that match two rules of the same priority, of which a host may apply either."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.diagnostics.why.small_network import type_in
+from tests.diagnostics.why.test_routed_addresses import NO, UNKNOWN, YES, statuses
+
+ALLOW = "acl-add db to-lport 5 'tcp.dst == 80' allow-related"
+FLOATING = "lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2"
+STALE = "--id=@nat create NAT type=dnat_and_snat external_ip=172.16.0.9 logical_ip=10.0.2.{} -- add Logical_Router r1 nat @nat"
+BALANCER = "lb-add {0} 10.9.9.9:{1} 10.0.2.{2}:80 -- ls-lb-add web {0}"
+SECOND_PORT = "ls-add z -- lrp-add r1 r1-z 02:00:00:00:09:01 10.0.2.9/24 -- lsp-add-router-port z z-r1 r1-z"
+CONFLICTS = {
+    "ACLs": (f"{ALLOW} -- acl-add db to-lport 5 tcp drop", "vm1 vm2 tcp/80"),
+    "routing policies": ("lr-policy-add r1 5 'ip4.src == 10.0.1.2' allow -- lr-policy-add r1 5 tcp drop", "vm1 vm2 tcp/80"),
+    "routes": (SECOND_PORT, "vm1 vm2 tcp/80"),
+    "NAT rules": (f"{FLOATING} -- {STALE.format(77)}", "internet 172.16.0.9 tcp/80"),
+    "load balancers": (f"{BALANCER.format('good', 80, 2)} -- {BALANCER.format('stale', 80, 77)}", "vm1 10.9.9.9 tcp/80"),
+}
+
+
+@pytest.mark.parametrize("kind", CONFLICTS)
+def test_answer_is_unknown_if_two_rules_of_one_priority_disagree(net, kind):
+    commands, question = CONFLICTS[kind]
+    type_in(net, commands)
+    assert statuses(net, question) == {UNKNOWN}
+    assert f"two {kind} of " in net.sh("node1", f"pyovn why --no-preview {question}").out
+
+
+def test_rules_of_one_priority_do_not_affect_packets_on_which_they_agree(net):
+    type_in(net, f"{ALLOW} -- acl-add db to-lport 5 'tcp.dst >= 80 && tcp.dst <= 81' allow -- acl-add db to-lport 5 'tcp.dst == 22' drop")
+    type_in(net, f"{BALANCER.format('good', 80, 2)} -- {BALANCER.format('stale', 81, 77)}")
+    type_in(net, f"{FLOATING} -- lr-nat-add r1 dnat_and_snat 172.16.0.10 10.0.2.2")
+    for question in ("vm1 vm2 tcp/80", "vm1 10.9.9.9 tcp/80", "vm2 internet"):
+        assert statuses(net, question) == {YES}
+    assert statuses(net, "vm1 vm2 tcp/22") == {NO}
+
+
+def test_check_refuses_a_second_nat_rule_for_a_floating_ip(net):
+    type_in(net, FLOATING)
+    net.must("node1", "echo must internet 172.16.0.9 tcp/80 > floating.reach")
+    assert net.sh("node1", f"ovn-nbctl --check=floating.reach {STALE.format(77)}").status == 1
