@@ -19,6 +19,7 @@ from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import Bits
 from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.packet import slot
+from pyovn.schemas.sb_settings import FlowIds
 
 TableId: TypeAlias = tuple[str, int]
 """A pipeline and the number of a table in it."""
@@ -65,7 +66,7 @@ for the packets being traced.
 class LogicalTable:
     """One logical table, shared by the datapaths that have the same flows in it. Flows for specific addresses and ports are indexed."""
 
-    __slots__ = ("_guarded", "_indexes", "_listed", "_parts", "_possible", "_top", "is_idle")
+    __slots__ = ("_guarded", "_indexes", "_listed", "_parts", "_possible", "_top", "is_idle", "stage_name")
 
     def __init__(self, parts: list[FlowIndex]) -> None:
         self._parts, small = parts, [part for part in parts if len(part.flows) <= LARGE]
@@ -79,6 +80,8 @@ class LogicalTable:
         self._possible: dict[object, PossibleFlows] = {}
         self.is_idle = not self._indexes and [(flow["match"], flow["actions"]) for flow in flows[:1]] == [("1", "next;")]
         """Whether the table only passes all packets to the next one."""
+        self.stage_name: str | None = None
+        """Caches the result of `LogicalTables.stage_name`."""
 
     def possible_flows(self, fields: list[Bits]) -> PossibleFlows:
         """The flows that are possible with these register values. The result is cached."""
@@ -132,6 +135,14 @@ class LogicalTables:
             key = frozenset(parts)
             logical_table = self._tables[place] = self._shared[key] = self._shared.get(key) or LogicalTable(parts)
         return logical_table
+
+    def stage_name(self, table: LogicalTable) -> str:
+        """The name of a table's stage, which is fetched on first use; empty if the table has no flows."""
+        if table.stage_name is None:
+            uuid = table.any_uuid()
+            rows = self._southbound.fetch("Logical_Flow", [["_uuid", "==", ["uuid", uuid]]], ("_uuid", "external_ids"))[0] if uuid else []
+            table.stage_name = FlowIds.stage_name(rows[0]["external_ids"]) if rows else ""
+        return table.stage_name
 
     def _parts_of(self, datapath: str) -> dict[TableId, list[FlowIndex]]:
         if datapath not in self._owners:

@@ -17,15 +17,16 @@ from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flows import TableId
 from pyovn.diagnostics.reach.hosts import is_linked
 from pyovn.diagnostics.reach.matches import actions_of, groups_of, match_predicate
+from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party
 from pyovn.diagnostics.reach.space import Box, Divided, is_to_itself, tidy
 from pyovn.diagnostics.reach.ties import Rivals, Tie
-from pyovn.diagnostics.reach.values import HOST, Bits, cases, cut, number_at
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, number_at, within
 from pyovn.diagnostics.trace.network import Datapath, Row
 from pyovn.logical.actions.environment import Action
-from pyovn.logical.sets import Range
+from pyovn.logical.sets import Range, merge
 from pyovn.logical.tables import Pipeline
 from pyovn.logical.templates import expand_templates
 from pyovn.packet import slot
@@ -36,6 +37,10 @@ MULTICAST_BIT = 40
 RESIDENT = re.compile(r'(?<!!)is_chassis_resident\("([^"]+)"\)')
 ROUTING = "ip.ttl--"
 """An action that the flows of routes have."""
+_ZONE_POLICY = re.compile(r"_acl|_qos")
+"""Matches the names of the stages for ACLs and QoS. A remote port's pipelines run in its own availability zone, with that zone's rules."""
+_OWN_PORT = {Pipeline.INGRESS: INPORT, Pipeline.EGRESS: OUTPORT}
+_NEITHER: Divided = [], []
 _WORDS = {pipeline: pipeline.word for pipeline in Pipeline}
 
 Visits: TypeAlias = dict[tuple[str, TableId], list[PacketSet]]
@@ -121,6 +126,7 @@ class SetWalk:
         self.ties: list[Tie] = []
         """The packets for which it is undefined which of two flows applies."""
         self._waiting: dict[tuple[int, int, str], list[PacketSet]] = {}
+        self._remote_ports: dict[str, tuple[Range, ...]] = {}
         self._order: list[tuple[int, int, str]] = []
         self.network.pause()
         for packets in sets:
@@ -149,8 +155,11 @@ class SetWalk:
         self.send(packets)
 
     def _skip_register_tables(self, packets: PacketSet) -> PacketSet:
-        """Advance packets past the tables that only test and set registers."""
+        """Advance packets past the tables that only test and set registers, and past this zone's ACLs and QoS rules for remote ports."""
         table_at, visits, uuid, word = self.network.tables.table, self.context.visits, packets.datapath.uuid, _WORDS[packets.pipeline]
+        remote = self._remote_ports.get(uuid)
+        if remote is None:
+            remote = self._remote_ports[uuid] = _remote_port_numbers(self.network, uuid)
         while True:
             place, fields = (uuid, (word, packets.table)), packets.fields
             if visits is not None:
@@ -159,6 +168,13 @@ class SetWalk:
             if table.is_idle:
                 packets.table += 1
                 continue
+            foreign, local = within(fields[_OWN_PORT[packets.pipeline]], remote, packets.boxes) if remote else _NEITHER
+            if foreign and _ZONE_POLICY.search(self.network.tables.stage_name(table)):
+                if not local:
+                    packets.table += 1
+                    continue
+                self.go_on(packets.copy(foreign))
+                packets = packets.copy(local)
             flows, loads, _ = table.possible_flows(fields)
             if loads is None or (loads and not all(isinstance(fields[at], int) for at, _, _ in loads)):
                 return packets
@@ -259,6 +275,12 @@ class SetWalk:
             if parts is not None:
                 return [left for part in parts for left in self.act(part, actions[at:])]
         return (packets,)
+
+
+@remembered
+def _remote_port_numbers(network: ReadNetwork, datapath: str) -> tuple[Range, ...]:
+    ports = () if network.datapath(datapath).is_router else network.remote_ports(datapath)
+    return merge((number, number) for number in (network.port_number(port.name) for port in ports))
 
 
 def merged(sets: list[PacketSet]) -> list[PacketSet]:

@@ -192,3 +192,24 @@ def test_node_port_is_not_blamed_if_a_policy_sends_other_traffic_to_the_manageme
     type_in(node, "lb-add other 172.16.0.7:30080 10.0.2.2:80 -- ls-lb-add db other")
     type_in(node, "lr-policy-add r1 1004 'ip4.dst == 172.16.0.7' reroute 10.0.1.3")
     assert statuses(node, "vm2 172.16.0.7 tcp/22") == {YES}
+
+
+@pytest.mark.parametrize("acl", ["from-lport 1 'ip4.src == 10.0.9.5'", "to-lport 1 'ip4.dst == 10.0.9.5'"])
+def test_acls_do_not_apply_to_the_pipelines_that_run_in_another_zone(zones, acl):
+    type_in(zones, f"acl-add transit {acl} drop")
+    assert statuses(zones, "vm1 10.0.9.5 tcp/80") == statuses(zones, "10.0.9.5 vm1 tcp/80") == {YES}
+    assert check(zones, "never vm1 10.0.9.5 tcp/80").status == NO
+
+
+def test_acls_of_a_transit_switch_apply_at_the_local_port_without_conntrack(zones):
+    type_in(zones, "acl-add transit to-lport 1 'ip4.dst == 10.0.1.2' drop -- acl-add transit from-lport 1 ip4 allow-related")
+    assert statuses(zones, "vm1 10.0.9.5 tcp/80") == statuses(zones, "10.0.9.5 vm1 tcp/80") == {NO}
+
+
+def test_acls_apply_only_to_the_local_senders_of_a_list(zones):
+    addresses = "lsp-set-addresses pod '02:00:00:00:01:09 10.0.1.9'"
+    type_in(zones, f"lsp-add web pod -- lsp-set-type pod remote -- {addresses} -- lsp-set-options pod requested-chassis=far")
+    type_in(zones, "acl-add web from-lport 1 'ip4.dst == 10.0.1.2' drop")
+    result = check(zones, "must 10.0.1.9,vm3 vm1 tcp/80")
+    assert result.status == NO
+    assert "missing  vm3  → vm1" in result.out
