@@ -124,6 +124,20 @@ def flows(node: Node) -> Iterator[Finding]:
             add_flow = command("ovs-ofctl", "add-flow", bridge, "priority=0,actions=NORMAL") + "  # unless a controller manages it"
             fix = add_flow if is_provider else "ovn-ctl restart_controller"
             yield Finding(f"the bridge {bridge} has no flows, so it drops all packets", "its table 0 is empty", fix)
+        elif "flow_count=1" in output.split() and is_provider:
+            for port in _sharing_mac(node, bridge):
+                problem = f"the bridge {bridge} lacks the flows that divide packets between the host and {port}"
+                evidence = "both have the same MAC address, and table 0 has only one flow"
+                yield Finding(problem, evidence, "kubectl -n NAMESPACE delete pod OVNKUBE_NODE_POD  # or restart what manages the bridge")
+
+
+def _sharing_mac(node: Node, bridge: str) -> Iterator[str]:
+    """The ports of gateway routers that have the MAC address of their provider bridge, as in ovn-kubernetes."""
+    own = node.devices.get(bridge, {}).get("address")
+    for row, localnets in node.gateway_ports:
+        is_on_bridge = any(mapped_bridges(node).get(network_of(localnet)) == bridge for localnet in localnets)
+        if row["type"] == "l3gateway" and is_on_bridge and any(text.lower().split()[:1] == [own] for text in as_list(row["mac"])):
+            yield row["logical_port"]
 
 
 def _mapping(node: Node, network: str, bridge: str) -> str:

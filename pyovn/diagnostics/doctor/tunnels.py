@@ -69,6 +69,26 @@ def gateways(node: Node) -> Iterator[Finding]:
         )
         problem = f"no host is the gateway of {port or row['logical_port']}; is its chassis down, or has that host's system-id changed?"
         yield Finding(problem, f"the port binding has no chassis; the hosts are {hosts}", fix)
+    yield from _transit_gateways(node)
+
+
+def _transit_gateways(node: Node) -> Iterator[Finding]:
+    """The findings for router ports on transit switches whose host ovn-ic cannot announce to the other availability zones.
+
+    Switches whose remote ports have a `requested-chassis`, as in ovn-kubernetes, do not use ovn-ic.
+    """
+    remote = (row for row in node.bindings("type", ["remote"]) if not PortOptions.requested_chassis(row["options"]))
+    sides = node.ports_on(row["datapath"] for row in remote)
+    for row in node.bindings("logical_port", filter(None, (PortOptions.peer(side["options"]) for side in sides))):
+        port, redirect = row["logical_port"], PortOptions.chassis_redirect_port(row["options"])
+        if row["type"] == "patch" and not redirect:
+            problem = f"{port} has no gateway chassis, so other availability zones cannot send to it"
+            yield Finding(problem, "it is a distributed port on a transit switch", nbctl("lrp-set-gateway-chassis", port, "HOST"))
+        hosts = {only(each["chassis"]) for each in (node.bindings("logical_port", [redirect]) if redirect else [row])}
+        for host in (each for each in node.all_chassis if each["_uuid"] in hosts and not ChassisConfig.is_interconn(each["other_config"])):
+            problem = f"{host['name']}, the gateway of {port}, is not announced to the other availability zones"
+            fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-is-interconn=true")
+            yield Finding(problem, "its chassis lacks other_config:is-interconn", f"{fix}  # on {host['name']}")
 
 
 def endpoint(node: Node) -> Iterator[Finding]:

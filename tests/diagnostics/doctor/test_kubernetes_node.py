@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyovn.diagnostics.doctor import ports, probes, tunnels
+from pyovn.diagnostics.doctor import physical, ports, probes, tunnels
 from pyovn.diagnostics.doctor.listeners import southbound_listeners
 from pyovn.diagnostics.doctor.node import Node
 from tests.diagnostics.doctor.test_listeners import LOCAL, Central, unbound
@@ -60,3 +60,19 @@ def test_only_a_next_hop_without_a_static_mac_binding_has_to_answer(monkeypatch,
     node.system.ask_for_mac = lambda *_: ""
     monkeypatch.setattr(probes, "_uplink", lambda *_: ("eth0", 0))
     assert problems(probes.next_hops, node) == ([] if is_static else ["the next hop 169.254.0.4 of rtoe does not answer"])
+
+
+@pytest.mark.parametrize(
+    ("flows", "mac", "is_fault"), [(1, "02:00:00:00:00:01", True), (9, "02:00:00:00:00:01", False), (1, "02:00:00:00:00:02", False)]
+)
+def test_bridge_that_shares_its_mac_address_with_a_gateway_router_needs_its_own_flows(flows, mac, is_fault):
+    router = {"logical_port": "rtoe", "type": "l3gateway", "mac": f"{mac} 192.0.2.1/24"}
+    node = node_with(
+        {},
+        settings={"ovn-bridge-mappings": "physnet:breth0"},
+        bridges={"breth0": []},
+        devices={"breth0": {"address": "02:00:00:00:00:01"}},
+        gateway_ports=[(router, [{"options": {"network_name": "physnet"}}])],
+    )
+    node.system.run = lambda *words: f"flow_count={flows}"
+    assert problems(physical.flows, node) == ["the bridge breth0 lacks the flows that divide packets between the host and rtoe"] * is_fault
