@@ -46,7 +46,8 @@ def answer_lines(answer: Answer) -> Iterator[str]:
 
 def example_lines(answer: Answer) -> Iterator[str]:
     """The lines of an answer for one example packet of a set."""
-    yield f"{answer.source} → {answer.destination}, {answer.traffic}: {'it passes' if answer.reached else answer.sentence}"
+    passes = "it passes only sometimes" if any(note.startswith("not always") for note in answer.notes) else "it passes"
+    yield f"{answer.source} → {answer.destination}, {answer.traffic}: {passes if answer.reached else answer.sentence}"
     yield from _details(answer)
 
 

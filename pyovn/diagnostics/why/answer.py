@@ -150,6 +150,8 @@ def _yes(working: list[Question], failing: list[Cause]) -> Answer:
     sentence = f"{question.start.name} reaches {question.goal.name}"
     if question.there and plain_address(question.goal.name) not in ("", question.there.destination):
         sentence += f" at {question.there.destination}"
+    if failing:
+        sentence += ", but only sometimes"
     if any(leg.departed and leg.departed.kind == "remote" for each in working for leg in each.legs):
         sentence += ", unless another availability zone drops it"
     ways = hops(question, question.there), hops(question, question.back)

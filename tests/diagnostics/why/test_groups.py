@@ -61,6 +61,8 @@ def test_vip_with_a_missing_backend_is_reported_as_only_sometimes_reachable(net)
     type_in(net, "lb-add pool 10.0.9.9:80 10.0.2.2:80,10.0.2.99:80 -- ls-lb-add web pool")
     assert table(net, "web 10.0.9.9", "sometimes") == [("vm1 vm3", "10.0.9.9", "tcp/80")] and not table(net, "web 10.0.9.9")
     assert "not always: no port has the address 10.0.2.99" in net.must("node1", "pyovn why vm1 10.0.9.9 tcp/80")
+    assert net.must("node1", "pyovn why vm1 10.0.9.9 tcp/80").startswith("yes: vm1 reaches 10.0.9.9, but only sometimes\n")
+    assert "it passes only sometimes" in net.sh("node1", "echo must vm1 10.0.9.9 tcp/80 | pyovn check -").out
 
 
 def test_template_load_balancer_is_expanded_for_each_chassis(net):
