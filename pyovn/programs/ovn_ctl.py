@@ -16,7 +16,7 @@ from pyovn.cli.services.settings import Folders, Settings, ovn_defaults, ovs_def
 from pyovn.core.number import whole_number
 from pyovn.core.remote import bracketed
 from pyovn.programs.services import commands, invitation_server, invite, keys, renewal, service, systemd
-from pyovn.programs.services.command_line import check_restart, folders, own_files, run_command, start, stop
+from pyovn.programs.services.command_line import check_restart, check_start, folders, own_files, run_command, start, stop
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.database_files import check_backup, replace_file
 from pyovn.programs.services.exclusive import exclusive, uninterrupted
@@ -160,8 +160,8 @@ class Control:
         return path.read_text() if path.exists() else ""
 
     def _given(self, names: Container[str]) -> list[str]:
-        """The options among `names` that are on the command line."""
-        return [f"--{name}={self.settings[name]}" for name in self.settings.given if name in names]
+        """The options among `names` that are on the command line, with absolute paths."""
+        return [systemd.option_for_unit(name, self.settings[name]) for name in self.settings.given if name in names]
 
     def start(self, what: str) -> int:
         """`start_X`: start the daemons, directly or, with --enable, as systemd units."""
@@ -169,7 +169,9 @@ class Control:
             if what == "controller":
                 self._need_switch_access()
             extra = ("--", *self.settings.extra) if self.settings.extra else ()
-            systemd.enable(UNITS[what], [*self._given(self.settings.given.keys() - OF_THIS_CALL.keys()), *extra], self.daemons(what))
+            if options := [*self._given(self.settings.given.keys() - OF_THIS_CALL.keys()), *extra]:
+                check_start(self.daemons(what), self.settings)
+            systemd.enable(UNITS[what], options, self.daemons(what))
             service.await_connections(self.daemons(what))
             return service.report(self.daemons(what), say)
         if self.settings["supervised"]:
@@ -330,6 +332,7 @@ class Control:
         kind = self.settings["encap-type"] or before("ovn-encap-type") or "geneve"
         ids = {"ovn-remote": remote, "ovn-encap-type": kind, "ovn-encap-ip": address}
         vsctl(self.settings, "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
+        self._remove_switch_options(*(f"external-id={key}" for key in ids))
         say(f"This host uses the southbound database {remote}. Its tunnel endpoint is {address}.")
         if address == LOOPBACK and not self.settings["encap-ip"]:
             say("This host has no default route. Before other hosts join, name its address: ovn-ctl join --encap-ip=IP")
@@ -353,11 +356,14 @@ class Control:
                 self.stop("controller")
         make_folders(self.ovs.settings)
         Path(self.ovs.settings, "system-id.conf").write_text(f"{name}\n")
-        # A name in the options of the switch's unit would override that file.
-        switch = Settings(ovs_defaults(self.ovs))
-        systemd.replace_options(ovs.server(switch, self.ovs), switch, {"system-id": ""})
+        self._remove_switch_options("system-id", "external-id=system-id")
         if (given := self.settings["ovn-controller-system-id"]) and not self.settings.is_on("enable"):
             systemd.replace_options(ovn.controller(self.settings, self.ovn), self.settings, {"ovn-controller-system-id": given})
+
+    def _remove_switch_options(self, *names: str) -> None:
+        """Remove options from the switch's unit, which would otherwise undo the settings of `join` when it starts again."""
+        switch = Settings(ovs_defaults(self.ovs))
+        systemd.replace_options(ovs.server(switch, self.ovs), switch, dict.fromkeys(names, ""))
 
     def _redeem(self, text: str, name: str) -> tuple[str, Membership]:
         """Exchange an invitation token for a certificate; returns the chassis name and the `Membership` (southbound remote and TLS

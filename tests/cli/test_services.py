@@ -90,11 +90,16 @@ def test_new_options_replace_the_old_ones_in_a_units_options_file_and_are_quoted
         (with_options("", "ovn-central", ["--rotate=yes", "--ovn-nb-log=-va -vb"]), ["--rotate=yes", "--ovn-nb-log=-va -vb"]),
         ("OVN_CTL_OPTS=--old\n OVN_CTL_OPTS='--a=1 \\\n  --b'\n#OVN_CTL_OPTS=--c\n", ["--a=1", "--b"]),
         ("OVN_CTL_OPTS='--a\n", []),
+        ('# it\'s ours\nOVN_CTL_OPTS="\n  --a=1\n  --b\n"\n', ["--a=1", "--b"]),
         ("", []),
     ],
 )
 def test_options_are_parsed_from_a_units_options_file(text, options):
     assert options_in(text, "ovn-central") == options
+
+
+def test_new_options_replace_all_lines_of_a_quoted_value():
+    assert with_options('OVN_CTL_OPTS="\n  --old\n"\nOTHER=1', "ovn-central", ["--new"]) == 'OTHER=1\nOVN_CTL_OPTS="--new"\n'
 
 
 def test_podman_restarts_containers_only_after_the_daemons_have_started():

@@ -173,6 +173,73 @@ def test_enable_keeps_the_paths_of_databases_and_the_options_of_the_switch(unit_
     assert options_in(unit_options.read_text(), group) == after.split()
 
 
+@pytest.fixture
+def enabling(unit_options, monkeypatch):
+    """Let `ovn-ctl --enable` write the unit's options, but start nothing."""
+    monkeypatch.setattr(systemd, "is_running", lambda: True)
+    monkeypatch.setattr(systemd, "install_units", lambda folder: [])
+    monkeypatch.setattr(systemd, "_systemctl", lambda *_: "")
+    monkeypatch.setattr(service, "await_connections", lambda _: None)
+
+
+@pytest.mark.usefixtures("enabling")
+def test_enable_stores_absolute_paths_because_the_unit_has_another_working_directory(place, unit_options, monkeypatch):
+    monkeypatch.chdir(place.folder)
+    files = "--db-nb-file=nb.db --ovn-northd-ssl-key=key.pem --ovn-nb-logfile=nb.log"
+    others = "--ovn-nb-db-ssl-ca-cert=none --ovn-sb-db-ssl-key=db:OVN_Southbound,SSL,private_key --db-sb-config-file="
+    ovn_ctl.run(["--enable", "start_northd", *files.split(), *others.split()], place.env)
+    assert options_in(unit_options.read_text(), "ovn-central") == f"{files.replace('=', f'={place.folder}/')} {others}".split()
+
+
+@pytest.mark.usefixtures("enabling")
+@pytest.mark.parametrize(
+    ("what", "option", "reason"),
+    [("northd", "--rotate", "belongs to a cluster"), ("controller", "--rotate=big", "big")],
+)
+def test_enable_refuses_options_with_which_a_daemon_cannot_start(place, unit_options, capfd, *, what, option, reason):
+    unit_options.write_text(before := "OVN_CTL_OPTS=--db-nb-cluster-local-addr=127.0.0.1\n")
+    (place.folder / "ovnnb_db.db").write_bytes(database_files.CLUSTER_HEADER)
+    assert ovn_ctl.run(["--enable", f"start_{what}", option], place.env) == 1
+    assert unit_options.read_text() == before
+    assert reason in capfd.readouterr().err
+
+
+def test_comment_after_quoted_options_fails_the_unit_and_refuses_a_restart(place, unit_options, monkeypatch, capfd):
+    """systemd would append the comment to the path, and the server would start with an empty database."""
+    unit_options.write_text("")
+    assert ovn_ctl.run(["start_nb_ovsdb"], place.env) == 0
+    pid = (place.folder / "ovnnb_db.pid").read_text().strip()
+    monkeypatch.setattr(systemd, "_show", lambda unit, name: pid if name == "MainPID" else "active")
+    unit_options.write_text(f'OVN_CTL_OPTS="--db-nb-file={place.folder}/nb.db"  # our disk\n')
+    of_systemd = ["--supervised=ovsdb-server-nb", f"--db-nb-file={place.folder}/nb.db#"]
+    assert ovn_ctl.run([*of_systemd, "includes_northd", "our", "disk"], place.env) == 255
+    assert ovn_ctl.run([*of_systemd, "restart_northd", "our", "disk"], place.env) == 1
+    assert ovn_ctl.run(["restart_nb_ovsdb"], place.env) == 1
+    assert capfd.readouterr().err.count(f"{unit_options}: move the comment") == 3
+    assert (place.folder / "ovnnb_db.pid").read_text().strip() == pid
+    assert ovn_ctl.run([*of_systemd, "stop_northd", "our", "disk"], place.env) == 0
+
+
+def test_stray_word_in_the_options_does_not_make_systemd_skip_the_switch(place, unit_options, capfd):
+    assert ovs_ctl.run(["--supervised=ovs-vswitchd", "includes", "--rotate", "5M"], place.env) == 0
+    assert f'{unit_options}: "5M" is not an option' in capfd.readouterr().err
+
+
+def test_demote_stores_the_source_while_the_group_is_enabled_but_stopped(place, unit_options, monkeypatch):
+    monkeypatch.setattr(systemd, "_show", lambda unit, name: "enabled" if name == "UnitFileState" else "inactive")
+    source = ["--db-nb-sync-from-addr=127.0.0.1", "--db-nb-sync-from-port=1"]
+    assert ovn_ctl.run(["start_nb_ovsdb"], place.env) == ovn_ctl.run(["demote_ovnnb", *source], place.env) == 0
+    assert options_in(unit_options.read_text(), "ovn-central") == source
+
+
+def test_restart_of_a_relay_without_its_source_is_refused_and_the_relay_keeps_running(place):
+    assert place.run("ovn-ctl", "start_sb_relay_ovsdb", "--db-sb-relay-remote=unix:source.sock").returncode == 0
+    restarted = place.run("ovn-ctl", "restart_sb_relay_ovsdb")
+    assert restarted.returncode == 1 and "--db-sb-relay-remote" in restarted.stderr
+    assert place.run("ovn-ctl", "status_sb_relay_ovsdb").returncode == 0
+    place.run("ovn-ctl", "stop_sb_relay_ovsdb")
+
+
 def test_enable_on_a_full_disk_keeps_the_options_of_the_unit(place, unit_options, monkeypatch):
     def fail(_):
         raise OSError(errno.ENOSPC, "No space left on device")

@@ -38,8 +38,12 @@ def test_join_with_a_new_chassis_name_updates_the_unit_options_and_starts_the_un
     assert OLD not in file.read_text()
 
 
-def test_join_with_a_new_chassis_name_removes_the_old_one_from_the_options_of_the_switch(tmp_path, monkeypatch):
-    (file := tmp_path / "openvswitch-switch").write_text('OVS_CTL_OPTS="--system-id=old --rotate=1M"\n')
+@pytest.mark.parametrize(
+    "old",
+    ["--system-id=old", "--external-id=system-id=old", "--external-id=ovn-remote=tcp:192.0.2.1:6642", "--external-id=ovn-encap-ip=::1"],
+)
+def test_join_removes_the_options_of_the_switch_that_would_undo_it_at_the_next_boot(tmp_path, monkeypatch, old):
+    (file := tmp_path / "openvswitch-switch").write_text(f'OVS_CTL_OPTS="{old} --rotate=1M --external-id=ovn-remote-probe-interval=1"\n')
     monkeypatch.setattr(systemd, "options_file", lambda group: str(tmp_path / group))
     monkeypatch.setattr(systemd, "_unit_for", lambda daemon, _: daemon.name)
     monkeypatch.setattr(systemd, "_show", lambda *_: "active")
@@ -49,4 +53,4 @@ def test_join_with_a_new_chassis_name_removes_the_old_one_from_the_options_of_th
 
     assert ovn_ctl.run(["join", NEW, "--encap-ip=127.0.0.1", "--timeout=0"], env) == 0
 
-    assert options_in(file.read_text(), "openvswitch-switch") == ["--rotate=1M"]
+    assert options_in(file.read_text(), "openvswitch-switch") == ["--rotate=1M", "--external-id=ovn-remote-probe-interval=1"]

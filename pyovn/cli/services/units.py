@@ -6,6 +6,7 @@ the daemons' units. Users enable, start and reload the group units, and each gro
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from shlex import quote, split
 from typing import NamedTuple
@@ -155,19 +156,33 @@ def with_options(text: str, unit: str, options: Sequence[str]) -> str:
     variable = GROUPS[unit].variable
     # Quote twice, because systemd removes quotes both when it reads the file and when it splits the variable into words.
     value = _quoted(" ".join(word if quote(word) == word else _quoted(word) for word in options))
-    kept = (line for line in text.replace("\\\n", "").splitlines() if not line.lstrip().startswith(f"{variable}="))
+    kept = _assignment(unit).sub("", text.replace("\\\n", "")).splitlines()
     return "\n".join((*kept, f"{variable}={value}", ""))
 
 
 def options_in(text: str, unit: str) -> list[str]:
     """The options in the text of a unit's options file; none if its quotes do not match."""
-    prefix = f"{GROUPS[unit].variable}="
-    lines = [line.strip() for line in text.replace("\\\n", "").splitlines()]
-    values = [line.removeprefix(prefix) for line in lines if line.startswith(prefix)]
     try:
-        return split(" ".join(split(values[-1]))) if values else []
+        return split(" ".join(split("".join(_value(text, unit)))))
     except ValueError:
         return []
+
+
+def has_appended_comment(text: str, unit: str) -> bool:
+    """Whether a comment follows the quoted options in a unit's options file. systemd makes it a part of the last option."""
+    quoted, rest = _value(text, unit)
+    return bool(quoted) and rest.startswith("#")
+
+
+def _assignment(unit: str) -> re.Pattern[str]:
+    """The pattern of a unit's variable. Its groups are the quoted start of the value, which can span lines, and the rest of the line."""
+    return re.compile(rf"""^[ \t]*{GROUPS[unit].variable}=((?:(?:"(?:\\.|[^"\\])*"|'[^']*')[ \t]*)*)(.*)\n?""", re.MULTILINE)
+
+
+def _value(text: str, unit: str) -> tuple[str, str]:
+    """The two parts of the last `_assignment` in a unit's options file."""
+    values: list[tuple[str, str]] = _assignment(unit).findall(text.replace("\\\n", ""))
+    return values[-1] if values else ("", "")
 
 
 def _quoted(text: str) -> str:

@@ -18,6 +18,9 @@ from pyovn.programs.services.database_files import check_file, need_folder
 from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.pki import PkiError
 
+UNIT_FAILS = 255
+"""The only exit status of `ExecCondition=` that fails a unit. After any other, systemd silently skips the unit."""
+
 
 def folders(env: Mapping[str, str]) -> tuple[Folders, Folders]:
     """The directories of OVN and of Open vSwitch."""
@@ -45,11 +48,16 @@ def stop(daemon: Daemon, settings: Settings, *words: str, is_hung: bool = False)
         systemd.stop_unit(unit)
 
 
-def check_restart(daemons: Iterable[Daemon], settings: Settings, *, keeps_files: bool = True) -> None:
+def check_restart(daemons: Sequence[Daemon], settings: Settings, *, keeps_files: bool = True) -> None:
     """Refuse a restart before anything is stopped, if a daemon could not start again with these options and its database file."""
+    systemd.check_restart(daemons, settings)
+    check_start(daemons, settings, keeps_files=keeps_files)
+
+
+def check_start(daemons: Iterable[Daemon], settings: Settings, *, keeps_files: bool = True) -> None:
+    """Raise `ServiceError` if a daemon could not start with these options and its database file."""
     for daemon in daemons:
         service.check_start(daemon)
-        systemd.check_restart([daemon], settings)
         _check_options(daemon, settings)
         if daemon.file and keeps_files:
             check_file(daemon.file, daemon.control or daemon.name)
@@ -66,6 +74,8 @@ def _check_options(daemon: Daemon, settings: Settings) -> None:
                 raise ServiceError(str(error)) from None
         elif word.startswith("--remote=punix:"):
             need_folder(word.partition(":")[2])
+        elif word.startswith("relay:") and word.endswith(":"):
+            raise ServiceError("a relay needs its source: add --db-sb-relay-remote=REMOTES, and its other options")
     if settings.extra or any(name.endswith(("-options", "-log")) for name in settings.given):
         # Check the extra options by running the daemon with --version: it parses all options before it prints its version.
         commands.run(*daemon.command, "--version")
@@ -102,9 +112,9 @@ def run_command(
     for word in settings.unknown:
         sys.stderr.write(f'{name}: unknown option "{word}" (use --help for help)\n')
     try:
-        return carry_out(settings)
+        return carry_out(systemd.checked_for_unit(settings))
     except (ServiceError, PkiError, OSError) as error:
         warn(f"{name}: {error}")
-        return 1
+        return UNIT_FAILS if settings["supervised"] and "".join(settings.words[:1]).startswith("includes") else 1
     except KeyboardInterrupt:
         return 128 + signal.SIGINT

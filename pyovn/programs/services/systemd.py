@@ -12,7 +12,7 @@ from pathlib import Path
 
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Settings, parse
-from pyovn.cli.services.units import MEMBERS, options_file, options_in, units, with_options
+from pyovn.cli.services.units import MEMBERS, has_appended_comment, options_file, options_in, units, with_options
 from pyovn.core.paths import ovn_paths, ovs_paths
 from pyovn.programs.services import commands, service
 from pyovn.programs.services.commands import ServiceError, say, warn
@@ -37,6 +37,8 @@ ONLY_FOR_THE_UNIT = frozenset((
 """Options that a command does not take from a unit's options file, because they select daemons or change the switch's database."""
 DATABASE_PATH = re.compile(r"db-(file|sock|[ns]b-(file|sock|ctrl-sock|pidfile))")
 """The options that say where a database and its server are."""
+FILE_OPTION = re.compile(r".*-(file|schema|logfile|ssl-(key|cert|ca-cert|bootstrap-ca-cert))")
+"""The options that name a file, relative to the working directory. Sockets and pid files are relative to the run directory instead."""
 
 
 def is_running() -> bool:
@@ -102,12 +104,41 @@ def with_unit_options(daemon: Daemon, settings: Settings, *, only_paths: bool = 
     return replace(settings, options=options, given={**added, **settings.given}, extra=settings.extra or own.extra)
 
 
-def _options_of(group: str) -> list[str]:
-    """The words in a group's options file. A user who cannot read it can still ask for the status."""
+def _options_text(group: str) -> str:
+    """The text of a group's options file. A user who cannot read it can still ask for the status."""
     try:
-        return options_in(Path(options_file(group)).read_text(), group)
+        return Path(options_file(group)).read_text()
     except (FileNotFoundError, PermissionError):
-        return []
+        return ""
+
+
+def _options_of(group: str) -> list[str]:
+    """The words in a group's options file."""
+    return options_in(_options_text(group), group)
+
+
+def _check_options_file(group: str) -> None:
+    """Refuse an options file that systemd would misread. With a comment appended to its path, a database would start empty."""
+    if has_appended_comment(_options_text(group), group):
+        raise ServiceError(f"{options_file(group)}: move the comment to a line of its own, or systemd appends it to the last option")
+
+
+def checked_for_unit(settings: Settings) -> Settings:
+    """Check a command line that a unit has built from its options file. Returns it without the words that are not options."""
+    group = next((member.group for member in MEMBERS.values() if member.daemon == settings["supervised"]), "")
+    if not group or not settings.words:
+        return settings
+    if not settings.words[0].startswith("stop"):
+        _check_options_file(group)
+    for word in settings.words[1:]:
+        warn(f'{options_file(group)}: "{word}" is not an option, and is ignored')
+    return replace(settings, words=settings.words[:1])
+
+
+def option_for_unit(name: str, value: str) -> str:
+    """An option as it must be stored for a unit, whose working directory is the root directory."""
+    is_file = FILE_OPTION.fullmatch(name) and value not in ("", "none") and not value.startswith("db:")
+    return f"--{name}={os.path.abspath(value) if is_file or (name == 'cluster-server' and '/' in value) else value}"
 
 
 def _unit_settings(unit: str, settings: Settings) -> Settings:
@@ -124,14 +155,14 @@ def _lacking_options(unit: str, settings: Settings) -> list[str]:
 
 def replace_options(daemon: Daemon, settings: Settings, values: Mapping[str, str]) -> bool:
     """Set options in the options file of a daemon's unit, and remove those whose value is empty. This is done if the unit's group is
-    active or the file already has one of the options. Returns whether it was done.
+    active or enabled, or the file already has one of the options. Returns whether it was done.
     """
     if not (unit := _unit_for(daemon, settings)):
         return False
     group = MEMBERS[unit].group
     options = _options_of(group)
     others = [word for word in options if not word.startswith(tuple(f"--{name}=" for name in values))]
-    if others == options and _show(group, "ActiveState") != "active":
+    if others == options and _show(group, "ActiveState") != "active" and _show(group, "UnitFileState") != "enabled":
         return False
     if (wanted := [*(f"--{name}={value}" for name, value in values.items() if value), *others]) != options:
         _write_options(group, wanted)
@@ -150,7 +181,10 @@ def _write_options(group: str, options: Sequence[str]) -> None:
 def check_restart(daemons: Iterable[Daemon], settings: Settings) -> None:
     """Refuse a restart with options that a daemon's unit would not pass on."""
     for daemon in daemons:
-        if (unit := supervising_unit(daemon, settings)) and (lacking := _lacking_options(unit, settings)):
+        if not (unit := supervising_unit(daemon, settings)):
+            continue
+        _check_options_file(MEMBERS[unit].group)
+        if lacking := _lacking_options(unit, settings):
             file = options_file(MEMBERS[unit].group)
             raise ServiceError(f"systemd runs {daemon.name} with the options in {file}; add {' '.join(lacking)} there, and restart again")
 
