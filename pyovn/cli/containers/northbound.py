@@ -33,6 +33,7 @@ from pyovn.cli.containers.errors import IN_USE, INVALID_CONFIG, TRY_AGAIN_LATER,
 from pyovn.cli.containers.request import AddParameters, Attachment
 from pyovn.core.value import Value, replace
 from pyovn.ovsdb.data.plain import elements, plain
+from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import split_words
 
 TYPE_CHECKING = False
@@ -60,6 +61,8 @@ class Switch(Value, frozen=True):
     """At most one subnet per IP version, IPv4 first."""
     routers: tuple[str, ...]
     """The IP addresses of the router ports attached to the logical switch."""
+    router_macs: tuple[str, ...]
+    """Their Ethernet addresses."""
     has_ipsec: bool
     """Whether tunnels are encrypted."""
 
@@ -103,9 +106,10 @@ def find_switch(database: Database, name: str) -> Switch:
         raise CniError(INVALID_CONFIG, f"logical switch {name} has neither a valid other_config:subnet nor an ipv6_prefix")
     ports = frozenset(elements(switches[0]["ports"]))
     peers = sorted(plain(row["options"]).get("router-port", "") for row in to_routers if row["_uuid"][1] in ports)
-    router_ports = database.transact(*(select("Logical_Router_Port", "networks", named(peer)) for peer in peers))
+    router_ports = database.transact(*(select("Logical_Router_Port", "mac networks", named(peer)) for peer in peers))
     networks = (_interface(text) for rows in router_ports for row in rows for text in elements(row["networks"]))
-    return Switch(name, ports, subnets, tuple(str(each.ip) for each in networks if each), any(row["ipsec"] for row in nb_global))
+    macs = tuple(_canonical(row["mac"]) for rows in router_ports for row in rows)
+    return Switch(name, ports, subnets, tuple(str(each.ip) for each in networks if each), macs, any(row["ipsec"] for row in nb_global))
 
 
 def switch_of(database: Database, port: str) -> Switch:
@@ -132,6 +136,13 @@ def _interface(text: str) -> IPv4Interface | IPv6Interface | None:
         return None
 
 
+def _canonical(word: str) -> str:
+    """An Ethernet or IP address from the database in its standard spelling; any other word is returned unchanged."""
+    if (mac := parse_mac(word, long_groups=True)) is not None:
+        return format_mac(mac)
+    return str(found.ip) if (found := _interface(word)) else word
+
+
 def is_in(text: str, subnet: IPv4Network | IPv6Network) -> bool:
     """Whether a text is an address in a subnet."""
     found = _interface(text)
@@ -145,7 +156,7 @@ def taken(database: Database, switch: Switch, but: str = "") -> set[str]:
     entries = (split_words(text.lower()) for rows in found for row in rows for value in row.values() for text in elements(value))
     # Skip entries with `dynamic`: they request an address and do not own one yet.
     words = (word for entry in entries if "dynamic" not in entry for word in entry)
-    return {*switch.routers, *(str(each.ip) if (each := _interface(word)) else word for word in words)}
+    return {*switch.routers, *switch.router_macs, *map(_canonical, words)}
 
 
 def is_full(database: Database, switch: Switch) -> bool:

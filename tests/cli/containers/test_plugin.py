@@ -122,6 +122,15 @@ def test_requested_addresses_are_assigned_only_once(host, env, fields, wanted):
     assert len(remains(host)) == 3
 
 
+@pytest.mark.parametrize(
+    "setting",
+    ["set Logical_Router_Port r0-net0 'mac=\"2:0:0:0:A:B\"'", "lsp-add net0 vm -- lsp-set-addresses vm '2:0:0:0:A:B 10.5.0.99'"],
+)
+def test_ethernet_address_of_another_port_is_refused_however_that_port_spells_it(host, setting):
+    host.sh(f"ovn-nbctl --wait=sb {setting}")
+    assert cni(host, "ADD", env={"CNI_ARGS": "MAC=02:00:00:00:0a:0b"}).get("code") == 100
+
+
 @pytest.mark.parametrize(("key", "versions"), [("subnet", [6]), ("ipv6_prefix", [4])])
 def test_add_works_on_a_logical_switch_with_one_ip_version_and_no_router(host, key, versions):
     host.sh(f"ovn-nbctl remove Logical_Switch net0 other_config {key} -- lsp-del net0-r0")
@@ -163,6 +172,7 @@ MISTAKES = [
     ({"CNI_ARGS": "MAC=01:00:00:00:00:01"}, {}, 7, "01:00:00:00:00:01"),
     ({"CNI_ARGS": "IP=10.6.0.1"}, {}, 7, "not in a subnet"),
     ({"CNI_ARGS": "IP=10.5.0.1"}, {}, 100, "10.5.0.1"),
+    ({"CNI_ARGS": "MAC=02:00:00:00:05:01"}, {}, 100, "02:00:00:00:05:01"),
     ({"CNI_ARGS": "IP=10.5.0.255"}, {}, 100, "10.5.0.255"),
     ({"CNI_ARGS": "IP=10.5.0.7,10.5.0.8"}, {}, 7, "one address"),
     ({"CNI_ARGS": "IP=10.5.0.7,fd05::7,10.5.0.7,10.5.0.8"}, {}, 7, "one address"),
