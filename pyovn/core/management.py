@@ -10,6 +10,8 @@ MANY = 1000
 
 LEFT_OUT, REMOTE_ERRORS = "debug/left-out", "ovsdb-server/remote-errors"
 """The commands by which `ovn-ctl status_…` reads a daemon's refused rows and failing remotes."""
+IPSEC_PROBLEMS = "tunnels/problems"
+"""The command that prints a line for each reason why ovs-monitor-ipsec cannot have the tunnels encrypted as configured."""
 EXPIRING = "list-expiring-certificates"
 """The command that prints a line for each of a daemon's certificates that expires within 30 days."""
 REVOCATION_FILE = "ovsdb-server/get-revocation-file"

@@ -8,7 +8,7 @@ from functools import cache, lru_cache
 
 from pyovn.cli.options import Option
 from pyovn.core.machine import NEVER
-from pyovn.core.management import CommandError
+from pyovn.core.management import IPSEC_PROBLEMS, CommandError
 from pyovn.core.number import whole_number
 from pyovn.core.paths import default_ovs_db
 from pyovn.daemons.process import ProgramError
@@ -105,6 +105,10 @@ class Monitor:
             raise CommandError("; ".join(sorted(self._problems)) or "there is no connection to the database")
         return ""
 
+    def problems(self) -> str:
+        """The problems that the last check has found, one on each line."""
+        return "".join(f"{problem}\n" for problem in sorted(self._problems))
+
     def leave(self, words: Sequence[str]) -> str:
         """The command `exit [--no-cleanup]`."""
         if list(words) not in ([], ["--no-cleanup"]):
@@ -158,6 +162,7 @@ def setup(process: Process) -> Monitor:
     process.loop.add(monitor)
     answers: dict[str, Callable[[list[str]], str]] = {
         "tunnels/show": lambda _: monitor.show(),
+        IPSEC_PROBLEMS: lambda _: monitor.problems(),
         "refresh": lambda _: monitor.refresh(),
         "ipsec/status": lambda _: "\n".join(line for lines in strongswan.active().values() for line in lines),
         "xfrm/policies": lambda _: "\n".join(strongswan.selectors("policy")),

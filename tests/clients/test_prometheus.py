@@ -38,6 +38,7 @@ CASES = {
     "OvnNorthdLagging": ({NORTH: "1+1x20", SOUTH: "5x20"}, {NORTH: "10+10x20", SOUTH: "9+10x20"}),
     "OvnHostLagging": ({SOUTH: "5x10 6x9", CHASSIS: "5x20"}, {SOUTH: "10+10x20", CHASSIS: "9+10x20"}),
     "OvnRowsRefused": ({"ovn_daemon_refused_rows": "0x10 1x9"}, {"ovn_daemon_refused_rows": "0x18 1 1"}),
+    "OvnIpsecMisconfigured": ({"ovs_ipsec_problems": "0x10 1x9"}, {"ovs_ipsec_problems": "0x18 1 1"}),
     "OvnLongLoopIterations": ({"ovn_daemon_long_iterations_total": "0+2x20"}, {"ovn_daemon_long_iterations_total": "500x15 3x4"}),
     "OvnSlowPathLoss": ({"ovs_datapath_lost_packets_total": "0+600x20"}, {"ovs_datapath_lost_packets_total": "0x17 9000x2"}),
     "OvnConntrackTableNearlyFull": tuple({"ovs_conntrack_connections": f"{n}x20", "ovs_conntrack_limit": "100x20"} for n in (71, 69)),
@@ -56,6 +57,7 @@ ovn-ctl join
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=host1 -days 10 -keyout /run/key.pem -out /run/cert.pem
 ovs-vsctl set-ssl /run/key.pem /run/cert.pem /run/cert.pem
 ovs-appctl dpctl/ct-set-limits zone=7,limit=100
+ovs-ctl start-ovs-ipsec --ovs-monitor-ipsec-options=--root-prefix=/run/strongswan
 {guide}
 pyovn metrics --listen=0.0.0.0 &
 prometheus --config.file=prometheus.yml --storage.tsdb.path=/run/data --web.listen-address=127.0.0.1:9090 &
@@ -133,7 +135,7 @@ def test_prometheus_scrapes_real_daemons_and_alerts_on_an_expiring_certificate(p
     used = {name for rule in RULES.values() for name in re.findall(r"\bov[ns]_\w+", rule["expr"])}
     assert used <= {each["metric"]["__name__"] for each in series}
     states = [each for each in series if each["metric"]["__name__"] in ("ovn_daemon_up", "ovn_collector_success")]
-    assert {each["value"][1] for each in states} == {"1"} and len({each["metric"].get("daemon") for each in states} - {None}) == 7
+    assert {each["value"][1] for each in states} == {"1"} and len({each["metric"].get("daemon") for each in states} - {None}) == 8
 
 
 def test_metrics_unit_serves_metrics_after_a_reboot(machine):

@@ -64,6 +64,11 @@ class Node:
         return any(self.system.exists(f"{self._rundir}/{name}") for name in ("db.sock", "ovs-vswitchd.pid"))
 
     @cached_property
+    def has_ipsec_monitor(self) -> bool:
+        """Whether ovs-monitor-ipsec runs here, or has crashed."""
+        return self.system.exists(f"{self._rundir}/ovs-monitor-ipsec.pid")
+
+    @cached_property
     def is_host(self) -> bool:
         """Whether the local Open vSwitch is configured for OVN (`ovn-remote`). Assumed to be true if its database does not answer."""
         try:

@@ -202,6 +202,9 @@ def _broken_tunnels(node: Node) -> Iterator[Finding]:
 
 def blocked(tunnel: Row, evidence: str) -> Finding:
     """The finding for a tunnel that carries nothing."""
+    if InterfaceOptions.remote_name(tunnel["options"]):
+        problem = f"the tunnel to {remote_of(tunnel)} carries nothing: IPsec is not negotiated, a firewall drops ESP, or that host is down"
+        return Finding(problem, evidence, "ovs-appctl -t ovs-monitor-ipsec tunnels/show  # on both hosts; strongSwan's log has the reason")
     port = UDP_PORTS[tunnel["type"]]
     problem = f"the tunnel to {remote_of(tunnel)} carries nothing: a firewall drops UDP port {port}, or that host is down"
     return Finding(problem, evidence, f"ovs-ctl --protocol=udp --dport={port} enable-protocol  # on both hosts")

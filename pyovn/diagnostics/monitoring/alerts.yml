@@ -120,6 +120,13 @@ groups:
         annotations:
           summary: "A database refuses rows of {{ $labels.daemon }} on {{ $labels.instance }}. The daemon's log names them."
 
+      - alert: OvnIpsecMisconfigured
+        expr: ovs_ipsec_problems > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Tunnels of {{ $labels.instance }} may be unencrypted or blocked. Run ovs-appctl -t ovs-monitor-ipsec tunnels/problems there."
+
       # A start has a few long iterations.
       - alert: OvnLongLoopIterations
         expr: increase(ovn_daemon_long_iterations_total[10m]) > 10

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, LEFT_OUT
+from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, IPSEC_PROBLEMS, LEFT_OUT
 from pyovn.diagnostics.doctor.daemons import certificate_end, certificate_files, free_bytes
 from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SOUTHBOUND, SWITCH, Node
@@ -15,6 +15,7 @@ from pyovn.diagnostics.doctor.system import CannotCheck
 from pyovn.diagnostics.doctor.tunnels import wrong_endpoints
 from pyovn.diagnostics.map.metrics import Metric, Samples, configuration_numbers, connections, exposition, host_progress, traffic
 from pyovn.schemas.sb_settings import GlobalOptions
+from pyovn.schemas.vswitch_settings import SwitchSettings
 
 Collector = Callable[[Node], Iterator[Metric]]
 
@@ -30,6 +31,7 @@ _OF_A_DATAPATH = (
 def _local_daemons(node: Node) -> list[str]:
     return (
         ["ovsdb-server", "ovs-vswitchd"] * node.has_switch
+        + ["ovs-monitor-ipsec"] * node.has_ipsec_monitor
         + ["ovn-controller"] * node.is_host
         + [*node.expected_servers.values()]
         + ["ovn-northd"] * (bool(node.arguments("ovn-northd")) if node.is_backup else node.has_northbound_server)
@@ -102,8 +104,23 @@ def replication(node: Node) -> Iterator[Metric]:
 
 def certificates(node: Node) -> Iterator[Metric]:
     """The expiry time of each certificate."""
-    samples = [({"file": path}, certificate_end(node, path)[1]) for path in certificate_files(node)]
+    samples = [({"file": path}, certificate_end(node, path)[1]) for path in sorted({*certificate_files(node), *_ipsec_files(node)})]
     yield Metric("ovn_certificate_expiry_timestamp_seconds", "gauge", "When the certificate expires.", samples)
+
+
+def _ipsec_files(node: Node) -> list[str]:
+    """The certificate files for IPsec. `ipsec` reports those that are missing."""
+    configs = (row["other_config"] for row in node.rows(SWITCH, SWITCH, "other_config")) if node.has_ipsec_monitor else ()
+    paths = (setting(config) for config in configs for setting in (SwitchSettings.certificate, SwitchSettings.ca_cert))
+    return [path for path in paths if path and node.system.exists(path)]
+
+
+def ipsec(node: Node) -> Iterator[Metric]:
+    """The number of reasons why tunnels are blocked or unencrypted."""
+    # Upstream's ovs-monitor-ipsec lacks this command.
+    with suppress(CannotCheck):
+        count = len(node.system.ask("ovs-monitor-ipsec", IPSEC_PROBLEMS).splitlines())
+        yield Metric("ovs_ipsec_problems", "gauge", "Invalid IPsec settings, and failures to configure strongSwan.", [({}, count)])
 
 
 def controller(node: Node) -> Iterator[Metric]:
@@ -170,6 +187,7 @@ def _collectors(node: Node) -> Iterator[Collector]:
     yield from (daemons, databases, disk_space, certificates)
     yield from (clusters, replication) if node.servers or node.has_relay else ()
     yield from (datapath, conntrack, interfaces) if node.has_switch else ()
+    yield from (ipsec,) if node.has_ipsec_monitor else ()
     yield from (controller, tunnel_endpoint, conntrack_zones) if node.is_host else ()
     yield from (progress,) if node.is_central else ()
 

@@ -122,6 +122,7 @@ _INTERCONNECTION = {
 _IPSEC = {
     "exit [--no-cleanup]": "End the daemon, and remove its connections from strongSwan unless `--no-cleanup` is given.",
     "tunnels/show": "Print the settings and the state of each tunnel.",
+    "tunnels/problems": "List invalid settings of tunnels, and the error if strongSwan has not accepted the configuration.",
     "refresh": "Load the connections into strongSwan again.",
     "ipsec/status": "List strongSwan's active connections.",
     "xfrm/policies": "List the kernel's IPsec policies.",

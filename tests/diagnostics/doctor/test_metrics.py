@@ -65,6 +65,20 @@ def test_metrics_match_the_replies_of_the_daemons(system):
     assert expected.items() <= values(system).items()
 
 
+def test_host_with_ipsec_exports_the_state_of_its_monitor_and_the_expiry_of_its_certificates(system, lab):
+    system.files += ["/var/run/openvswitch/ovs-monitor-ipsec.pid", "/own.pem", "/ca.pem"]
+    assert values(system)['ovn_daemon_up{daemon="ovs-monitor-ipsec"}'] == 0
+    system.replies["tunnels/problems"] = "tunnels may be unencrypted until strongSwan accepts the configuration\n"
+    system.replies |= {f"openssl x509 -noout -enddate -in /{name}.pem": "notAfter=Jan  2 00:00:00 2027 GMT\n" for name in ("own", "ca")}
+    lab.must("node2", "ovs-vsctl set Open_vSwitch . other_config:certificate=/own.pem other_config:ca_cert=/ca.pem")
+    try:
+        found = values(system)
+    finally:
+        lab.must("node2", "ovs-vsctl remove Open_vSwitch . other_config certificate ca_cert")
+    assert found["ovs_ipsec_problems"] == 1
+    assert {found[f'ovn_certificate_expiry_timestamp_seconds{{file="/{name}.pem"}}'] for name in ("own", "ca")} == {NEW_YEAR + 86400}
+
+
 def test_chassis_with_a_paused_controller_exports_an_older_nb_cfg(system, lab):
     lab.must("node2", "ovn-appctl -t ovn-controller debug/pause")
     try:

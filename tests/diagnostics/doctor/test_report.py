@@ -13,6 +13,7 @@ from pyovn.diagnostics.doctor.daemons import SETTLING_S, central_daemons, certif
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.probes import next_hops, path_mtus, tunnel_traffic
 from pyovn.diagnostics.doctor.system import CannotCheck, NoAnswer
+from pyovn.diagnostics.doctor.tunnels import blocked
 from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 from tests.diagnostics.why.small_network import in_lab
 
@@ -394,3 +395,8 @@ def test_next_hops_of_both_families_are_probed():
     system.replies["ip -j address"] = json.dumps([{"ifname": name} for name in lab.must("node2", "ovs-vsctl list-ifaces br-ex").split()])
     found = [finding.problem for finding in next_hops(Node(system, {}, {}))]
     assert found == [f"the next hop {hop} of r1-outside does not answer" for hop in ("172.16.0.254", "2001:db8::fe")]
+
+
+def test_silent_tunnel_with_ipsec_points_to_ipsec_instead_of_the_tunnel_port():
+    finding = blocked({"type": "geneve", "options": {"remote_ip": "192.0.2.2", "remote_name": "host2"}}, "no reply")
+    assert "IPsec" in finding.problem and "tunnels/show" in finding.fix and "6081" not in finding.fix
