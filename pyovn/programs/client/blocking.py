@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
 CHUNK = 256 * 1024
 QUIET_S = 0.005
+TIMED_OUT = "Connection timed out"
 _ENDS = (b"}", b"\n")
 
 
@@ -205,18 +206,22 @@ def end_after(seconds: int) -> None:
     signal.alarm(seconds)
 
 
-def connect(remote: str, *, default_port: int = 6640, secure: Secure | None = None) -> BlockingClient:
+def connect(remote: str, *, default_port: int = 6640, secure: Secure | None = None, timeout_s: float | None = None) -> BlockingClient:
     """Connect to the first reachable remote in a comma-separated list of `unix:FILE`, `tcp:HOST:PORT` and, with `secure`, `ssl:HOST:PORT`.
-    For `punix:FILE` and `ptcp:PORT[:HOST]`, wait for the server to connect. `ConnectError` has the last remote's reason."""
-    return BlockingClient(dial(remote, default_port=default_port, secure=secure))
+    For `punix:FILE` and `ptcp:PORT[:HOST]`, wait for the server to connect. `ConnectError` has the last remote's reason. `timeout_s`
+    limits the TCP and TLS handshakes.
+    """
+    return BlockingClient(dial(remote, default_port=default_port, secure=secure, timeout_s=timeout_s))
 
 
-def dial(remote: str, *, default_port: int, secure: Secure | None = None) -> socket:
+def dial(remote: str, *, default_port: int, secure: Secure | None = None, timeout_s: float | None = None) -> socket:
     """The socket to the first reachable remote; see `connect`."""
     reason = posix.strerror(97)
     for part in remote.split(","):
         try:
-            return _dial(part, default_port, secure)
+            return _dial(part, default_port, secure, timeout_s)
+        except TimeoutError:
+            reason = TIMED_OUT
         except OSError as error:
             reason = posix.strerror(error.errno) if error.errno and not isinstance(error, gaierror) else error.strerror or str(error)
         except ValueError:
@@ -224,7 +229,7 @@ def dial(remote: str, *, default_port: int, secure: Secure | None = None) -> soc
     raise ConnectError(reason)
 
 
-def _dial(remote: str, default_port: int, secure: Secure | None) -> socket:
+def _dial(remote: str, default_port: int, secure: Secure | None, timeout_s: float | None) -> socket:
     scheme, _, rest = remote.partition(":")
     if scheme in ("punix", "ptcp") and rest:
         return _accept(scheme, rest)
@@ -238,7 +243,8 @@ def _dial(remote: str, default_port: int, secure: Secure | None) -> socket:
     number = int(port.removeprefix(":") or default_port)
     if number > 65535:
         raise ValueError(remote)
-    return secure(_dial_tcp(host, number), host) if scheme == "ssl" and secure else _dial_tcp(host, number)
+    sock = _dial_tcp(host, number, timeout_s)
+    return secure(sock, host) if scheme == "ssl" and secure else sock
 
 
 def _accept(scheme: str, place: str) -> socket:
@@ -261,10 +267,10 @@ def _accept(scheme: str, place: str) -> socket:
             posix.unlink(place)
 
 
-def _dial_tcp(host: str, port: int) -> socket:
+def _dial_tcp(host: str, port: int, timeout_s: float | None) -> socket:
     from socket import IPPROTO_TCP, TCP_NODELAY, create_connection
 
-    sock = create_connection((host, port))
+    sock = create_connection((host, port), timeout_s)
     sock.setsockopt(IPPROTO_TCP, TCP_NODELAY, 1)
     return sock
 

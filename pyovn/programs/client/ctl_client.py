@@ -7,7 +7,7 @@ import time
 
 from pyovn.cli import operations as ops
 from pyovn.cli.client import ServerError, Target, TimedOut, Unreachable
-from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect
+from pyovn.programs.client.blocking import TIMED_OUT, BlockingClient, CallError, ConnectError, connect
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -16,10 +16,16 @@ if TYPE_CHECKING:
     from pyovn.programs.client.blocking import Secure
 
 RETRY_S = 1
+CONTACT_S, MAX_CONTACT_S = 2, 64
+"""The time in which one of several remotes must answer, before the next is tried. It doubles in each round, to allow for a busy server."""
+LEADER_WAIT_S = 20
+"""The time after which a target with `must_be_current` begins no further round."""
 FOREVER_S = 3600.0
 NEVER = float("inf")
-NOT_THE_LEADER = "not the leader"
+NOT_THE_LEADER = "no listed server is the leader; list all members, or add --no-leader-only"
 CUT_OFF = "the server is cut off from its cluster, so its data may be out of date"
+TEMPORARY = CUT_OFF, NOT_THE_LEADER, TIMED_OUT
+"""The reasons for which a list of remotes is tried again, because an election may be in progress. The most informative comes first."""
 
 
 class CtlClient:
@@ -84,50 +90,60 @@ def reach(target: Target, until: float = NEVER) -> CtlClient:
             secure = secure_with(target.tls)
         except ConnectError as error:
             raise Unreachable(target.remotes, str(error), error.log) from None
-    remotes = target.remotes.split(",")
+    remotes = [remote.strip() for remote in target.remotes.split(",")]
     if target.shuffle:
         remotes.sort(key=lambda _: posix.urandom(4))
+    patience_s = CONTACT_S if len(remotes) > 1 else None
+    last_round = time.monotonic() + LEADER_WAIT_S if target.must_be_current else NEVER
     while True:
         errors = []
         for remote in remotes:
             try:
-                return first_contact(target, remote, secure, alone=len(remotes) == 1)
+                return first_contact(target, remote, secure, patience_s)
             except ConnectError as error:
                 errors.append(error)
-        # Always retry if a cluster member answered that it is not the leader, because an election is probably in progress.
-        if not target.retry and NOT_THE_LEADER not in map(str, errors):
-            raise Unreachable(target.remotes, str(errors[-1]), errors[-1].log)
+        reasons = () if patience_s is None else TEMPORARY if target.leader_only else (TIMED_OUT,)
+        temporary = [error for reason in reasons for error in errors if str(error) == reason]
+        if not target.retry and not (temporary and time.monotonic() < last_round):
+            chosen = temporary[0] if temporary else errors[-1]
+            raise Unreachable(target.remotes, str(chosen), chosen.log)
+        patience_s = patience_s and min(2 * patience_s, MAX_CONTACT_S)
         time.sleep(RETRY_S)
         if time.monotonic() >= until:
             raise TimedOut
 
 
-def first_contact(target: Target, remote: str, secure: Secure | None, *, alone: bool) -> CtlClient:
-    """Connect to one remote; `ConnectError` if that server is unsuitable. If it is the only remote (`alone`), it is checked only with
-    `target.must_be_current`.
+def first_contact(target: Target, remote: str, secure: Secure | None, patience_s: float | None) -> CtlClient:
+    """Connect to one remote; `ConnectError` if that server is unsuitable, or does not answer within `patience_s`. That is None for the
+    only remote, which is checked only with `target.must_be_current`.
     """
-    client = CtlClient(target.remotes, connect(remote, secure=secure))
+    connection = connect(remote, secure=secure, timeout_s=patience_s)
     try:
-        problem = "" if alone and not target.must_be_current else unsuitable(client, target, alone=alone)
-    except Unreachable as error:
+        problem = unsuitable(connection, target, patience_s) if patience_s or target.must_be_current else ""
+    except TimeoutError:
+        problem = TIMED_OUT
+    except ConnectError as error:
         problem = str(error)
     if not problem:
-        return client
-    client.close()
+        return CtlClient(target.remotes, connection)
+    connection.close()
     raise ConnectError(problem)
 
 
-def unsuitable(client: CtlClient, target: Target, *, alone: bool) -> str:
+def unsuitable(connection: BlockingClient, target: Target, patience_s: float | None) -> str:
     """The reason to try another server (this one is not the leader, or has no current copy of the database); empty if it is suitable.
-    The only remote (`alone`) is suitable unless it is cut off from its cluster.
+    The only remote is suitable unless it is cut off from its cluster.
     """
     select = ops.select("Database", [["name", "==", target.database]], ["leader", "connected", "model"])
     try:
-        rows = client.call("transact", ["_Server", select])[0]["rows"]
-    except ServerError:
+        reply: Any = connection.call("transact", ["_Server", select], patience_s)
+    except CallError:
         return ""
-    if alone:
-        return CUT_OFF if any(row["model"] == "clustered" and not row["connected"] for row in rows) else ""
+    rows = reply[0]["rows"]
+    if target.must_be_current and any(row["model"] == "clustered" and not row["connected"] for row in rows):
+        return CUT_OFF
+    if patience_s is None:
+        return ""
     if target.leader_only and not all(row["leader"] for row in rows):
         return NOT_THE_LEADER
     return "" if rows and all(row["connected"] for row in rows) else "the database is not available there"

@@ -1,0 +1,72 @@
+"""Tests how a command chooses among the listed members of a database cluster."""
+
+import json
+import socket
+import threading
+from contextlib import ExitStack, closing, suppress
+
+import pytest
+
+from pyovn.cli.client import Target, Unreachable
+from pyovn.programs.client import ctl_client
+
+LEADER, FOLLOWER, CUT_OFF = (True, True), (False, True), (False, False)
+HUNG = None
+
+
+def serve(listener, state, delay_s):
+    with suppress(OSError):
+        while True:
+            answer(listener.accept()[0], {"leader": state[0], "connected": state[1], "model": "clustered"}, delay_s)
+
+
+def answer(peer, row, delay_s):
+    """Answer each request with the server's row in `_Server`."""
+    with peer, suppress(OSError):
+        while request := peer.recv(4096):
+            threading.Event().wait(delay_s)
+            peer.sendall(json.dumps({"id": json.loads(request)["id"], "result": [{"rows": [row]}], "error": None}).encode())
+
+
+@pytest.fixture
+def members(monkeypatch):
+    """A function that starts a server on loopback for each state, and returns their remotes."""
+    for name, seconds in (("RETRY_S", 0.01), ("CONTACT_S", 0.1), ("LEADER_WAIT_S", 1)):
+        monkeypatch.setattr(ctl_client, name, seconds)
+
+    def start(*states, delay_s=0):
+        listeners = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in states]
+        for listener, state in zip(listeners, states):
+            stack.callback(listener.shutdown, socket.SHUT_RDWR)
+            if state is not HUNG:
+                threading.Thread(target=serve, args=(listener, state, delay_s), daemon=True).start()
+        return [f"tcp:127.0.0.1:{listener.getsockname()[1]}" for listener in listeners]
+
+    with ExitStack() as stack:
+        yield start
+
+
+def is_leader(remotes, **options):
+    with closing(ctl_client.reach(Target(remotes, "OVN_Northbound", shuffle=False, **options))) as client:
+        return client.call("transact", [])[0]["rows"][0]["leader"]
+
+
+def test_hung_member_is_skipped(members):
+    assert is_leader(",".join(members(HUNG, FOLLOWER, LEADER)))
+
+
+def test_slow_leader_is_reached_in_a_later_round(members):
+    assert is_leader(",".join(members(FOLLOWER, LEADER, delay_s=0.15)))
+
+
+def test_spaces_after_commas_are_ignored(members):
+    assert is_leader(", ".join(members(FOLLOWER, LEADER)))
+
+
+@pytest.mark.parametrize(
+    ("states", "reason"),
+    [((CUT_OFF, HUNG), "cut off from its cluster"), ((FOLLOWER, FOLLOWER), "--no-leader-only"), ((HUNG, HUNG), "timed out")],
+)
+def test_analysis_gives_up_without_a_leader_and_says_why(members, states, reason):
+    with pytest.raises(Unreachable, match=reason):
+        is_leader(",".join(members(*states)), must_be_current=True)
