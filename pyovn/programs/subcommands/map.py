@@ -115,7 +115,8 @@ class Questions:
         with ExitStack() as clients:
             has_hosts, fetches = self._view.southbound is not None, list[Fetch]()
             for where, store, module in zip(self._remotes or ("", ""), self._view.stores, (nb, sb)):
-                client = clients.enter_context(closing(connect(Target(where, module.SCHEMA, tls=self._tls)))) if is_remote(where) else None
+                target = Target(where, module.SCHEMA, must_be_current=True, tls=self._tls)
+                client = clients.enter_context(closing(connect(target))) if is_remote(where) else None
                 fetches.append(fetch_through(client, module.SCHEMA) if client else fetch_in(store, tables_of(module)))
             northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
             result = answer(northbound, southbound, *words, on_hosts=has_hosts)

@@ -5,6 +5,7 @@ from queue import Queue
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+from pyovn.cli.client import Unreachable
 from pyovn.cli.copies import scratch, without_flows
 from pyovn.diagnostics.map.view import View
 from pyovn.ovsdb.protocol.wire import transact_json
@@ -42,3 +43,14 @@ def test_fix_is_tested_with_the_state_of_the_hosts(monkeypatch):
     questions = program.Questions(SimpleNamespace(post=lambda call: call()), View(*stores), ("unix:nb", "unix:sb"), {})
     questions.ask("vm1", "vm2", "icmp", answers.put)
     assert b"the traffic passes in a test copy" in answers.get(timeout=60)
+
+
+def test_question_is_refused_by_a_server_that_is_cut_off_from_its_cluster(monkeypatch):
+    def connect(target):
+        raise Unreachable(target.remotes, "cut off" if target.must_be_current else "old data would be accepted")
+
+    answers = Queue()
+    monkeypatch.setattr(program, "connect", connect)
+    view = View(scratch(nb), scratch(sb))
+    program.Questions(SimpleNamespace(post=lambda call: call()), view, ("unix:nb", "unix:sb"), {}).ask("vm1", "vm2", "icmp", answers.put)
+    assert b"cut off" in answers.get(timeout=60)
