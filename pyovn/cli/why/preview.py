@@ -35,6 +35,10 @@ MAX_WIDTH = 150
 MORE = "--preview=all"
 SIGNS = {"lost": "-", "gained": "+"}
 NO_HOSTS = "the southbound database (OVN_SB_DB) is unreachable, so all ports are assumed to be on one host"
+NEEDS_HOSTS = (
+    "`must` lines depend on the hosts' state, but this network's southbound database is unreachable; name it in OVN_SB_DB; "
+    "nothing was committed"
+)
 
 
 class Trial(NamedTuple):
@@ -65,7 +69,11 @@ def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str
         # Both the transaction and the copy's ovn-northd create a missing NB_Global row, and ovn-northd comes first.
         trial = trial._replace(operations=list(map(_updating_root, trial.operations)))
     hosts = southbound(prefix, tables_of(sb).keys() - {"Logical_Flow"})
-    return _judged(trial, expectations, Preview(northbound, scratch(sb, hosts)), () if hosts else (NO_HOSTS,))
+    is_in_use = not hosts and any(port.up for port in northbound.rows(nb.LogicalSwitchPort).values() if not port.type)
+    text, refusal = _judged(trial, expectations, Preview(northbound, scratch(sb, hosts)), () if hosts else (NO_HOSTS,))
+    if is_in_use and not trial.preview and any(each.must for each in expectations):
+        return text, refusal or NEEDS_HOSTS
+    return text, refusal
 
 
 def _updating_root(operation: dict[str, Any]) -> dict[str, Any]:

@@ -100,6 +100,8 @@ class Gate:
         new, old = ({address for part in parts for address in part.external_addresses()} for parts in (after, before))
         yield from (_depending(need) for need in self._routed if str(parse_address(need.row)) in new - old)
         asked = {address for part in after for end in part.targets.values() for address in end.addresses} | {ip for ip, _ in hops}
+        elsewhere = asked - {ip for ip, _ in hops}
+        yield from (f"it would no longer send packets for {ip} to {port}" for ip, port in sorted(_assumed(before)) if ip in elsewhere)
         yield from (f"several routers would have the address {address}" for address in sorted(self._shared & (new | asked)))
         served, used = ({each for part in parts for each, _ in part.landings() if each.port} for parts in (after, before))
         ports = {each.port for each in used}

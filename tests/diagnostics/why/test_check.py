@@ -169,3 +169,10 @@ def test_node_port_on_the_snat_address_does_not_fail_a_must_expectation(net):
     type_in(net, node_port("high", 40000))
     outcome = run(net, line)
     assert outcome.status == 1 and "40000)" in outcome.out
+
+
+@pytest.mark.parametrize(("line", "status"), [("must vm1 vm2", 1), ("never internet vm2 tcp/1", 0)])
+def test_check_commits_nothing_if_a_must_line_lacks_the_southbound_database(net, line, status):
+    done = net.sh("node1", f"echo {line} > expected && OVN_SB_DB=unix:/missing ovn-nbctl --check=expected ls-add new")
+    assert (done.status, "name it in OVN_SB_DB" in done.err) == (status, bool(status))
+    assert ("(new)" in net.must("node1", "ovn-nbctl ls-list")) == (not status)

@@ -168,6 +168,14 @@ def test_check_refuses_only_changes_that_need_something_of_another_zone(zones, c
     assert zones.sh("node1", f"ovn-nbctl --check=expected {commands}").status == status
 
 
+def test_check_refuses_to_send_traffic_for_another_zone_to_the_physical_network(zones):
+    type_in(zones, "lr-nat-add r1 snat 172.16.0.1 10.0.1.0/24")
+    zones.must("node1", "echo must vm1 10.0.9.5 tcp/80 > expected && pyovn check expected")
+    for commands in ("lr-route-add r1 10.0.9.0/25 172.16.0.254", "lr-route-del r1 10.0.9.0/24"):
+        done = zones.sh("node1", f"ovn-nbctl --check=expected {commands}")
+        assert (done.status, "it would no longer send packets for 10.0.9.5 to to-far" in done.err) == (1, True)
+
+
 def test_answer_is_unknown_for_traffic_that_the_host_of_a_gateway_router_may_accept(node):
     assert statuses(node, "internet 172.16.0.1 tcp/22") == {UNKNOWN}
     assert "its host may share the address 172.16.0.1" in why(node, "internet 172.16.0.1 tcp/22")
