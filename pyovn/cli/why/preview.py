@@ -35,10 +35,6 @@ MAX_WIDTH = 150
 MORE = "--preview=all"
 SIGNS = {"lost": "-", "gained": "+"}
 NO_HOSTS = "the southbound database (OVN_SB_DB) is unreachable, so all ports are assumed to be on one host"
-NEEDS_HOSTS = (
-    "`must` lines depend on the hosts' state, but this network's southbound database is unreachable; name it in OVN_SB_DB; "
-    "nothing was committed"
-)
 
 
 class Trial(NamedTuple):
@@ -69,11 +65,9 @@ def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str
         # Both the transaction and the copy's ovn-northd create a missing NB_Global row, and ovn-northd comes first.
         trial = trial._replace(operations=list(map(_updating_root, trial.operations)))
     hosts = southbound(prefix, tables_of(sb).keys() - {"Logical_Flow"})
-    is_in_use = not hosts and any(port.up for port in northbound.rows(nb.LogicalSwitchPort).values() if not port.type)
-    text, refusal = _judged(trial, expectations, Preview(northbound, scratch(sb, hosts)), () if hosts else (NO_HOSTS,))
-    if is_in_use and not trial.preview and any(each.must for each in expectations):
-        return text, refusal or NEEDS_HOSTS
-    return text, refusal
+    # Read `up` first, because the copy's ovn-northd clears it if there are no hosts.
+    up = None if hosts else {port.name for port in northbound.rows(nb.LogicalSwitchPort).values() if port.up}
+    return _judged(trial, expectations, Preview(northbound, scratch(sb, hosts)), up)
 
 
 def _updating_root(operation: dict[str, Any]) -> dict[str, Any]:
@@ -97,7 +91,7 @@ def on_compiler(compiler: Northd, southbound: str, request: str) -> str:
     if northbound.rows(nb.NBGlobal).keys() != compiler.nb.rows(nb.NBGlobal).keys():
         return ""
     try:
-        return json.dumps([*_judged(trial, expectations, Preview(northbound, copy_of(sb, compiler.sb), compiler), ()), None])
+        return json.dumps([*_judged(trial, expectations, Preview(northbound, copy_of(sb, compiler.sb), compiler)), None])
     except ServerError as refused:
         return json.dumps(["", "", refused.error])
 
@@ -109,15 +103,17 @@ def _expectations(trial: Trial) -> list[Expectation]:
         raise CommandError(printable(str(error))) from None
 
 
-def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, not_examined: tuple[str, ...]) -> tuple[str, str]:
+def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, up: Collection[str] | None = None) -> tuple[str, str]:
+    """The output, and the reason to refuse the commit. Without a southbound database, `up` has the names of the ports that are up."""
+    not_examined = () if up is None else (NO_HOSTS,)
     known = preview.problems() if trial.preview else None
     if (error := preview.transact(trial.operations)) is not None:
         raise ServerError(error)
     needs = preview.dependencies()
-    failing = list(Gate(preview, needs, well_behaved=trial.well_behaved).newly_failing(expectations))
+    failing = list(Gate(preview, needs, well_behaved=trial.well_behaved, up=up or ()).newly_failing(expectations))
     refusal = f"{counted(len(failing), 'line')} of {trial.check} would newly fail; nothing was committed" if failing else ""
     if not trial.preview:
-        return as_text(_check_lines(failing) if failing else limit_lines("Not examined", list(map(_need, needs)))), refusal
+        return as_text(_check_lines(failing) if failing else limit_lines("Not examined", [*not_examined, *map(_need, needs)])), refusal
     effects = consequences(preview, known, None if trial.preview == "all" else MAX_STEPS)
     effects = replace(effects, not_examined=(*not_examined, *effects.not_examined))
     rows = list(change_lines(preview.rows))

@@ -158,7 +158,7 @@ def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> 
         inner = part.copy()
         inner.fields[slot.CT_MARK], inner.fields[slot.CT_LABEL] = old.mark, old.label
         walk.act(inner, action.actions)
-        new = old._replace(mark=inner.fields[slot.CT_MARK], label=inner.fields[slot.CT_LABEL])
+        new = old._replace(mark=inner.fields[slot.CT_MARK], label=inner.fields[slot.CT_LABEL], is_answered=old.is_answered or is_reply)
         part.connections = tuple(new if each is old else each for each in part.connections)
         ct_clear(walk, part, conntrack.CtClear())
         parts.append(part)

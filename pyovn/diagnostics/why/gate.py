@@ -33,8 +33,10 @@ WITH_UPSTREAM = (
 class Gate:
     """Checks expectations on the logical networks before and after a change."""
 
-    def __init__(self, preview: Preview, needs: Sequence[Dependency], *, well_behaved: bool = False) -> None:
+    def __init__(self, preview: Preview, needs: Sequence[Dependency], *, well_behaved: bool = False, up: Collection[str] = ()) -> None:
+        """`up` has the names of the ports that are up, if the preview lacks the hosts' state."""
         self._before, self._after = preview.networks()
+        self._up = up
         self._upstream = preview.upstream_networks()
         is_claiming = any(each.new and each.table in (nb.NAT, nb.LogicalRouterPort) for each in preview.northbound)
         is_claiming = is_claiming or any(
@@ -116,6 +118,13 @@ class Gate:
         yield from (f"it would pass only by IPv{6 if ipv6 else 4}" for ipv6 in (False, True) if _is_left_with(after, before, ipv6=ipv6))
         yield from (f"{name} would get no DHCP reply" for name in self._losing_leases(named | {each.name for each in served}))
         yield from self._faults_of_hosts(expected)
+        yield from self._stopped_receivers(after, before) if self._up else ()
+
+    def _stopped_receivers(self, after: list[Reachability], before: list[Reachability]) -> Iterator[str]:
+        """The VMs that would newly get traffic for a VIP or NAT address, although their ports are not up."""
+        new, old = ({each.name for part in parts for each, _ in part.landings()} for parts in (after, before))
+        ports = filter(None, map(self._after.port, sorted(new - old - set(self._up))))
+        yield from (f"it would need {port.name}, whose port is not up" for port in ports if not port.kind)
 
     def _new_meanings(self, expected: Expectation) -> Iterator[str]:
         """The addresses in a line that stand for a port on only one side of the change. The line then holds for other traffic."""

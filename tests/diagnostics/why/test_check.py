@@ -171,8 +171,11 @@ def test_node_port_on_the_snat_address_does_not_fail_a_must_expectation(net):
     assert outcome.status == 1 and "40000)" in outcome.out
 
 
-@pytest.mark.parametrize(("line", "status"), [("must vm1 vm2", 1), ("never internet vm2 tcp/1", 0)])
-def test_check_commits_nothing_if_a_must_line_lacks_the_southbound_database(net, line, status):
-    done = net.sh("node1", f"echo {line} > expected && OVN_SB_DB=unix:/missing ovn-nbctl --check=expected ls-add new")
-    assert (done.status, "name it in OVN_SB_DB" in done.err) == (status, bool(status))
-    assert ("(new)" in net.must("node1", "ovn-nbctl ls-list")) == (not status)
+@pytest.mark.parametrize(("backend", "status"), [("10.0.1.3", 0), ("10.0.1.9", 1)], ids=["running", "not started"])
+def test_check_without_the_southbound_database_says_so_and_refuses_a_backend_that_is_down(net, backend, status):
+    type_in(net, "lsp-add web new -- lsp-set-addresses new '02:00:00:00:01:09 10.0.1.9'")
+    type_in(net, "lb-add service 10.96.0.1:80 10.0.1.2:80 -- ls-lb-add db service")
+    change = f"--may-exist lb-add service 10.96.0.1:80 10.0.1.2:80,{backend}:80"
+    done = net.sh("node1", f"echo must vm2 10.96.0.1 tcp/80 > expected && OVN_SB_DB=unix:/missing ovn-nbctl --check=expected {change}")
+    assert done.status == status, done
+    assert ("new, whose port is not up" if status else "the southbound database (OVN_SB_DB) is unreachable") in done.out + done.err
