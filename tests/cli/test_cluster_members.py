@@ -59,6 +59,12 @@ def test_slow_leader_is_reached_in_a_later_round(members):
     assert is_leader(",".join(members(FOLLOWER, LEADER, delay_s=0.15)))
 
 
+def test_command_fails_if_no_member_ever_answers(members, monkeypatch):
+    monkeypatch.setattr(ctl_client, "MAX_CONTACT_S", 0.2)
+    with pytest.raises(Unreachable, match="timed out"):
+        is_leader(",".join(members(HUNG, HUNG)))
+
+
 def test_spaces_after_commas_are_ignored(members):
     assert is_leader(", ".join(members(FOLLOWER, LEADER)))
 

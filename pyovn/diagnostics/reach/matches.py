@@ -85,13 +85,14 @@ def _on_each_host(packets: PacketSet, boxes: list[Box], divide: Callable[[int, l
 def _ports_for_host(network: ReadNetwork, group: Row, host: int) -> list[str]:
     """The members of a port group as seen by a host's ovn-controller, which omits the VMs of other hosts.
 
-    So `inport == @GROUP` matches no packet from a tunnel.
+    So `inport == @GROUP` matches no packet from a tunnel, unless it comes from a `remote` port.
     """
     names = as_list(group["ports"])
     if host <= NO_HOST:
         return names
     network.southbound.prefetch("Port_Binding", "logical_port", names)
-    return [port.name for port in map(network.port, names) if port and network.host_of(port) in (ANY_HOST, NO_HOST, host)]
+    ports = filter(None, map(network.port, names))
+    return [port.name for port in ports if port.kind == "remote" or network.host_of(port) in (ANY_HOST, NO_HOST, host)]
 
 
 def groups_of(network: ReadNetwork, packets: PacketSet, at: int, flows: Mapping[str, list[Row]]) -> Collection[str]:

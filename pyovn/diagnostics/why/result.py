@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from pyovn.core.value import Value
 
+NOT_ALWAYS = "not always: "
+"""Begins a note about a load balancer backend or an ECMP route that fails while others work."""
+
 
 class Hop(Value, frozen=True):
     """One step of a packet's path: a VM's port, a switch, a router, or an external network."""

@@ -23,7 +23,7 @@ from pyovn.diagnostics.trace.network import LogicalPort, Row
 from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
 from pyovn.diagnostics.why.entry import balanced
 from pyovn.diagnostics.why.stages import ACL_EVAL, stage_named
-from pyovn.diagnostics.why.words import called
+from pyovn.diagnostics.why.words import called, place
 from pyovn.diagnostics.why.zones import all_remote_ports, ports_on_route
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
@@ -131,8 +131,7 @@ def _ties(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
             yield f"{fact}, and it is undefined which applies; compare their options, such as skip_snat", tie.boxes
         elif stage in _RULES:
             kind = "load balancers" if "ct_lb" in tie.flow["actions"] + tie.rival["actions"] else _RULES[stage]
-            place = f"{'router' if tie.datapath.is_router else 'switch'} {called(tie.datapath)}"
-            fact = f"two {kind} of {place} match with the same priority, and it is undefined which applies"
+            fact = f"two {kind} of {place(tie.datapath)} match with the same priority, and it is undefined which applies"
             yield f"{fact}: {_rule(tie.flow)}, or {_rule(tie.rival)}", tie.boxes
 
 
@@ -265,9 +264,11 @@ def _past_other_zones(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]
     for step in (each for each in journey.steps if not each.datapath.is_router):
         inport, outport = (_port_at(network, step.fields[at]) for at in (INPORT, OUTPORT))
         side = network.peer(inport) if inport and outport and outport.kind == "localnet" and all_remote_ports(network) else None
-        router = network.datapath(side.datapath) if side else None
-        for address, boxes in cases(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], step.boxes) if router else ():
-            if router and ports_on_route(network, router.northbound, PortAddress(address, ipv6, -1)):
+        if side is None:
+            continue
+        router = network.datapath(side.datapath)
+        for address, boxes in cases(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], step.boxes):
+            if ports_on_route(network, router.northbound, PortAddress(address, ipv6, -1)):
                 fact = f"router {called(router)} has a route to another availability zone for {text_of(address, ipv6=ipv6)}"
                 yield f"{fact}, but sends the packets to a physical network", boxes
 

@@ -24,8 +24,6 @@ FOREVER_S = 3600.0
 NEVER = float("inf")
 NOT_THE_LEADER = "no listed server is the leader; list all members, or add --no-leader-only"
 CUT_OFF = "the server is cut off from its cluster, so its data may be out of date"
-TEMPORARY = CUT_OFF, NOT_THE_LEADER, TIMED_OUT
-"""The reasons for which a list of remotes is tried again, because an election may be in progress. The most informative comes first."""
 
 
 class CtlClient:
@@ -102,7 +100,7 @@ def reach(target: Target, until: float = NEVER) -> CtlClient:
                 return first_contact(target, remote, secure, patience_s)
             except ConnectError as error:
                 errors.append(error)
-        reasons = () if patience_s is None else TEMPORARY if target.leader_only else (TIMED_OUT,)
+        reasons = _temporary_reasons(target, patience_s) if patience_s else []
         temporary = [error for reason in reasons for error in errors if str(error) == reason]
         if not target.retry and not (temporary and time.monotonic() < last_round):
             chosen = temporary[0] if temporary else errors[-1]
@@ -111,6 +109,13 @@ def reach(target: Target, until: float = NEVER) -> CtlClient:
         time.sleep(RETRY_S)
         if time.monotonic() >= until:
             raise TimedOut
+
+
+def _temporary_reasons(target: Target, patience_s: float) -> list[str]:
+    """The errors after which several remotes are tried again, the most informative first: an election may be in progress, or a server
+    may be busy.
+    """
+    return [CUT_OFF, NOT_THE_LEADER] * target.leader_only + [TIMED_OUT] * (patience_s < MAX_CONTACT_S)
 
 
 def first_contact(target: Target, remote: str, secure: Secure | None, patience_s: float | None) -> CtlClient:

@@ -80,6 +80,13 @@ def test_address_of_a_remote_port_can_be_the_sender(zones):
     assert statuses(zones, "10.0.1.9 vm1") == {YES}
 
 
+def test_port_group_matches_a_remote_port_as_the_input_port(zones):
+    addresses = "lsp-set-addresses pod '02:00:00:00:01:09 10.0.1.9'"
+    type_in(zones, f"lsp-add web pod -- lsp-set-type pod remote -- {addresses} -- lsp-set-options pod requested-chassis=far")
+    type_in(zones, "pg-add pods pod -- acl-add web to-lport 1 'inport == @pods && ip' drop")
+    assert statuses(zones, "10.0.1.9 vm1") == {NO}
+
+
 def test_answer_is_unknown_for_a_vip_that_the_zone_of_the_sender_may_translate(zones):
     type_in(zones, "lb-add service 10.96.0.10:80 10.0.1.2:80 -- ls-lb-add web service")
     assert statuses(zones, "10.0.9.5 10.96.0.10 tcp/80") == {UNKNOWN}
