@@ -14,7 +14,7 @@ from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
 from pyovn.diagnostics.trace.network import datapath_of
 from pyovn.diagnostics.why.leases import fits_switch, is_equivalent
-from pyovn.diagnostics.why.zones import all_remote_ports
+from pyovn.diagnostics.why.next_hops import all_remote_ports
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import defaults_of, table_schema
 from pyovn.ovsdb.store import Store

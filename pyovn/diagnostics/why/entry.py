@@ -13,8 +13,8 @@ from pyovn.diagnostics.reach.outside import physical_ports, toward_outside
 from pyovn.diagnostics.reach.physical import is_routed_only_by_ovn, physical_routers
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of
 from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, ips_of, plain_address
+from pyovn.diagnostics.why.next_hops import ports_toward_zone
 from pyovn.diagnostics.why.result import Ambiguous
-from pyovn.diagnostics.why.zones import ports_toward_zone
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.schemas.sb_settings import DatapathIds
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.core.value import Value, replace
+from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER
 from pyovn.diagnostics.reach.hosts import behind, is_compiled
 from pyovn.diagnostics.reach.memory import remembered
@@ -19,12 +20,12 @@ from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_groups, grouped
 from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_families
+from pyovn.diagnostics.why.next_hops import all_remote_ports, vms_on_routes
 from pyovn.diagnostics.why.notes import NOT_COMPILED, not_following
 from pyovn.diagnostics.why.result import Answer, Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.why.unknown import is_stranger, may_be_outside, undecided, unexamined
 from pyovn.diagnostics.why.witness import Exposed, best_witness
-from pyovn.diagnostics.why.zones import all_remote_ports
 
 OK, FAILED, UNCLEAR = "ok", "failed", "unclear"
 NOT_EXAMINED = (
@@ -194,9 +195,11 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
 
 def _strangers(network: ReadNetwork, portless: set[End]) -> Iterator[str]:
     """Notes on the addresses in an expectation that were treated as external. Raises `Unclear` for an address that cannot be external,
-    which is probably a typo.
+    which is probably a typo, and for one that a route sends to a VM.
     """
     for text in sorted(end.key for end in portless if end != NEIGHBOR and is_stranger(network, end)):
         if not may_be_outside(network, text):
             raise Unclear(f"there is no VM in {text}" if "/" in text else f"no port has the address {text}")
+        if (prefix := parse_address(text)) and (vms := vms_on_routes(network, prefix)):
+            raise Unclear(f"a route sends packets for {text} to {vms[0].name}; name the VM with an address, as in {vms[0].name}@ADDRESS")
         yield f"whether a machine has {'an address in' if '/' in text else 'the address'} {text}; it was treated as external"

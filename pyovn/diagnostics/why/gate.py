@@ -102,8 +102,7 @@ class Gate:
         new, old = ({address for part in parts for address in part.external_addresses()} for parts in (after, before))
         yield from (_depending(need) for need in self._routed if str(parse_address(need.row)) in new - old)
         asked = {address for part in after for end in part.targets.values() for address in end.addresses} | {ip for ip, _ in hops}
-        elsewhere = asked - {ip for ip, _ in hops}
-        yield from (f"it would no longer send packets for {ip} to {port}" for ip, port in sorted(_assumed(before)) if ip in elsewhere)
+        yield from _new_ways_out(after, before, asked)
         yield from (f"several routers would have the address {address}" for address in sorted(self._shared & (new | asked)))
         served, used = ({each for part in parts for each, _ in part.landings() if each.port} for parts in (after, before))
         ports = {each.port for each in used}
@@ -173,6 +172,16 @@ def _depending(need: Dependency) -> str:
 
 def _assumed(parts: list[Reachability]) -> set[tuple[str, str]]:
     return {hop for part in parts for hop in part.assumed()}
+
+
+def _new_ways_out(after: list[Reachability], before: list[Reachability], targets: set[str]) -> Iterator[str]:
+    """The changes for traffic that goes to another availability zone, or to an address behind a VM. Its receivers may not follow them."""
+    kept, known = {ip for ip, _ in _assumed(after)}, [(ip, port) for ip, port in sorted(_assumed(before)) if ip in targets]
+    yield from (f"it would no longer send packets for {ip} to {port}" for ip, port in known if ip not in kept)
+    new, old = ({ip for part in parts for ip in part.physical_targets()} for parts in (after, before))
+    yield from (f"it would send some packets for {ip} to a physical network instead of {port}" for ip, port in known if ip in new - old)
+    new, old = ({ip for part in parts for ip in part.sources_for_other_zones()} for parts in (after, before))
+    yield from (f"another availability zone would need a route to {ip}" for ip in sorted(new - old))
 
 
 def _behind(network: ReadNetwork, name: str) -> tuple[str, int] | str:

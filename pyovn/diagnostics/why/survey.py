@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from functools import cached_property
 from itertools import product
 from typing import NamedTuple
 
 from pyovn.diagnostics.reach.addresses import text_of
 from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, ReadNetwork
+from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.output import owned
+from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party, PartyMember
 from pyovn.diagnostics.reach.passage import Passage
 from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, SOURCE_PORT, TARGET, Box, divide, is_to_itself, subtract, tidy
@@ -21,8 +22,8 @@ from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.endpoints import End, check_sender, member_of
 from pyovn.diagnostics.why.entry import aliases, is_inside_address, node_ports, way_in
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, EndSet, ends_in
+from pyovn.diagnostics.why.next_hops import ports_toward_zone
 from pyovn.diagnostics.why.question import PacketKind
-from pyovn.diagnostics.why.zones import ports_toward_zone
 from pyovn.logical.lexer import quote
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
@@ -123,6 +124,24 @@ class Reachability:
         numbers |= {passage.context.sender.port for passage in self.passages}
         ports = (self._network.port_at(number) for number in numbers if isinstance(number, int))
         return any(port and port.kind == "remote" for port in ports)
+
+    def _leaving_by(self, kinds: Collection[str]) -> Iterator[tuple[Passage, PacketSet]]:
+        """The requests that leave by ports of these types."""
+        requests = ((passage, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply)
+        for passage, each in requests:
+            outport = each.fields[OUTPORT]
+            if isinstance(outport, int) and (port := self._network.port_at(outport)) and port.kind in kinds:
+                yield passage, each
+
+    def physical_targets(self) -> set[str]:
+        """The addresses for which some of the traffic goes to a physical network."""
+        leaving = (each for _, each in self._leaving_by(PHYSICAL))
+        return {text_of(address, ipv6=each.ipv6) for each in leaving for address, _ in cases(each.destination, each.boxes)}
+
+    def sources_for_other_zones(self) -> set[str]:
+        """The addresses that SNAT gives to the traffic for other availability zones."""
+        leaving = ((each, equal(each.source, passage.context.sender.ip, each.boxes)[1]) for passage, each in self._leaving_by(("remote",)))
+        return {text_of(address, ipv6=each.ipv6) for each, boxes in leaving if boxes for address, _ in cases(each.source, boxes)}
 
     def external_addresses(self) -> set[str]:
         """The addresses to which machines outside send this traffic or its replies. Includes all that are the result of NAT."""

@@ -22,9 +22,9 @@ from pyovn.diagnostics.reach.walk import ROUTING, Step
 from pyovn.diagnostics.trace.network import LogicalPort, Row
 from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
 from pyovn.diagnostics.why.entry import balanced
+from pyovn.diagnostics.why.next_hops import all_remote_ports, ports_on_route
 from pyovn.diagnostics.why.stages import ACL_EVAL, stage_named
 from pyovn.diagnostics.why.words import called, place
-from pyovn.diagnostics.why.zones import all_remote_ports, ports_on_route
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions

@@ -400,3 +400,8 @@ def test_next_hops_of_both_families_are_probed():
 def test_silent_tunnel_with_ipsec_points_to_ipsec_instead_of_the_tunnel_port():
     finding = blocked({"type": "geneve", "options": {"remote_ip": "192.0.2.2", "remote_name": "host2"}}, "no reply")
     assert "IPsec" in finding.problem and "tunnels/show" in finding.fix and "6081" not in finding.fix
+
+
+def test_central_node_is_checked_although_the_environment_lists_all_cluster_members():
+    lab, members = in_lab(), "tcp:192.168.0.1:6641,tcp:192.168.0.2:6641"
+    assert "central daemons" in lab.sh("node1", f"OVN_NB_DB={members} pyovn doctor").out

@@ -183,6 +183,23 @@ def test_check_refuses_to_send_traffic_for_another_zone_to_the_physical_network(
         assert (done.status, "it would no longer send packets for 10.0.9.5 to to-far" in done.err) == (1, True)
 
 
+@pytest.mark.parametrize(
+    ("target", "commands", "reason"),
+    [
+        ("10.0.9.5", "--ecmp lr-route-add r1 10.0.9.0/24 172.16.0.254", "to a physical network"),
+        ("10.77.0.5", "--ecmp lr-route-add r1 10.77.0.0/24 172.16.0.254", "to a physical network"),
+        ("10.0.9.5", "--gateway-port=r1-transit lr-nat-add r1 snat 172.16.0.50 10.0.1.2", "a route to 172.16.0.50"),
+    ],
+    ids=["ECMP for another zone", "ECMP for an address behind a VM", "SNAT toward another zone"],
+)
+def test_check_refuses_to_divert_or_translate_traffic_for_another_zone_or_behind_a_vm(zones, target, commands, reason):
+    type_in(zones, "lrp-set-gateway-chassis r1-transit node1 -- lr-route-add r1 10.77.0.0/24 10.0.2.2")
+    type_in(zones, "--gateway-port=r1-outside lr-nat-add r1 snat 172.16.0.1 10.0.1.0/24")
+    zones.must("node1", f"echo must vm1 {target} tcp/80 > expected && pyovn check expected")
+    done = zones.sh("node1", f"ovn-nbctl --check=expected {commands}")
+    assert done.status == 1 and reason in done.err, done
+
+
 def test_answer_is_unknown_for_traffic_that_the_host_of_a_gateway_router_may_accept(node):
     assert statuses(node, "internet 172.16.0.1 tcp/22") == {UNKNOWN}
     assert "its host may share the address 172.16.0.1" in why(node, "internet 172.16.0.1 tcp/22")

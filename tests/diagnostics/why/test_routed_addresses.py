@@ -94,3 +94,10 @@ def test_check_accepts_a_sender_that_reaches_the_same_next_hop_through_another_s
     assert lab.sh("node1", "ovn-nbctl --check=expected --dry-run pg-set-ports clients a b").status == 0
     change(lab, "set Logical_Switch_Port wire tag_request=7")
     assert "behind wire" in lab.sh("node1", "ovn-nbctl --check=expected pg-set-ports clients a b").err
+
+
+@pytest.mark.parametrize("ends", ["internet 203.0.113.5", "internet 203.0.113.0/24", "internet 203.0.0.0/16", "203.0.113.5 internet"])
+def test_never_line_is_unclear_for_a_public_address_that_a_route_sends_to_a_vm(net, ends):
+    net.must("node1", "ovn-nbctl --wait=hv lr-route-add r1 203.0.113.0/24 10.0.1.2")
+    done = net.sh("node1", f"echo never {ends} tcp/80 | pyovn check -")
+    assert done.status == UNKNOWN and "vm1@" in done.out, done

@@ -21,12 +21,12 @@ from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.causes.route_commands import network_of
 from pyovn.diagnostics.why.endpoints import INTERNET, ips_of
 from pyovn.diagnostics.why.entry import balanced, external_addresses, is_inside_address
+from pyovn.diagnostics.why.next_hops import all_remote_ports
 from pyovn.diagnostics.why.packet_trace import Leg
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
 from pyovn.diagnostics.why.shared_address import for_host
 from pyovn.diagnostics.why.words import atom, called, nbctl, some_of
-from pyovn.diagnostics.why.zones import all_remote_ports
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas.sb_settings import PortOptions

@@ -1,4 +1,4 @@
-"""Finds the ports through which packets from other availability zones enter."""
+"""Finds the ports behind which an address lies according to the routes: those of other availability zones, and VMs."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, parse_a
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
-from pyovn.diagnostics.why.endpoints import INTERNET, End, ips_of, plain_address
+from pyovn.diagnostics.why.endpoints import INTERNET, End, ips_of, owners, plain_address
 
 
 def ports_toward_zone(network: ReadNetwork, end: End) -> list[LogicalPort]:
@@ -22,9 +22,18 @@ def ports_toward_zone(network: ReadNetwork, end: End) -> list[LogicalPort]:
 
 
 def ports_on_route(network: ReadNetwork, router: str, address: PortAddress) -> list[LogicalPort]:
-    """The remote ports that are the next hop of a router's best route to an address. `router` is the UUID of a northbound row."""
-    best = max((each for each in _routes(network).get(router, ()) if each[0].covers(address)), key=_length, default=None)
-    return _remote_ports_for(network, best[1]) if best and _length(best) else []
+    """The remote ports that are next hops of a router's best routes to an address. `router` is the UUID of a northbound row."""
+    routes = [each for each in _routes(network).get(router, ()) if each[0].covers(address)]
+    longest = max(map(_length, routes), default=0)
+    hops = [each[1] for each in routes if _length(each) == longest]
+    return [port for hop in hops for port in _remote_ports_for(network, hop)] if longest and all(hops) else []
+
+
+def vms_on_routes(network: ReadNetwork, prefix: PortAddress) -> list[LogicalPort]:
+    """The VMs that are next hops of routes for any part of a prefix. Default routes do not count."""
+    routes = (route for own in _routes(network).values() for route in own if route[1] and _length(route))
+    hops = {hop for routed, hop in routes if routed.covers(prefix) or prefix.covers(routed)}
+    return [port for hop in sorted(hops) for port in owners(network, hop)]
 
 
 def _length(route: tuple[PortAddress, str]) -> int:
