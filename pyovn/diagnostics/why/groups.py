@@ -10,7 +10,7 @@ from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
 from pyovn.diagnostics.trace.network import as_list
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, end_of, find_end, plain_address, ports_called, unknown_name
-from pyovn.diagnostics.why.entry import as_target, meanings
+from pyovn.diagnostics.why.entry import as_target, balanced, external_addresses, meanings
 from pyovn.diagnostics.why.result import Ambiguous, Unclear
 from pyovn.diagnostics.why.words import some_of
 
@@ -82,14 +82,14 @@ def find_groups(network: ReadNetwork, source: str, destination: str, wide: bool 
 def find_group(network: ReadNetwork, text: str, wide: bool = False, senders: EndSet = frozenset()) -> EndGroup:
     """Resolve a comma-separated list of names. A name that begins with `-` is excluded. Raises `Unclear`.
 
-    With `wide`, an endpoint may be a range of external addresses, and a destination address stands for all of its `meanings`. With
-    `senders`, the names are their destinations.
+    With `wide`, an endpoint may be a range of external addresses, and a destination address stands for all of its `meanings`, and a
+    destination subnet includes its NAT addresses and VIPs. With `senders`, the names are their destinations.
     """
     words = [text] if network.port(text) else text.split(",")
     group: EndGroup = {}
     for word in words:
         if word.startswith("-") and len(words) > 1:
-            for datapath, ends in _named(network, word[1:], wide=wide).items():
+            for datapath, ends in _named(network, word[1:], wide=wide, senders=senders if wide else frozenset()).items():
                 keys = {end.key for end in ends} | ({NEIGHBOR.key} if INTERNET in ends else set())
                 group[datapath] = frozenset(end for end in group.get(datapath, ()) if end.key not in keys)
         else:
@@ -108,7 +108,9 @@ def _named(network: ReadNetwork, word: str, *, wide: bool, senders: EndSet = fro
     if "/" in word and parse_address(word):
         within = ((end, tuple(each for each in end.addresses if is_within(each, word))) for end in ends_in(everybody(network)))
         found = [end._replace(addresses=addresses) for end, addresses in within if addresses and (end.port or not wide)]
-        return grouped(found or ([End(word, word, None, ())] if wide else []))
+        translated = (*external_addresses(network), *balanced(network)) if wide and senders else ()
+        virtual = [End(address, address, None, (address,)) for address in translated if is_within(address, word)]
+        return grouped([*(found or ([End(word, word, None, ())] if wide else [])), *virtual])
     end = single_end(network, word)
     if end is not None and senders:
         return grouped(meanings(network, word, end) if wide else [as_target(network, word, end, senders)])

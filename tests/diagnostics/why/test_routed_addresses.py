@@ -101,3 +101,15 @@ def test_never_line_is_unclear_for_a_public_address_that_a_route_sends_to_a_vm(n
     net.must("node1", "ovn-nbctl --wait=hv lr-route-add r1 203.0.113.0/24 10.0.1.2")
     done = net.sh("node1", f"echo never {ends} tcp/80 | pyovn check -")
     assert done.status == UNKNOWN and "vm1@" in done.out, done
+
+
+@pytest.mark.parametrize(
+    ("targets", "status"),
+    [("172.16.0.8/29", NO), ("172.16.0.20/32", NO), ("172.16.0.32/29", YES), ("172.16.0.8/29,172.16.0.32/29,-172.16.0.8/30", YES)],
+    ids=["floating IP", "VIP", "neither", "excluded"],
+)
+def test_never_line_for_a_subnet_covers_its_nat_addresses_and_vips(net, targets, status):
+    net.must("node1", "ovn-nbctl lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2")
+    net.must("node1", "ovn-nbctl --wait=hv lb-add ssh 172.16.0.20:22 10.0.1.3:22 -- lr-lb-add r1 ssh")
+    done = net.sh("node1", f"echo never internet {targets} tcp/22 | pyovn check -")
+    assert done.status == status, done
