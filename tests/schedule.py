@@ -31,6 +31,7 @@ LONG = (
     "tests/diagnostics/map/test_lab.py",
     "tests/diagnostics/observe/test_ipfix.py",
     "tests/diagnostics/observe/test_observe.py",
+    "tests/diagnostics/observe/test_signals.py",
     "tests/diagnostics/reach/test_clouds.py",
     "tests/diagnostics/reach/test_lab.py",
     "tests/diagnostics/why/test_across_hosts.py",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import posix
 import sys
 
 TYPE_CHECKING = False
@@ -9,6 +10,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 NAME = "pyovn"
+INTERRUPTED = 130
 
 COMMANDS = {
     "demo": ("pyovn.programs.subcommands.demo:main", "run five tutorials on simulated hosts"),
@@ -72,7 +74,14 @@ def run(words: Sequence[str]) -> int:
 def main() -> None:
     from pyovn.programs.client.ctl import end
 
-    end(run(sys.argv[1:]))
+    try:
+        end(run(sys.argv[1:]))
+    except KeyboardInterrupt:
+        try:
+            sys.stdout.flush()
+        finally:
+            # Exit even if the flush fails, or a second signal interrupts it.
+            posix._exit(INTERRUPTED)
 
 
 if __name__ == "__main__":

@@ -8,12 +8,7 @@ import sys
 from pyovn.cli.doctor import run
 from pyovn.programs.client.local_system import LocalSystem
 
-INTERRUPTED = 130
-
 
 def main(words: list[str]) -> int:
     """Run the command; returns the exit status."""
-    try:
-        return run(words, os.environ, LocalSystem, sys.stdout, sys.stderr)
-    except KeyboardInterrupt:
-        return INTERRUPTED
+    return run(words, os.environ, LocalSystem, sys.stdout, sys.stderr)

@@ -178,7 +178,7 @@ def _serve(options: Options) -> int:
     sys.stdout.flush()
     # Draw the first picture before a browser asks for it, because that takes seconds for a large network.
     loop.run(until=view.is_connected)
-    if view.is_connected():
+    if loop.stopped_by is None:
         view.look()
         loop.run()
     return 0

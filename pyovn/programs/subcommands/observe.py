@@ -5,13 +5,14 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
-from contextlib import closing, suppress
+from contextlib import suppress
+from functools import partial
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.observe import INTERVAL_S, USAGE, WRONG, Observation, ObserveHost
 from pyovn.programs.client.appctl import AppctlError, socket_of
 from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect
-from pyovn.programs.client.polling import now, poll_until_ended, time_of_day
+from pyovn.programs.client.polling import now, run_until_ended, sleep, time_of_day
 
 PATIENCE_S, RECHECK_S = 5.0, 0.01
 
@@ -24,14 +25,19 @@ def main(words: list[str]) -> int:
         if "help" in observation.options:
             sys.stdout.write(USAGE)
             return 0
-        with closing(observation):
-            observation.poll()
-            sys.stderr.write("watching this host's switch; press Ctrl-C to stop\n")
-            poll_until_ended(observation.poll, INTERVAL_S)
+        run_until_ended(partial(_watch, observation), observation.close)
     except CommandError as error:
         sys.stderr.write(f"pyovn observe: {error}\n")
         return WRONG
     return 0
+
+
+def _watch(observation: Observation) -> None:
+    observation.poll()
+    sys.stderr.write("watching this host's switch; press Ctrl-C to stop\n")
+    while True:
+        sleep(INTERVAL_S)
+        observation.poll()
 
 
 class _Daemons:
