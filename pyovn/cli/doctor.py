@@ -11,7 +11,7 @@ from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, parse_options
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
-from pyovn.diagnostics.doctor.node import TLS_OPTIONS, Node, with_local_databases
+from pyovn.diagnostics.doctor.node import TLS_OPTIONS, local_node
 from pyovn.diagnostics.doctor.report import Result, examine
 from pyovn.diagnostics.doctor.system import System
 from pyovn.diagnostics.why.words import counted
@@ -60,7 +60,7 @@ def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int
         return HEALTHY
     given = {name: options.last(name, "") for name in _WITH_VALUES if name in options}
     with closing(system_with(timeout_s)) as system:
-        results = examine(Node(system, with_local_databases(system, env), given), probe="probe" in options)
+        results = examine(local_node(system, env, given), probe="probe" in options)
     if not results:
         err.write("pyovn doctor: found neither a switch with external_ids:ovn-remote nor a northbound database; are the daemons started?\n")
         return INCOMPLETE

@@ -44,12 +44,11 @@ def _time_of(line: str) -> float:
         return 0
 
 
-def with_local_databases(system: System, env: Mapping[str, str]) -> Mapping[str, str]:
-    """The environment for checking this machine. On a central node, it lacks the variables that name servers on the network, such as
-    all members of its cluster.
-    """
+def local_node(system: System, env: Mapping[str, str], options: Mapping[str, str]) -> Node:
+    """This machine. A central node ignores the variables that name servers on the network, such as all members of its cluster."""
     local = {name: value for name, value in env.items() if name not in ("OVN_NB_DB", "OVN_SB_DB") or value.startswith("unix:")}
-    return local if system.exists(default_nb_db(local).removeprefix("unix:")) else env
+    node = Node(system, local, options)
+    return node if local == env or node.has_northbound_server else Node(system, env, options)
 
 
 class Node:

@@ -18,7 +18,7 @@ from pyovn.core.printable import printable
 from pyovn.core.remote import RemoteError, format_address
 from pyovn.core.tls_settings import TlsSettings
 from pyovn.daemons.link import Service, listen_on
-from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.node import local_node
 from pyovn.diagnostics.doctor.system import CannotCheck
 from pyovn.diagnostics.monitoring.collectors import collect
 from pyovn.diagnostics.monitoring.exporter import Exporter
@@ -56,7 +56,7 @@ def main(words: Sequence[str]) -> int:
 
 def _collect(options: Options) -> str:
     given = {name: options.last(name, "") for name in OF_THE_NODE if name in options}
-    return collect(Node(LocalSystem(TIMEOUT_S), os.environ, given))
+    return collect(local_node(LocalSystem(TIMEOUT_S), os.environ, given))
 
 
 def _collect_in_fork(loop: Loop, options: Options) -> Later:

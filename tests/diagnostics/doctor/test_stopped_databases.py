@@ -3,12 +3,15 @@
 import pytest
 
 from pyovn.diagnostics.doctor.daemons import central_daemons
-from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.node import Node, local_node
 from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.monitoring import collectors
 from pyovn.diagnostics.monitoring.collectors import daemons
+from pyovn.programs.subcommands import metrics
 from tests.diagnostics.doctor.test_listeners import Central
 
 ENV = {"OVN_RUNDIR": "/var/run/ovn"}
+CLUSTER = {"OVN_NB_DB": "tcp:192.0.2.8:6641,tcp:192.0.2.9:6641", "OVN_SB_DB": "tcp:192.0.2.8:6642,tcp:192.0.2.9:6642"}
 LOCAL, REMOTE = "unix:/var/run/ovn/ovnsb_db.sock", "ssl:192.0.2.9:6642"
 
 
@@ -40,3 +43,23 @@ def test_stopped_northbound_server_is_reported(files, remote):
 @pytest.mark.parametrize(("files", "remote"), [("ovnnb_db.db db.sock", REMOTE), ("ovnsb_db.sock db.sock", LOCAL), ("ovnnb_db.db", "")])
 def test_former_central_node_and_relay_need_no_northbound_server(files, remote):
     assert not Node(Stopped(files, remote), ENV, {}).is_central
+
+
+@pytest.mark.parametrize(
+    ("files", "is_up"), [("ovnnb_db.sock ovnnb_db.ctl ovnsb_db.sock db.sock", True), ("ovnnb_db.db ovnsb_db.sock db.sock", False)]
+)
+def test_metrics_cover_the_local_servers_although_the_environment_lists_a_cluster(monkeypatch, capsys, files, is_up):
+    system = Stopped(files, REMOTE)
+    system.state |= {"version": ""} if is_up else {}
+    monkeypatch.setattr(metrics, "LocalSystem", lambda timeout_s: system)
+    monkeypatch.setattr(collectors, "_collectors", lambda node: [daemons])
+    for name, value in (ENV | CLUSTER).items():
+        monkeypatch.setenv(name, value)
+    assert metrics.main([]) == 0
+    assert {f'ovn_daemon_up{{daemon="{name}"}} {is_up:d}' for name in ("ovnnb_db", "ovn-northd")} <= {*capsys.readouterr().out.splitlines()}
+
+
+@pytest.mark.parametrize(("files", "options"), [("ovnnb_db.db", {}), ("ovnnb_db.sock", {"nb": CLUSTER["OVN_NB_DB"]})])
+def test_environment_applies_if_no_local_northbound_server_is_checked(files, options):
+    node = local_node(Stopped(files, REMOTE), ENV | CLUSTER, options)
+    assert (node.remote("OVN_Northbound"), node.remote("OVN_Southbound")) == tuple(CLUSTER.values())
