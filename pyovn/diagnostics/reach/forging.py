@@ -7,7 +7,7 @@ that can still reach a watched port.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import groupby
 from typing import Any, NamedTuple
@@ -18,6 +18,7 @@ from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flows import TableId
 from pyovn.diagnostics.reach.headers import DESTINATION, DIMENSIONS, ETH_DST, ETH_SRC, IP_DST, IP_SRC
 from pyovn.diagnostics.reach.matches import match_predicate
+from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.reach.output import on_wire
 from pyovn.diagnostics.reach.outside import physical_ports, routed_to
@@ -25,7 +26,7 @@ from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.parties import Party, PartyMember
 from pyovn.diagnostics.reach.physical import distributed_addresses, is_foreign
 from pyovn.diagnostics.reach.ranges import NOTHING, RangeSet, Undecidable, exactly
-from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, Divided, divide, subtract, tidy
+from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, Divided, divide, members, spread, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, having, is_chosen, number_at, within
 from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, merged
 from pyovn.diagnostics.trace.network import LogicalPort, Row
@@ -53,6 +54,8 @@ class Spoofer(NamedTuple):
     """The possible destination IP addresses."""
     source_macs: RangeSet = headers.UNICAST
     """The source MAC addresses to try, unless `sources` is None."""
+    outsider: Hashable = None
+    """A key that is shared by the spoofers of one sender outside, if they differ only in their ports and destinations. None for a VM."""
 
 
 class Watch(NamedTuple):
@@ -230,6 +233,9 @@ class Attack:
         self.delivered: list[PacketSet] = []
         self.reflected: list[PacketSet] = []
         self._returned: dict[tuple[Any, ...], list[Box]] = {}
+        self._watched = frozenset(watch.ports)
+        self._entries = {(each.outsider, each.member.port): each for each in spoofers.values() if each.outsider}
+        self._outsiders = sum(1 << element for element, each in spoofers.items() if each.outsider)
         sets = list(self._sent(packets))
         while sets:
             walk = ForgedWalk(context, sets, watch, limit)
@@ -283,21 +289,40 @@ class Attack:
         port = self.network.port_at(outport) if isinstance(outport, int) else None
         if port is None or port.kind != "localnet":
             return
-        boxes = packets.boxes
-        for other in (each for ports in physical_ports(self.network).values() for each in ports):
-            is_beside = other.kind == "localnet" and self.network.segment(other) == self.network.segment(port)
-            if is_beside and not is_foreign(self.network, other, packets.fields[slot.ETH_DST]):
-                yield self._entering(packets, other, boxes)
-            routable = routed_to(self.network, other.datapath, self.watch.ipv6) & self.watch.destinations
-            routed = (
-                within(packets.destination, routable.ranges(), boxes)[0]
-                if other is not port and self.watch.through_external_routers
-                else []
-            )
-            for mac in self._listeners(other.datapath) if routed else ():
+        network, mac, outsiders = self.network, packets.fields[slot.ETH_DST], self._able_to_send(packets)
+        for other in (each for ports in physical_ports(network).values() for each in ports):
+            boxes = self._not_sent_directly(other, outsiders, packets.boxes)
+            if other.kind == "localnet" and network.segment(other) == network.segment(port) and not is_foreign(network, other, mac):
+                # Always follow frames that a router has addressed to some other VM, which may forward them.
+                beside = boxes if is_chosen(mac) or mac in _listeners(network, other.datapath, self._watched) else packets.boxes
+                yield from [self._entering(packets, other, beside)] if beside else []
+            if not boxes or other is port or not self.watch.through_external_routers:
+                continue
+            routable = routed_to(network, other.datapath, self.watch.ipv6) & self.watch.destinations
+            routed = within(packets.destination, routable.ranges(), boxes)[0]
+            for listener in _listeners(network, other.datapath, self._watched) if routed else ():
                 again = self._entering(packets, other, routed)
-                again.fields[slot.ETH_SRC], again.fields[slot.ETH_DST], again.doubt = UNKNOWN_MAC, mac, OUTSIDE_ROUTER
+                again.fields[slot.ETH_SRC], again.fields[slot.ETH_DST], again.doubt = UNKNOWN_MAC, listener, OUTSIDE_ROUTER
                 yield again
+
+    def _able_to_send(self, packets: PacketSet) -> dict[Hashable, int]:
+        """Of the packets' senders outside, those that can produce the packets' present IP headers themselves, each with its elements."""
+        found: dict[Hashable, int] = {}
+        for element in members(spread(packets.boxes, SENDER) & self._outsiders):
+            spoofer = self.spoofers[element]
+            free = {slot.ETH_SRC, slot.ETH_DST, slot.NW_TTL, slot.NW_FRAG}
+            free |= {slot.NW_SRC, slot.IPV6_SRC} if spoofer.sources == headers.ANY_ADDRESS[self.watch.ipv6] else set()
+            if all(sent == packets.fields[at] or at in free for at, sent in enumerate(self.fields_of(spoofer)[: slot.REG0])):
+                found[spoofer.outsider] = found.get(spoofer.outsider, 0) | 1 << element
+        return found
+
+    def _not_sent_directly(self, port: LogicalPort, outsiders: dict[Hashable, int], boxes: list[Box]) -> list[Box]:
+        """The packets without those that one of `outsiders` also sends straight to this port. Their detour would find nothing new."""
+        for outsider, elements in outsiders.items():
+            if direct := self._entries.get((outsider, port)):
+                own, others = divide(boxes, SENDER, elements)
+                boxes = others + divide(own, IP_DST, direct.destinations)[1]
+        return boxes
 
     def _new(self, returning: list[PacketSet]) -> Iterator[PacketSet]:
         """The packets that have not yet entered by the same port with the same headers, and with as little doubt.
@@ -319,10 +344,11 @@ class Attack:
         entered.choices, entered.doubt, entered.trail = packets.choices, packets.doubt, packets.trail
         return on_wire(entered)
 
-    def _listeners(self, switch: str) -> Iterable[int]:
-        """The MAC addresses on a switch through which an external router can reach a watched port."""
-        network = self.network
-        macs = {own.mac for _, own in network.routers(switch)}
-        macs |= {mac_in(port.addresses) for port in network.ports(switch) if port.name in self.watch.ports and port.kind not in PAIRED}
-        routers = {port.datapath for port, _ in network.routers(switch)}
-        return sorted(macs | {outer.mac for router in routers for _, outer in distributed_addresses(network, router)})
+
+@remembered
+def _listeners(network: ReadNetwork, switch: str, watched: frozenset[str]) -> list[int]:
+    """The MAC addresses on a switch through which an external router can reach a watched port."""
+    macs = {own.mac for _, own in network.routers(switch)}
+    macs |= {mac_in(port.addresses) for port in network.ports(switch) if port.name in watched and port.kind not in PAIRED}
+    routers = {port.datapath for port, _ in network.routers(switch)}
+    return sorted(macs | {outer.mac for router in routers for _, outer in distributed_addresses(network, router)})

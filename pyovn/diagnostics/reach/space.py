@@ -11,9 +11,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import cache
+from functools import cache, reduce
 from itertools import cycle
-from operator import and_, itemgetter
+from operator import and_, itemgetter, or_
 from typing import Any, TypeAlias
 
 from pyovn.logical.sets import Range
@@ -84,32 +84,39 @@ def tidy(boxes: list[Box]) -> list[Box]:
     """The same set with fewer boxes: boxes that differ in only one dimension are merged."""
     if len(boxes) < 2:
         return boxes
-    varying = [dimension for dimension, values in enumerate(zip(*boxes)) if values.count(values[0]) < len(boxes)] or [SENDER]
+    count = len(boxes)
+    varying = [dimension for dimension, values in enumerate(zip(*boxes)) if values.count(values[0]) < count]
+    if len(varying) < 2:
+        return [_union(boxes, varying[0]) if varying else boxes[0]]
     untried = len(varying)
-    for dimension in cycle(reversed(varying)):
-        joined = _joined(boxes, dimension)
-        # After a merge, all other dimensions must be tried again.
-        untried = (untried if joined is boxes else len(varying)) - 1
-        boxes = joined
+    for dimension, others in cycle(_keys(*varying)):
+        if len(set(map(others, boxes))) < len(boxes):
+            # After a merge, all other dimensions must be tried again.
+            boxes, untried = _joined(boxes, dimension, others), len(varying)
+        untried -= 1
         if not untried or len(boxes) < 2:
             break
     return boxes
 
 
-def _joined(boxes: list[Box], dimension: int) -> list[Box]:
-    """Merge the boxes that are equal in all other dimensions. Returns the same list object if there are none."""
-    others = _all_but(dimension, len(boxes[0]))
-    alike: dict[Box, Box] = {}
+def _union(boxes: list[Box], dimension: int) -> Box:
+    """The one box that stands for boxes that differ only in this dimension."""
+    first = boxes[0]
+    return (*first[:dimension], reduce(or_, map(itemgetter(dimension), boxes)), *first[dimension + 1 :])
+
+
+def _joined(boxes: list[Box], dimension: int, others: Callable[[Box], object]) -> list[Box]:
+    """Merge the boxes for which `others` gives the same key."""
+    alike: dict[object, list[Box]] = {}
     for key, box in zip(map(others, boxes), boxes):
-        known = alike.setdefault(key, box)
-        if known is not box:
-            alike[key] = (*box[:dimension], known[dimension] | box[dimension], *box[dimension + 1 :])
-    return boxes if len(alike) == len(boxes) else list(alike.values())
+        alike.setdefault(key, []).append(box)
+    return [_union(some, dimension) if len(some) > 1 else some[0] for some in alike.values()]
 
 
 @cache
-def _all_but(dimension: int, dimensions: int) -> Callable[[Box], Box]:
-    return itemgetter(*(each for each in range(dimensions) if each != dimension))
+def _keys(*varying: int) -> list[tuple[int, Callable[[Box], object]]]:
+    """Each of these dimensions, the last first, with a function that gives a box's values in the others."""
+    return [(dimension, itemgetter(*(each for each in varying if each != dimension))) for dimension in reversed(varying)]
 
 
 def subtract(boxes: list[Box], others: Iterable[Box]) -> list[Box]:

@@ -139,9 +139,8 @@ def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms
         destinations = routed_to(network, port.datapath, ipv6) if is_far else ANY_ADDRESS[ipv6]
         sources = ANY_ADDRESS[ipv6] if end == INTERNET and not terms.well_behaved else span
         usual = own or PortAddress(span.nearest(on_link[-1] - 2 if on_link else 1), ipv6, -1)
-        yield Spoofer(
-            PartyMember(port, usual), sources, UNICAST if is_far else ANY_MAC, destinations, _source_macs(network) if is_far else UNICAST
-        )
+        macs, source_macs = (UNICAST, _source_macs(network)) if is_far else (ANY_MAC, UNICAST)
+        yield Spoofer(PartyMember(port, usual), sources, macs, destinations, source_macs, (end.key, is_far))
 
 
 def _source_macs(network: ReadNetwork) -> RangeSet:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import os
-from itertools import permutations
+from itertools import permutations, product
+from operator import attrgetter
 
 import pytest
 
-from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER
+from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER, Attack
 from pyovn.diagnostics.reach.ranges import RangeSet
 from pyovn.diagnostics.reach.space import SENDER, members
 from pyovn.diagnostics.reach.traffic import ALL
@@ -15,13 +16,17 @@ from pyovn.diagnostics.reach.values import number_in
 from pyovn.diagnostics.why.expectations import check, parse_expectations
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import ends_in, find_group
+from pyovn.diagnostics.why.listing import lines
+from pyovn.diagnostics.why.witness import Exposed
 from pyovn.lab import load
 from pyovn.packet import slot
+from tests.diagnostics.reach.clouds import bring_up, plan_cloud
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.forgers import NETWORK, OUTSIDE, Site, packet_in, protocol_of
 
 FIRST, _, END = os.environ.get("PYOVN_FORGED_SEEDS", "0:1").partition(":")
 SEEDS = range(int(FIRST), int(END))
+BOXES = attrgetter("boxes")
 PAIRS, FRAMES = 8, 25
 """The number of VM pairs per network, and of frames per sender."""
 
@@ -126,7 +131,25 @@ def tenants():
 def test_analysis_of_many_routers_on_one_provider_network_takes_a_bounded_number_of_steps(tenants):
     network = read(tenants)
     assert check(network, parse_expectations("", "never internet v1 tcp/80")[0], False).result == "ok"
-    assert network.steps < 50_000
+    assert network.steps < 6_000
+
+
+@pytest.mark.parametrize("seed", range(4 * int(FIRST), 4 * int(END)))
+def test_skipping_detours_from_outside_hides_no_traffic(seed, monkeypatch):
+    def arriving():
+        network, found = read(lab), []
+        for sender, well_behaved in product(("internet", "physical", "203.0.113.64/28", "198.51.100.0/24"), (False, True)):
+            ends = (ends_in(find_group(network, name, True)) for name in (sender, target))
+            arrived = list(arrivals(network, *ends, ExposureTerms(ALL, well_behaved)))
+            for some in (arrived, [each for each in arrived if not each.doubt]):
+                found.append({(each.senders, each.targets, each.traffic) for each in lines(network, [Exposed(network, some)], BOXES)})
+        return found
+
+    cloud = plan_cloud(seed)
+    lab, target = bring_up(cloud), cloud.random.choice(cloud.machines).name
+    quick = arriving()
+    monkeypatch.setattr(Attack, "_able_to_send", lambda self, packets: {})
+    assert quick == arriving()
 
 
 def test_never_expectation_is_unclear_for_a_snat_path_through_an_external_router(tenants):
