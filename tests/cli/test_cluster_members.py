@@ -1,9 +1,9 @@
-"""Tests how a command chooses among the listed members of a database cluster."""
+"""Tests how a command chooses among the listed members of a database cluster, and how it keeps its connection."""
 
 import json
 import socket
 import threading
-from contextlib import ExitStack, closing, suppress
+from contextlib import ExitStack, closing, nullcontext, suppress
 
 import pytest
 
@@ -17,15 +17,18 @@ HUNG = None
 def serve(listener, state, delay_s):
     with suppress(OSError):
         while True:
-            answer(listener.accept()[0], {"leader": state[0], "connected": state[1], "model": "clustered"}, delay_s)
+            answer(listener.accept()[0], state, delay_s)
 
 
-def answer(peer, row, delay_s):
-    """Answer each request with the server's row in `_Server`."""
+def answer(peer, state, delay_s):
+    """Answer each request with the server's row in `_Server`. Close the connection after a request with the parameter `last`."""
     with peer, suppress(OSError):
-        while request := peer.recv(4096):
+        while text := peer.recv(4096):
             threading.Event().wait(delay_s)
-            peer.sendall(json.dumps({"id": json.loads(request)["id"], "result": [{"rows": [row]}], "error": None}).encode())
+            request, row = json.loads(text), state and {"leader": state[0], "connected": state[1], "model": "clustered"}
+            peer.sendall(json.dumps({"id": request["id"], "result": [{"rows": [row]}], "error": None}).encode() if row else b"")
+            if "last" in request["params"]:
+                return
 
 
 @pytest.fixture
@@ -76,3 +79,24 @@ def test_spaces_after_commas_are_ignored(members):
 def test_analysis_gives_up_without_a_leader_and_says_why(members, states, reason):
     with pytest.raises(Unreachable, match=reason):
         is_leader(",".join(members(*states)), must_be_current=True)
+
+
+@pytest.mark.parametrize(("method", "is_reopened"), [("transact", True), ("monitor", False), ("lock", False)])
+def test_connection_that_was_closed_while_idle_is_reopened_unless_it_had_state(members, monkeypatch, method, is_reopened):
+    monkeypatch.setattr(ctl_client, "IDLE_S", 0)
+    with closing(ctl_client.reach(Target(*members(LEADER), "OVN_Northbound"))) as client:
+        client.call(method, ["last"])
+        with nullcontext() if is_reopened else pytest.raises(Unreachable):
+            assert client.call("transact", [])
+
+
+@pytest.mark.parametrize(("later", "reason"), [(CUT_OFF, "cut off from its cluster"), ((), "timed out")])
+def test_waiting_analysis_notices_a_server_that_is_cut_off_or_hangs(members, monkeypatch, later, reason):
+    state = list(LEADER)
+    monkeypatch.setattr(ctl_client, "IDLE_S", 0)
+    with closing(ctl_client.reach(Target(*members(state), "OVN_Northbound", must_be_current=True))) as client:
+        assert client.wait(0) == []
+        state[:] = later
+        monkeypatch.setattr(ctl_client, "MAX_CONTACT_S", 64 if later else 0.1)
+        with pytest.raises(Unreachable, match=reason):
+            client.wait(0)

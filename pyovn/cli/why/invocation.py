@@ -137,9 +137,7 @@ class QuestionRun:
             return ReadNetwork(*self.copy().fetches)
         both = NORTHBOUND, SOUTHBOUND
         servers = {database: self.open(database) for database in both if not is_file(self.remote(database))}
-        network = ReadNetwork(*(servers[database].fetch if database in servers else self._of_file(database) for database in both))
-        network.chores = [server.listen for server in servers.values()]
-        return network
+        return ReadNetwork(*(servers[database].fetch if database in servers else self._of_file(database) for database in both))
 
     def _is_compiled_here(self) -> bool:
         return is_file(self.remote(NORTHBOUND)) and "sb" not in self.options

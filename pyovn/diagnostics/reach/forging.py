@@ -234,8 +234,8 @@ class Attack:
         self.reflected: list[PacketSet] = []
         self._returned: dict[tuple[Any, ...], list[Box]] = {}
         self._watched = frozenset(watch.ports)
-        self._entries = {(each.outsider, each.member.port): each for each in spoofers.values() if each.outsider}
-        self._outsiders = sum(1 << element for element, each in spoofers.items() if each.outsider)
+        self._entries = {(each.outsider, each.member.port): each for each in spoofers.values() if each.outsider is not None}
+        self._outsiders = sum(1 << element for element, each in spoofers.items() if each.outsider is not None)
         sets = list(self._sent(packets))
         while sets:
             walk = ForgedWalk(context, sets, watch, limit)

@@ -20,6 +20,10 @@ CONTACT_S, MAX_CONTACT_S = 2, 64
 """The time in which one of several remotes must answer, before the next is tried. It doubles in each round, to allow for a busy server."""
 LEADER_WAIT_S = 20
 """The time after which a target with `must_be_current` begins no further round."""
+IDLE_S = 2
+"""The time after which a connection is tested again. A server closes it if a long computation leaves its inactivity probe unanswered."""
+STATELESS = ("transact", "get_schema", "list_dbs")
+"""The methods that leave no state in the session, so that a new connection can take its place."""
 FOREVER_S = 3600.0
 NEVER = float("inf")
 NOT_THE_LEADER = "no listed server is the leader; list all members, or add --no-leader-only"
@@ -29,20 +33,47 @@ CUT_OFF = "the server is cut off from its cluster, so its data may be out of dat
 class CtlClient:
     """A `Client` on a socket."""
 
-    def __init__(self, remote: str, connection: BlockingClient) -> None:
-        self.remote = remote
-        self._connection = connection
+    def __init__(self, target: Target, connection: BlockingClient) -> None:
+        self.remote = target.remotes
+        self._target, self._connection = target, connection
+        self._is_replaceable = not target.remotes.startswith(("punix:", "ptcp:"))
+        self._asked_at = self._checked_at = time.monotonic()
 
     def call(self, method: str, params: list[Any], /) -> Any:
+        if self._is_replaceable and time.monotonic() - self._asked_at >= IDLE_S:
+            self._reopen_if_closed()
+        self._is_replaceable = self._is_replaceable and method in STATELESS
         try:
             return self._connection.call(method, params)
         except CallError as error:
             raise ServerError(error.error) from None
         except ConnectError as error:
             raise Unreachable(self.remote, str(error)) from None
+        finally:
+            self._asked_at = time.monotonic()
+
+    def _reopen_if_closed(self) -> None:
+        """Test the connection before a request is sent, because a transaction whose reply is lost must not be repeated."""
+        try:
+            self._connection.call("echo", [])
+        except ConnectError:
+            self._connection.close()
+            self._connection = reach(self._target)._connection
+
+    def _check_server(self) -> None:
+        """Raise `ConnectError` if the server hangs or is cut off from its cluster, because it then sends no more changes."""
+        try:
+            rows = _status(self._connection, self._target, MAX_CONTACT_S)
+        except TimeoutError:
+            raise ConnectError(TIMED_OUT) from None
+        self._checked_at = time.monotonic()
+        if rows and _is_cut_off(rows):
+            raise ConnectError(CUT_OFF)
 
     def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
         try:
+            if self._target.must_be_current and time.monotonic() - self._checked_at >= IDLE_S:
+                self._check_server()
             self._connection.wait(FOREVER_S if seconds is None else seconds)
         except ConnectError as error:
             raise Unreachable(self.remote, str(error)) from None
@@ -130,7 +161,7 @@ def first_contact(target: Target, remote: str, secure: Secure | None, patience_s
     except ConnectError as error:
         problem = str(error)
     if not problem:
-        return CtlClient(target.remotes, connection)
+        return CtlClient(target, connection)
     connection.close()
     raise ConnectError(problem)
 
@@ -139,19 +170,30 @@ def unsuitable(connection: BlockingClient, target: Target, patience_s: float | N
     """The reason to try another server (this one is not the leader, or has no current copy of the database); empty if it is suitable.
     The only remote is suitable unless it is cut off from its cluster.
     """
-    select = ops.select("Database", [["name", "==", target.database]], ["leader", "connected", "model"])
-    try:
-        reply: Any = connection.call("transact", ["_Server", select], patience_s)
-    except CallError:
+    rows = _status(connection, target, patience_s)
+    if rows is None:
         return ""
-    rows = reply[0]["rows"]
-    if target.must_be_current and any(row["model"] == "clustered" and not row["connected"] for row in rows):
+    if target.must_be_current and _is_cut_off(rows):
         return CUT_OFF
     if patience_s is None:
         return ""
     if target.leader_only and not all(row["leader"] for row in rows):
         return NOT_THE_LEADER
     return "" if rows and all(row["connected"] for row in rows) else "the database is not available there"
+
+
+def _status(connection: BlockingClient, target: Target, patience_s: float | None) -> list[Any] | None:
+    """The rows of the database `_Server` that describe the target's database; None if the server has no such database."""
+    select = ops.select("Database", [["name", "==", target.database]], ["leader", "connected", "model"])
+    try:
+        reply: Any = connection.call("transact", ["_Server", select], patience_s)
+    except CallError:
+        return None
+    return list(reply[0]["rows"])
+
+
+def _is_cut_off(rows: list[Any]) -> bool:
+    return any(row["model"] == "clustered" and not row["connected"] for row in rows)
 
 
 def limit(seconds: int) -> None:
