@@ -9,6 +9,7 @@ from contextlib import suppress
 from ipaddress import ip_address
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.other_zones import needed_peers
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.hosts import share_family, share_zone
@@ -22,6 +23,8 @@ from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 
 UDP_PORTS = {"geneve": 6081, "vxlan": 4789}
+_BETWEEN_ZONES = ChassisConfig.is_interconn, ChassisConfig.is_remote
+_INTERCONNECT = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-is-interconn=true")
 MAX_PEERS = 16
 """The maximum number of tunnel peers whose routes are looked up, or that are probed."""
 
@@ -79,37 +82,73 @@ def _transit_gateways(node: Node) -> Iterator[Finding]:
     """
     remote = (row for row in node.bindings("type", ["remote"]) if not PortOptions.requested_chassis(row["options"]))
     sides = node.ports_on(row["datapath"] for row in remote)
-    for row in node.bindings("logical_port", filter(None, (PortOptions.peer(side["options"]) for side in sides))):
+    ports = node.bindings("logical_port", filter(None, (PortOptions.peer(side["options"]) for side in sides)))
+    redirects = node.bindings("logical_port", filter(None, (PortOptions.chassis_redirect_port(row["options"]) for row in ports)))
+    by_name, groups = {row["logical_port"]: row for row in redirects}, _group_members(node, redirects)
+    unannounced = [row for row in node.all_chassis if not any(flag(row["other_config"]) for flag in _BETWEEN_ZONES)]
+    for row in ports:
         port, redirect = row["logical_port"], PortOptions.chassis_redirect_port(row["options"])
         if row["type"] == "patch" and not redirect:
             problem = f"{port} has no gateway chassis, so other availability zones cannot send to it"
             yield Finding(problem, "it is a distributed port on a transit switch", nbctl("lrp-set-gateway-chassis", port, "HOST"))
-        hosts = {only(each["chassis"]) for each in (node.bindings("logical_port", [redirect]) if redirect else [row])}
-        for host in (each for each in node.all_chassis if each["_uuid"] in hosts and not ChassisConfig.is_interconn(each["other_config"])):
-            problem = f"{host['name']}, the gateway of {port}, is not announced to the other availability zones"
-            fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-is-interconn=true")
-            yield Finding(problem, "its chassis lacks other_config:is-interconn", f"{fix}  # on {host['name']}")
+        placed = by_name.get(redirect, row)
+        roles = dict.fromkeys(groups.get(only(placed["ha_chassis_group"]), ()), "a standby gateway") | {
+            only(placed["chassis"]): "the gateway"
+        }
+        for host in (each for each in unannounced if each["_uuid"] in roles):
+            problem = f"{host['name']}, {roles[host['_uuid']]} of {port}, is not announced to the other availability zones"
+            yield Finding(problem, "its chassis lacks other_config:is-interconn", f"{_INTERCONNECT}  # on {host['name']}")
+
+
+def _group_members(node: Node, ports: list[Row]) -> dict[str, list[str]]:
+    """The chassis UUIDs of each HA chassis group that these port bindings have."""
+    asked = (["uuid", uuid] for uuid in sorted({uuid for row in ports for uuid in as_list(row["ha_chassis_group"])}))
+    groups = {row["_uuid"]: as_list(row["ha_chassis"]) for row in node.rows(SOUTHBOUND, "HA_Chassis_Group", "ha_chassis", "_uuid", asked)}
+    asked = (["uuid", uuid] for members in groups.values() for uuid in members)
+    chassis = {row["_uuid"]: as_list(row["chassis"]) for row in node.rows(SOUTHBOUND, "HA_Chassis", "chassis", "_uuid", asked)}
+    return {group: [uuid for member in members for uuid in chassis.get(member, ())] for group, members in groups.items()}
 
 
 def endpoint(node: Node) -> Iterator[Finding]:
     """Check that the host has its tunnel endpoint and a usable tunnel type, and that BFD is up wherever it runs."""
     # Check BFD only if the endpoints are right. A wrong endpoint also takes BFD down, which would be mistaken for a firewall.
     yield from list(wrong_endpoints(node)) or _broken_tunnels(node)
-    yield from _wrong_types(node)
+    wrong_types = list(_wrong_types(node))
+    yield from wrong_types
     yield from _large_keys(node)
-    yield from _not_interconnected(node)
+    if remote := [row for row in node.all_chassis if ChassisConfig.is_remote(row["other_config"])]:
+        yield from _not_interconnected(node, remote)
+        yield from () if wrong_types else _remote_types(node, remote)
 
 
-def _not_interconnected(node: Node) -> Iterator[Finding]:
-    """The finding if this host has no tunnel to the chassis of other availability zones, and no other host is a gateway to them."""
-    remote = [row for row in node.all_chassis if ChassisConfig.is_remote(row["other_config"])]
-    if not remote or any(ChassisConfig.is_interconn(row["other_config"]) for row in node.all_chassis):
-        return
+def _not_interconnected(node: Node, remote: list[Row]) -> Iterator[Finding]:
+    """The finding if this host has no tunnel to the `remote` chassis, although it needs one or no other host is a gateway to them."""
     ends = {remote_of(row) for row in node.bridges.get(node.integration_bridge, ()) if row["type"] in UDP_PORTS}
-    if ends.isdisjoint(["flow", *(ip for row in remote for ip in row["ips"])]):
+    if not ends.isdisjoint(["flow", *(ip for row in remote for ip in row["ips"])]):
+        return
+    problem = "there is no tunnel to the other availability zones"
+    if not any(ChassisConfig.is_interconn(row["other_config"]) for row in node.all_chassis):
         evidence = f"they have the chassis {some_of(sorted(row['name'] for row in remote))}, but no host here has ovn-is-interconn"
-        fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-is-interconn=true")
-        yield Finding("there is no tunnel to the other availability zones", evidence, fix)
+        yield Finding(problem, evidence, _INTERCONNECT)
+    elif not ChassisConfig.is_interconn(node.chassis["other_config"]) and (needed := needed_peers(node, remote)):
+        yield Finding(
+            problem, f"{needed[0].port} needs one to {needed[0].chassis['name']}, but this host lacks ovn-is-interconn", _INTERCONNECT
+        )
+
+
+def _remote_types(node: Node, remote: list[Row]) -> Iterator[Finding]:
+    """The finding for the `remote` chassis to which this host needs a tunnel, but with which it shares no tunnel type."""
+    own = node.chassis["types"]
+    if needed := needed_peers(node, [row for row in remote if row["types"] and row["types"].isdisjoint(own)]):
+        (chassis, port), names = needed[0], some_of([each.chassis["name"] for each in needed])
+        ours, theirs = ",".join(sorted(own)), ",".join(sorted(chassis["types"]))
+        problem = (
+            f"there is no tunnel to {names}, because {'they have' if needed[1:] else 'it has'} no tunnel type in common with this host"
+        )
+        # Suggest Geneve, because VXLAN cannot carry the usual tunnel keys of transit switches.
+        host, types = (chassis["name"], theirs) if "geneve" in own else (node.chassis["name"], ours)
+        fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-type={atom(f'geneve,{types}')}")
+        yield Finding(problem, f"{port} needs one to {chassis['name']}, which has {theirs}; this host has {ours}", f"{fix}  # on {host}")
 
 
 def _hypervisors(node: Node) -> list[Row]:

@@ -32,9 +32,9 @@ def test_zone_without_a_tunnel_or_gateway_to_the_others_is_reported(flag, ends, 
     hosts = [("host1", "192.0.2.1", {"is-interconn": flag}), ("far", "192.0.2.7", {"is-remote": "true"})]
     node = node_with(
         {},
-        all_chassis=[{"name": name, "ips": {ip}, "types": {"geneve"}, "other_config": config} for name, ip, config in hosts],
+        all_chassis=[{"_uuid": name, "name": name, "ips": {ip}, "types": {"geneve"}, "other_config": config} for name, ip, config in hosts],
         bridges={"br-int": [{"type": "geneve", "options": {"remote_ip": ip}, "error": [], "bfd_status": {}} for ip in ends]},
-        settings={"ovn-encap-ip": "192.0.2.1", "ovn-encap-type": "geneve"},
+        settings={"system-id": "host1", "ovn-encap-ip": "192.0.2.1", "ovn-encap-type": "geneve"},
         devices={"eth0": DEVICE},
     )
     assert problems(tunnels.endpoint, node) == ["there is no tunnel to the other availability zones"] * is_fault

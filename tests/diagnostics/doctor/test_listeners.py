@@ -46,7 +46,9 @@ class Central:
         return lambda table, conditions, columns: [self._rows(table, each) for each in conditions]
 
     def _rows(self, table, condition):
-        return [row for row in self.state.get(table, []) if not condition or row[condition[0]] == condition[2]]
+        return [
+            row for row in self.state.get(table, []) if not condition or condition[2] in (row[condition[0]], ["uuid", row[condition[0]]])
+        ]
 
     def read(self, key):
         if key not in self.state:

@@ -9,7 +9,7 @@ GATEWAY = {"chassis-redirect-port": "cr-r-ts"}
 
 
 def binding(name, kind, datapath, chassis=(), **options):
-    return {"logical_port": name, "type": kind, "datapath": datapath, "chassis": chassis or [], "options": options}
+    return {"logical_port": name, "type": kind, "datapath": datapath, "chassis": chassis or [], "options": options, "ha_chassis_group": []}
 
 
 @pytest.mark.parametrize(
@@ -29,5 +29,23 @@ def test_router_on_a_transit_switch_needs_a_gateway_that_is_interconnected(route
         binding("cr-r-ts", "chassisredirect", "r", "uuid1"),
     ]
     node = node_with({"Port_Binding": rows}, all_chassis=[{"_uuid": "uuid1", "name": "host1", "other_config": {"is-interconn": flag}}])
-    node.ports_on = lambda datapaths: [row for each in datapaths for row in rows if row["datapath"] == each]
     assert problems(tunnels.gateways, node) == expected
+
+
+@pytest.mark.parametrize(("config", "is_fault"), [({}, True), ({"is-interconn": "true"}, False), ({"is-remote": "true"}, False)])
+def test_standby_gateway_has_to_be_interconnected_too(config, is_fault):
+    rows = [
+        binding("ts-far", "remote", "ts", "far"),
+        binding("ts-r", "patch", "ts", peer="r-ts"),
+        binding("r-ts", "patch", "r", peer="ts-r", **GATEWAY),
+        binding("cr-r-ts", "chassisredirect", "r", "host1") | {"ha_chassis_group": "group"},
+    ]
+    state = {
+        "Port_Binding": rows,
+        "HA_Chassis_Group": [{"_uuid": "group", "ha_chassis": ["first", "second"]}],
+        "HA_Chassis": [{"_uuid": "first", "chassis": "host1"}, {"_uuid": "second", "chassis": "host2"}],
+    }
+    configs = {"host1": {"is-interconn": "true"}, "host2": config, "host3": {}}
+    node = node_with(state, all_chassis=[{"_uuid": name, "name": name, "other_config": each} for name, each in configs.items()])
+    expected = "host2, a standby gateway of r-ts, is not announced to the other availability zones"
+    assert problems(tunnels.gateways, node) == [expected] * is_fault
