@@ -26,6 +26,7 @@ RECONNECTION_S = 2.0
 """How long `ovn-controller` gets to connect again, as it does after a renewal of its certificate."""
 _OLDER_DATA = re.compile(r"[^|\n]*(?:behind another server of its cluster|server has stale data).*")
 """The log messages of pyovn's daemons and of upstream's."""
+_REFUSED_CLIENT = re.compile(r'RBAC rules for client \\?"(.*?)\\?" role')
 _WRITE_FAILURE = re.compile(r"I/O error: (\S+): \w+ failed")
 
 
@@ -92,6 +93,8 @@ def controller(node: Node) -> Iterator[Finding]:
         )
         problem = f"ovn-controller is not connected to the southbound database {remote}"
         yield _older_cluster(node, "ovn-controller", "sb", problem) or Finding(problem, evidence, fix)
+    elif finding := _wrong_certificate(node):
+        yield finding
     elif reason := _registration_failure(node):
         yield Finding("ovn-controller cannot register this host as a chassis", reason, "ovn-ctl join  # with the corrected settings")
     else:
@@ -120,6 +123,40 @@ def _refused_rows(node: Node, daemon: str) -> Iterator[Finding]:
         elif lines:
             fix = f"ovn-appctl -t {daemon} {LEFT_OUT}  # lists them all; correct or remove the rows that they conflict with"
             yield Finding(f"a database refuses {counted(len(lines), 'row')} of {daemon}", lines[0], fix)
+
+
+def _wrong_certificate(node: Node) -> Finding | None:
+    """The finding if RBAC refuses the host's writes because its certificate is not for its `system-id`. Without RBAC, any name works."""
+    name, remotes = HostIds.system_id(node.settings), HostIds.ovn_remote(node.settings)
+    if not name or "ssl:" not in remotes:
+        return None
+    with suppress(CannotCheck):
+        path = node.tls_files("ovn-controller", SWITCH).get("certificate", "")
+        subject = node.system.run("openssl", "x509", "-noout", "-subject", "-nameopt", "multiline,utf8,-esc_msb", "-in", path)
+        given = next(iter(re.findall(r"^\s*commonName\s*= (.*)", subject, re.MULTILINE)), "")
+        if given != name and (_logs_refusal(node, given) or (_has_role(node, remotes) and _is_stuck(node))):
+            problem = f"the southbound database refuses the writes of ovn-controller, because its certificate is not for {name}"
+            fix = command("cp", "NEW_CERTIFICATE", path) + " && ovn-ctl restart_controller"
+            fix += f"  # with the common name {name}; or restore the system-id, if that has changed"
+            return Finding(problem, f"{path} has the common name `{given}`, and RBAC requires the system-id", fix)
+    return None
+
+
+def _logs_refusal(node: Node, client: str) -> bool:
+    return client in _REFUSED_CLIENT.findall(node.recent_log("ovn-controller"))
+
+
+def _has_role(node: Node, remotes: str) -> bool:
+    """Whether the southbound server has a listener with an RBAC role on the port of one of the `remotes`."""
+    ports = {remote.strip().rpartition(":")[2] for remote in remotes.split(",")}
+    targets = (row["target"].split(":") for row in node.rows(SOUTHBOUND, "Connection", "target role") if row["role"])
+    return any(method == "pssl" and not ports.isdisjoint(rest[:1]) for method, *rest in targets)
+
+
+def _is_stuck(node: Node) -> bool:
+    """Whether the host is unregistered or behind. A role alone proves nothing, because the host may use a relay on the same port."""
+    name = HostIds.system_id(node.settings)
+    return all(row["name"] != name for row in node.all_chassis) or any(_late_hosts(node, [name]))
 
 
 def _registration_failure(node: Node) -> str:
