@@ -76,6 +76,11 @@ class Node:
         return self.system.exists(f"{self._rundir}/ovs-monitor-ipsec.pid")
 
     @cached_property
+    def has_interconnection_daemon(self) -> bool:
+        """Whether ovn-ic runs here, or has crashed. Remote chassis are no sign of it, because ovn-kubernetes adds them itself."""
+        return self.system.exists(f"{self._ovn_rundir}/ovn-ic.pid")
+
+    @cached_property
     def is_host(self) -> bool:
         """Whether the local Open vSwitch is configured for OVN (`ovn-remote`). Assumed to be true if its database does not answer."""
         try:

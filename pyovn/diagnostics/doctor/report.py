@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from pyovn.diagnostics.doctor import daemons, datapath, listeners, physical, ports, probes, redundancy, tunnels
+from pyovn.diagnostics.doctor import daemons, datapath, listeners, optional, physical, ports, probes, redundancy, tunnels
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 
@@ -35,6 +35,8 @@ CENTRAL: dict[str, Check] = {
 SOUTHBOUND_SERVER: dict[str, Check] = {"southbound listeners": listeners.southbound_listeners}
 CLUSTER_MEMBER: dict[str, Check] = {"cluster": redundancy.clusters}
 BACKUP_OR_RELAY: dict[str, Check] = {"replication": redundancy.replication}
+IPSEC_HOST: dict[str, Check] = {"IPsec": optional.ipsec}
+INTERCONNECTION: dict[str, Check] = {"ovn-ic": optional.interconnection}
 BOTH: dict[str, Check] = {"MAC bindings": physical.mac_bindings}
 DATABASE_FILES: dict[str, Check] = {"disk space": daemons.disk_space}
 ALL: dict[str, Check] = {"certificates": daemons.certificates}
@@ -52,11 +54,12 @@ class Result(NamedTuple):
 
 def examine(node: Node, *, probe: bool) -> list[Result]:
     """Run the checks that apply to the node. There are none if it runs neither an Open vSwitch configured for OVN, nor a northbound
-    database, nor a cluster member, backup server or relay.
+    database, nor a cluster member, backup server, relay or `ovn-ic`.
     """
     checks = (CLUSTER_MEMBER if node.settled_clusters else {}) | (BACKUP_OR_RELAY if node.has_relay or redundancy.copies(node) else {})
     checks |= (CENTRAL if node.is_central else {}) | (SOUTHBOUND_SERVER if node.has_southbound_server else {})
-    checks |= HOST if node.is_host else {}
+    checks |= (HOST if node.is_host else {}) | (IPSEC_HOST if node.is_host and node.has_ipsec_monitor else {})
+    checks |= INTERCONNECTION if node.has_interconnection_daemon else {}
     if node.is_central or node.is_host:
         checks |= BOTH
         daemons.read_sequence_numbers(node)
