@@ -8,12 +8,13 @@ from typing import NamedTuple, TypeAlias
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.reach import forging
+from pyovn.diagnostics.reach.conjuncts import conjuncts
 from pyovn.diagnostics.reach.links import links
 from pyovn.diagnostics.reach.network import PHYSICAL, TRANSLATED, ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports
 from pyovn.diagnostics.reach.ranges import Undecidable
 from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, Box, subtract, tidy
-from pyovn.diagnostics.reach.traffic import ALL
+from pyovn.diagnostics.reach.traffic import ALL, PROTOCOLS, with_ports
 from pyovn.diagnostics.trace.network import as_list
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, plain_address
 from pyovn.diagnostics.why.entry import balanced, external_addresses
@@ -31,6 +32,7 @@ AT_ONCE = 10
 """The number of target switches or addresses that are analyzed together in one batch."""
 BEYOND = frozenset([INTERNET, NEIGHBOR])
 _ADDRESS = re.compile(r"[0-9a-f]*[.:][0-9a-f.:]+")
+_OF_PROTOCOL = re.compile(r"\(*(tcp|udp|sctp)(?:\.(?:src|dst) *[=<>]=? *[\w{}, ]+)?\)*")
 
 Task: TypeAlias = tuple[list[EndSet], list[EndSet]]
 """One batch of the comparison: the senders on one logical switch, and some targets. Each is a list of two sets, for before and after
@@ -89,6 +91,7 @@ class Comparison:
         self._is_anywhere = False
         for change in changes:
             self._note(change)
+        self._traffic = _affected_traffic(changes, flows) if not self._is_anywhere and len({*map(_virtual_ends, networks)}) == 1 else ALL
         self._parts: list[tuple[bool, Reachability, Reachability]] = []
         self._arrivals: list[list[Arrival]] = [[], []]
         self.left_out: list[str] = []
@@ -113,13 +116,15 @@ class Comparison:
         `unusual`, spoofed packets.
         """
         tasks, pairs, followed = list(self._tasks()) if self._touched or self._is_anywhere else [], 0, 0
+        # Without pings, each pair takes less than half the steps, so half of them cover as many pairs.
+        reserve = max_steps // 2 if max_steps and self._traffic != ALL else 0
         for senders, targets in tasks:
             count = max(len(some) * len(others) - len(some & others) for some, others in zip(senders, targets))
             pairs += count
-            if count and self._steps_left(max_steps) > 0:
+            if count and self._steps_left(max_steps) > reserve:
                 followed += count
                 for ipv6 in (False, True):
-                    terms = SurveyTerms(ALL, on_hosts=False, families=(ipv6,))
+                    terms = SurveyTerms(self._traffic, on_hosts=False, families=(ipv6,))
                     before, after = (Reachability(*side, terms) for side in zip(self._networks, senders, targets))
                     self._parts.append((ipv6, before, after))
         if followed != pairs:
@@ -142,7 +147,7 @@ class Comparison:
         both = [frozenset().union(*(task[at][side] for task in tasks)) for at in range(2)]
         senders, targets = (frozenset(end for end in ends if end.port) | (BEYOND if INTERNET in ends else frozenset()) for ends in both)
         # A path through an external router consists of a path to the outside and one from there. If both are compared, skip the whole.
-        terms = ExposureTerms(ALL, max_steps=max_steps, through_external_routers=not senders & targets >= BEYOND)
+        terms = ExposureTerms(self._traffic, max_steps=max_steps, through_external_routers=not senders & targets >= BEYOND)
         return list(arrivals(self._networks[side], senders, targets, terms)) if all(both) else []
 
     def _tasks(self) -> Iterator[Task]:
@@ -160,7 +165,7 @@ class Comparison:
             switch for group in groups for switch, ends in group.items() if any(self._named.intersection(end.addresses) for end in ends)
         }
         near, ordered = named | self._touched, sorted(groups[0] | groups[1], key=lambda switch: (switch != OUTSIDE, switch not in named))
-        virtual = [{End(each, each, None, (each,)) for each in (*balanced(side), *external_addresses(side))} for side in self._networks]
+        virtual = list(map(_virtual_ends, self._networks))
         first = [{end for end in some if end.key in self._named} for some in virtual]
         switches = [switch for switch in ordered if switch != OUTSIDE]
         close, far = (_portions(groups, [switch for switch in switches if (switch in near) == is_near]) for is_near in (True, False))
@@ -222,6 +227,25 @@ class Comparison:
             for ipv6 in (False, True):
                 exposed = Exposed(network, [each for each in found if each.packets.ipv6 == ipv6])
                 yield from (TrafficChange(kind, ipv6, line) for line in lines(network, [exposed], lambda part: part.boxes))
+
+
+def _virtual_ends(network: ReadNetwork) -> EndSet:
+    """The VIPs and NAT addresses."""
+    return frozenset(End(each, each, None, (each,)) for each in (*balanced(network), *external_addresses(network)))
+
+
+def _affected_traffic(changes: list[Change], flows: list[dict[FlowText, set[str]]]) -> tuple[Box, ...]:
+    """The protocols that a change can affect. If only flows have changed, and each of them requires TCP, UDP or SCTP, these are the
+    protocols that they require. Otherwise all.
+    """
+    required = {_protocol_of(flow.match) for side in flows for flow in side}
+    if not required or None in required or any(change.table not in (sb.LogicalFlow, sb.LogicalDPGroup) for change in changes):
+        return ALL
+    return tuple(with_ports(number) for name, number in PROTOCOLS.items() if name in required)
+
+
+def _protocol_of(match: str) -> str | None:
+    return next((found[1] for found in map(_OF_PROTOCOL.fullmatch, conjuncts(match)) if found), None)
 
 
 def _ordinary(parts: list[Pair]) -> dict[str, dict[Reachability, list[Box]]]:

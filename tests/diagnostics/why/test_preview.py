@@ -10,7 +10,10 @@ import pytest
 
 from pyovn.cli.nbctl import foresight
 from pyovn.cli.why import preview
+from pyovn.diagnostics.reach.traffic import ALL, describe
+from pyovn.diagnostics.why import difference
 from pyovn.diagnostics.why.consequences import NOT_EXAMINED
+from pyovn.diagnostics.why.survey import SurveyTerms
 from tests.diagnostics.why.forgers import OUTSIDE, SECOND, Site
 from tests.diagnostics.why.small_network import rows_of, type_in
 
@@ -137,6 +140,29 @@ def test_frames_change_only_where_the_preview_predicts(seed, record_property):
                 counts["frames that differ"] += 1
     record_property("counts", dict(counts))
     assert any(after)
+
+
+@pytest.mark.parametrize(
+    ("commands", "protocols"),
+    [
+        ("acl-add db to-lport 9 'ip4 && tcp.dst == {22, 80}' drop", "tcp"),
+        ("acl-add db to-lport 9 'udp.src < 2000' drop -- lr-policy-add r1 9 '(tcp && ip4.src == 10.0.1.2)' drop", "tcp udp"),
+        ("acl-add db to-lport 9 'tcp.dst == 22 || icmp' drop", "all"),
+        ("acl-add db to-lport 9 '!(tcp.dst == 22)' drop", "all"),
+        ("acl-add db to-lport 9 tcp allow-related", "all"),
+        ("lb-add l 10.0.9.9:80 10.0.2.2:80 -- ls-lb-add web l", "all"),
+    ],
+)
+def test_preview_follows_only_the_protocols_that_the_changed_flows_require(net, monkeypatch, commands, protocols):
+    type_in(net, "acl-add db to-lport 1 'udp.dst == 1' drop")
+    followed = set()
+    monkeypatch.setattr(
+        difference, "SurveyTerms", lambda traffic, **terms: followed.add(describe(traffic)) or SurveyTerms(traffic, **terms)
+    )
+    found = previewed(net, commands)
+    assert followed == {protocols}
+    monkeypatch.setattr(difference, "_affected_traffic", lambda *_: ALL)
+    assert found == previewed(net, commands)
 
 
 def test_preview_lists_changed_rows_and_logical_flows(net, ordinary_only):
