@@ -26,6 +26,8 @@ class ResultCache:
         self.results: dict[Hashable, Any] = {}
         self.current: Hashable = None
         """The key of the result that is being computed. Always None unless `watching` is set."""
+        self.walks: set[Hashable] = set()
+        """The keys of the results that follow packets through logical flows, and so must be tested against each changed flow."""
         self._readers: dict[Hashable, set[Hashable]] = {}
         self._read: dict[Hashable, set[Hashable]] = {}
         self._released: set[Hashable] = set()
@@ -50,6 +52,7 @@ class ResultCache:
         while left:
             key = left.pop()
             self.results.pop(key, None)
+            self.walks.discard(key)
             left += self._readers.pop(key, ())
             for source in self._read.pop(key, ()):
                 self._readers.get(source, set()).discard(key)

@@ -26,6 +26,7 @@ class Passage:
 
     def __init__(self, context: WalkContext, traffic: Sequence[Box]) -> None:
         self.context = context
+        context.network.memory.walks.add(context.network.memory.current)
         self.arrives: list[Box] = []
         self.answered: list[Box] = []
         """The packets that arrive and whose replies return."""
@@ -101,7 +102,8 @@ def take_southbound(network: ReadNetwork, changes: list[RowChange]) -> None:
     flows: dict[tuple[str, TableId], set[str]] = {}
     for datapath, flow in network.tables.take(changes):
         flows.setdefault((datapath, (flow["pipeline"], flow["table_id"])), set()).add(flow["match"])
-    passages = [(key, each) for key, each in network.memory.results.items() if type(each) in (Passage, Attack)] if flows else []
+    results = ((key, network.memory.results.get(key)) for key in network.memory.walks)
+    passages = [(key, each) for key, each in results if isinstance(each, Passage | Attack)] if flows else []
     # Test the new flows on behalf of each result, so that the result also depends on their address sets: a flow may start to match
     # when a set changes.
     network.memory.forget([key for key, passage in passages if network.memory.on_behalf(key, passage.meets, flows)])
