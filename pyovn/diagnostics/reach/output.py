@@ -86,7 +86,7 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         return
     port = network.port_at(outport)
     if port is not None and port.datapath == packets.datapath.uuid:
-        name = PortOptions.distributed_port(port.options) if port.kind == "chassisredirect" else port.name
+        name = _egress_port(port)
         if name != port.name and PortOptions.redirect_type(port.options) == "bridged":
             _bridge(walk, packets, network.port(name), network.host_of(port))
         if context.watched and name in context.watched and network.host_of(port) == NO_HOST and packets.fields[HOST] != ANY_HOST:
@@ -101,11 +101,16 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         is_known = port.kind in MACHINES and "unknown" not in port.addresses and port.name not in (context.watched or ())
         boxes = owned(context, port, packets)[0] if is_known else packets.boxes
         if boxes:
-            member = symbolic(network.port_number(port.name), context.receiver.port, boxes)
+            member = symbolic(network.port_number(_egress_port(port)), context.receiver.port, boxes)
             further, host = packets.copy(boxes), network.host_of(port) if isinstance(member, int) else context.receiver.host
             # Send no tunnel copies to other hosts: the localnet port is in the multicast group too, and delivers the packet there.
             further.boxes = subtract(boxes, (box for _, some in by_localnet(network, further, member, host) for box in some))
             _to_egress(walk, further, member, host)
+
+
+def _egress_port(port: LogicalPort) -> str:
+    """The port whose egress pipeline runs for an output port. A chassisredirect port stands for its distributed port on one host."""
+    return PortOptions.distributed_port(port.options) if port.kind == "chassisredirect" else port.name
 
 
 def _to_port(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:

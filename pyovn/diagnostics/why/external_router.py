@@ -86,11 +86,11 @@ def _for_external_router(stray: Stray) -> list[Box]:
 
 def _ways_back(network: ReadNetwork, receiver: Party, sender_mac: Bits) -> dict[str, dict[int, int | None]]:
     """For each switch with a physical network, the receivers to which external routers may have a route there, each with the MAC address
-    of its OVN router, or None if it has several. Omits the receivers behind the router that has sent the packets out.
+    of its OVN router, or None if it has several. Omits the VMs behind the router that has sent the packets out.
     """
     found: dict[str, dict[int, int | None]] = {}
     for at, member in receiver.members.items():
-        if (gateways := _gateways_of(network, member)) and all(mac != sender_mac for _, mac in gateways):
+        if (gateways := _gateways_of(network, member)) and (member.is_virtual or all(mac != sender_mac for _, mac in gateways)):
             switch, mac = min(gateways)
             found.setdefault(switch, {})[at] = mac if len(gateways) == 1 else None
     return found

@@ -19,3 +19,9 @@ def test_answers_of_all_zones_together_agree_with_real_packets(seed):
 def test_acl_with_a_label_commits_in_the_conntrack_zone_of_the_sender_on_the_way_to_a_router(wanted):
     results, _ = ask(43, 1, lambda sender, address, kind: (sender.name, address, kind.port) == wanted)
     assert results == {"yes": 1}
+
+
+@pytest.mark.long
+def test_flooded_neighbor_solicitation_reaches_a_router_through_the_chassisredirect_port_of_the_switch():
+    results, _ = ask(22, 1, lambda sender, address, kind: (sender.name, address, kind.port) == ("m1-11", "2606:4700:4700::1111", 80))
+    assert results == {"yes": 1}

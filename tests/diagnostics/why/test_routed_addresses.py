@@ -113,3 +113,11 @@ def test_never_line_for_a_subnet_covers_its_nat_addresses_and_vips(net, targets,
     net.must("node1", "ovn-nbctl --wait=hv lb-add ssh 172.16.0.20:22 10.0.1.3:22 -- lr-lb-add r1 ssh")
     done = net.sh("node1", f"echo never internet {targets} tcp/22 | pyovn check -")
     assert done.status == status, done
+
+
+def test_answer_is_unknown_if_a_physical_router_may_return_the_packets_for_a_vip_of_the_senders_own_router(lab):
+    change(lab, "lb-add own 198.51.100.8:80 10.0.1.2:80 -- lr-lb-add r1 own")
+    assert statuses(lab, "c 198.51.100.8 tcp/80") == {UNKNOWN}
+    assert "load balancer own, which switch red does not have" in lab.sh("node1", "pyovn why c 198.51.100.8 tcp/80").out
+    change(lab, """acl-add red to-lport 1 'outport == "a" && ip' drop""")
+    assert statuses(lab, "c 198.51.100.8 tcp/80") == {NO}

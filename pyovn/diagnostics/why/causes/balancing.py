@@ -15,7 +15,8 @@ from pyovn.diagnostics.why.causes.outside import by_nat, without_gateway
 from pyovn.diagnostics.why.causes.permissions import by_stateless
 from pyovn.diagnostics.why.causes.route_commands import destination_of
 from pyovn.diagnostics.why.endpoints import free_address, owners, plain_address
-from pyovn.diagnostics.why.external_router import routed_back
+from pyovn.diagnostics.why.entry import translating
+from pyovn.diagnostics.why.external_router import RoutedBack, routed_back
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
@@ -108,7 +109,12 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
     rows = [row for row in question.northbound.where("Load_Balancer") if _vips(question, row)]
     if fitting := [row for row in rows if _services(question, row) & {"all", str(traffic)}]:
         is_outside = leg.departed is not None and leg.departed.kind in PHYSICAL
-        yield from () if is_outside and leg.stray and any(routed_back(leg.stray)) else [_unmet(question, leg, fitting[0])]
+        back, cause = routed_back(leg.stray) if is_outside and leg.stray else RoutedBack([], []), _unmet(question, leg, fitting[0])
+        if back.possible and {table.datapath.uuid for table in leg.tables} & set(translating(question.network, address)):
+            sentence = f"{cause.sentence}, so it arrives only if a physical router sends it back"
+            yield replace(cause, sentence=sentence, certain=False)
+        elif not any(back):
+            yield cause
     elif rows and not (leg.arrived and leg.departed and leg.departed.kind in MACHINES):
         # A VM that gets the packet may serve other ports of the address, as a node of ovn-kubernetes does behind its management port.
         row = max(rows, key=lambda row: _protocol(row) == traffic.protocol)
