@@ -74,8 +74,8 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     if port is not None:
         return end_of(network, port)
     if name and plain_address(own):
-        end = find_end(network, name)
-        return end and end.at(plain_address(own))._replace(name=end.name)
+        end, own = find_end(network, name), plain_address(own)
+        return end and (end.at(own)._replace(name=end.name) if end.port else End(own, own, None, (own,)))
     if address and text.startswith(ADDRESS):
         return End(address, address, None, (address,))
     ports = owners(network, address) if address else ports_called(network, text)

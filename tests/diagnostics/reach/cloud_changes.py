@@ -7,9 +7,7 @@ A committed change must not break an expectation. Some refused changes are then 
 
 from __future__ import annotations
 
-import gc
 import re
-import sys
 from collections import Counter
 from dataclasses import replace
 from ipaddress import ip_address
@@ -19,7 +17,8 @@ from pyovn.cli.why.invocation import NO, YES
 from pyovn.packet.flow import ICMP
 from tests.diagnostics.reach import cloud_options
 from tests.diagnostics.reach.cloud_questions import KINDS, OUTSIDE, CloudWires, forget_macs
-from tests.diagnostics.reach.clouds import HOSTS, PUBLIC, bring_up, plan_cloud
+from tests.diagnostics.reach.clouds import HOSTS, PUBLIC, ROUTER, bring_up, plan_cloud
+from tests.diagnostics.reach.runs import run_seeds
 from tests.diagnostics.reach.wires import Packet
 
 MEMBERS = {
@@ -44,6 +43,8 @@ PORTS = {
     "Gateway_Chassis": "chassis_name priority",
 }
 """Further columns that a change edits. These may need something of the VMs and hosts, which do not adapt, so they are never forced."""
+DELETIONS = {"lb-del": "Load_Balancer", "lr-del": "Logical_Router", "lrp-del": "Logical_Router_Port", "lsp-del": "Logical_Switch_Port"}
+ADDRESS = re.compile(r"\d+\.\d+\.\d+\.\d+")
 FEATURES = [each for each in cloud_options.FEATURES if each.__name__ not in ("dynamic_addresses", "trunk", "virtual_port", "health_check")]
 EXPECTATIONS = {"must": 8, "never": 3}
 """The greatest number of lines of each kind."""
@@ -94,6 +95,39 @@ class Changes:
         holder = self.choice(self._read(f"--bare --columns=_uuid find {owner} '{holding}{{>=}}{row}'").split())
         return f"--id=@copy create {table} {values} -- add {owner} {holder} {holding} @copy"
 
+    def typo(self):
+        """Change an address in a rule: to another address of the cloud, or in one number."""
+        table = self.choice(list(RULES))
+        row, column = self._row(table), self.choice(RULES[table][1].split())
+        value = self._value(table, row, column)
+        address = self.choice(ADDRESS.findall(value))
+        numbers, at = address.split("."), self.choice(range(4))
+        mistyped = ".".join([*numbers[:at], str(int(numbers[at]) ^ 1), *numbers[at + 1 :]])
+        return f"set {table} {row} {value.replace(address, self.choice((mistyped, self._address())), 1)}"
+
+    def _address(self):
+        known = [*self.cloud.addresses, *(str(ip_address(each.v4)) for each in self.cloud.machines), ROUTER[0]]
+        return self.choice([each for each in known if ":" not in each])
+
+    def reuse(self):
+        """Add a port, a NAT rule, a VIP or a route with an address that is in use."""
+        router, switch, name = self._row("Logical_Router"), self._row("Logical_Switch"), f"new{self.cloud.random.getrandbits(24)}"
+        one, other, mac = self._address(), self._address(), f"02:00:00:77:00:{self.choice(range(256)):02x}"
+        holder = self.choice((f"lr-lb-add {router}", f"ls-lb-add {switch}"))
+        return self.choice(
+            (
+                f"lsp-add {switch} {name} -- lsp-set-addresses {name} {self.choice((quote(f'{mac} {one}'), 'unknown'))}",
+                f"lrp-add {router} {name} {mac} {one}/24 -- lsp-add-router-port {switch} {name}-side {name}",
+                f"lr-nat-add {router} {self.choice(('snat', 'dnat', 'dnat_and_snat'))} {one} {other}",
+                f"lb-add {name} {self.choice((f'{one} {other}', f'{one}:80 {other}:80'))} -- {holder} {name}",
+                f"lr-route-add {router} {one} {other}",
+            )
+        )
+
+    def deletion(self):
+        command, table = self.choice(list(DELETIONS.items()))
+        return f"{command} {self._row(table)}"
+
     def option(self):
         kind, settings = self.choice(list(cloud_options.OPTIONS.items()))
         name = "." if kind == "NB_Global" else self.choice(cloud_options.planned(self.cloud, cloud_options.NAMES[kind]))
@@ -107,14 +141,16 @@ class Changes:
     def next(self):
         """A random command that `ovn-nbctl` accepts, and whether it may be forced."""
         while True:
-            kind = self.choice((self.member, self.rule, self.port, self.copy, self.option, self.feature))
+            kind = self.choice(
+                (self.member, self.rule, self.port, self.copy, self.typo, self.reuse, self.deletion, self.option, self.feature)
+            )
             try:
                 command = kind()
             except IndexError:
                 # The table or column is empty.
                 continue
             if command and not self.lab.sh(HOSTS[0], f"ovn-nbctl --dry-run {command}").status:
-                return command, kind != self.port
+                return command, kind not in (self.port, self.reuse, self.deletion)
 
 
 def _passes(wires, connection):
@@ -138,7 +174,7 @@ def _connections(cloud):
     """All senders with their receivers, addresses and traffic, in random order. The receiver of a VIP or NAT address is None."""
     machines = [*cloud.machines, OUTSIDE]
     targets = [(each, str(ip_address(ip))) for each in machines for ip in (each.v4, each.v6)[: 1 + cloud.has_ipv6]]
-    targets += [(None, address) for address in cloud.addresses]
+    targets += [(None, address) for address in cloud.addresses] * 3
     pairs = [(sender, *target) for sender in cloud.machines for target in targets if target[0] is not sender]
     pairs += [(OUTSIDE, None, address) for address in cloud.addresses if address.startswith(PUBLIC)] * len(cloud.machines)
     # Leave out pings, because SNAT with a port range changes their id, which the simulated VMs do not copy into their replies.
@@ -196,18 +232,5 @@ def change(seed, count):
     return results, wrong
 
 
-def main():
-    gc.set_threshold(100_000)
-    total, failures = Counter(), 0
-    for seed in range(*map(int, sys.argv[1].split(":"))):
-        results, wrong = change(seed, int(sys.argv[2]) if sys.argv[2:] else 20)
-        total, failures = total + results, failures + len(wrong)
-        gc.unfreeze()
-        gc.collect()
-        print(*wrong, sep="\n", end="\n" * bool(wrong), flush=True)
-    print(f"{total.total()} changes: {dict(total)}, {failures} wrong")
-    return int(failures > 0)
-
-
 if __name__ == "__main__":
-    raise SystemExit(main())
+    raise SystemExit(run_seeds(change, 20, "changes"))

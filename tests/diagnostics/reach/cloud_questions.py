@@ -2,13 +2,11 @@
 
 python -m tests.diagnostics.reach.cloud_questions 0:300 [QUESTIONS_FOR_EACH_SEED]
 
-It prints each wrong answer, the northbound columns and options that no cloud has set, and the number of each result.
+It prints each wrong answer, the number of each result, and the northbound columns and options that no cloud has set.
 """
 
 from __future__ import annotations
 
-import gc
-import sys
 from collections import Counter
 from ipaddress import ip_address
 from itertools import permutations, product
@@ -29,6 +27,7 @@ from pyovn.schemas.setting import settings_of
 from tests.diagnostics.reach.cloud_options import PHYSICAL_ROUTER_MAC, PROBE_SOURCE, add_options
 from tests.diagnostics.reach.clouds import PROVIDER, PUBLIC, PUBLIC6, ROUTER, bring_up, plan_cloud
 from tests.diagnostics.reach.networks import read
+from tests.diagnostics.reach.runs import run_seeds
 from tests.diagnostics.reach.wires import Packet, Wires
 from tests.lab.networks import Machine
 
@@ -230,18 +229,16 @@ def _compare(wires, network, part, question):
 
 
 def main():
-    gc.set_threshold(100_000)
-    total, unset = Counter(), all_settings()
-    for seed in range(*map(int, sys.argv[1].split(":"))):
-        results, wrong, used = ask(seed, int(sys.argv[2]) if sys.argv[2:] else 200)
-        total += results
-        gc.unfreeze()
-        gc.collect()
-        unset -= used
-        print(*wrong, sep="\n", end="\n" * bool(wrong), flush=True)
+    unset = all_settings()
+
+    def compare(seed, count):
+        results, wrong, used = ask(seed, count)
+        unset.difference_update(used)
+        return results, wrong
+
+    status = run_seeds(compare, 200, "questions")
     print("never set:", *sorted(unset))
-    print(f"{total.total()} questions: {dict(total)}")
-    return int(any(result.startswith("wrong") for result in total))
+    return status
 
 
 if __name__ == "__main__":

@@ -7,9 +7,7 @@ python -m tests.diagnostics.reach.zones 0:100 [QUESTIONS_FOR_EACH_SEED]
 
 from __future__ import annotations
 
-import gc
 import re
-import sys
 from collections import Counter
 from dataclasses import replace
 from ipaddress import ip_address
@@ -21,6 +19,7 @@ from tests.diagnostics.reach import clouds
 from tests.diagnostics.reach.cloud_options import add_options
 from tests.diagnostics.reach.cloud_questions import KINDS, OUTSIDE, CloudWires
 from tests.diagnostics.reach.clouds import HOSTS, PROVIDER, PUBLIC, Cloud
+from tests.diagnostics.reach.runs import run_seeds
 from tests.diagnostics.reach.wires import Packet
 
 TRANSIT = 7
@@ -156,18 +155,5 @@ def ask(seed, count, is_wanted=lambda sender, address, kind: True):
     return results, wrong
 
 
-def main():
-    gc.set_threshold(100_000)
-    total = Counter()
-    for seed in range(*map(int, sys.argv[1].split(":"))):
-        results, wrong = ask(seed, int(sys.argv[2]) if sys.argv[2:] else 100)
-        total += results
-        gc.unfreeze()
-        gc.collect()
-        print(*wrong, sep="\n", end="\n" * bool(wrong), flush=True)
-    print(f"{total.total()} questions: {dict(total)}")
-    return int(any(result.startswith("wrong") for result in total))
-
-
 if __name__ == "__main__":
-    raise SystemExit(main())
+    raise SystemExit(run_seeds(ask, 100, "questions"))

@@ -121,3 +121,9 @@ def test_answer_is_unknown_if_a_physical_router_may_return_the_packets_for_a_vip
     assert "load balancer own, which switch red does not have" in lab.sh("node1", "pyovn why c 198.51.100.8 tcp/80").out
     change(lab, """acl-add red to-lport 1 'outport == "a" && ip' drop""")
     assert statuses(lab, "c 198.51.100.8 tcp/80") == {NO}
+
+
+@pytest.mark.parametrize("name", ["internet", "r1-outside", "10.9.9.9"])
+def test_address_after_a_name_that_is_no_vm_stands_for_itself(lab, name):
+    done, plain = (lab.sh("node1", f"echo never a {target} | pyovn check -") for target in (f"{name}@8.8.8.8", "8.8.8.8"))
+    assert done.status == plain.status == NO
