@@ -14,7 +14,7 @@ from pyovn.diagnostics.reach.hosts import behind, is_compiled
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.ranges import Undecidable
-from pyovn.diagnostics.reach.space import Box, subtract
+from pyovn.diagnostics.reach.space import Box, is_to_itself, subtract
 from pyovn.diagnostics.why.answer import traffic_of
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
@@ -116,8 +116,6 @@ def groups_of(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
 def _by_flows(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_behaved: bool) -> CheckResult:
     try:
         groups = groups_of(network, expected)
-        if len(ends_in(groups[0]) | ends_in(groups[1])) == 1:
-            raise Unclear("the source and the destination are the same")
         return _must(network, expected, groups, on_hosts) if expected.must else _never(network, expected, groups, well_behaved)
     except (Unclear, Undecidable) as error:
         return CheckResult(expected.line, expected.text, UNCLEAR, str(error))
@@ -181,6 +179,7 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
     doubts = {part: found + undecided(network, part, needs_reply=expected.must) for part, found in doubts.items()}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     wrong = {part: subtract(part.missing, unknown[part]) if expected.must else part.arrives for part in parts}
+    wrong = {part: [box for box in boxes if not is_to_itself(box)] for part, boxes in wrong.items()}
     failing = [part for part in parts if wrong[part]]
     if failing:
         example = explained(network, failing[0], min(wrong[failing[0]]), on_hosts=on_hosts)

@@ -76,7 +76,10 @@ def _groups_called(network: ReadNetwork, name: str) -> list[str]:
 def find_groups(network: ReadNetwork, source: str, destination: str, wide: bool = False) -> tuple[EndGroup, EndGroup]:
     """Resolve the senders and their targets. Raises `Unclear`."""
     senders = find_group(network, source, wide)
-    return senders, find_group(network, destination, wide, ends_in(senders))
+    targets = find_group(network, destination, wide, ends_in(senders))
+    if len({end.key for group in (senders, targets) for ends in group.values() for end in ends}) == 1:
+        raise Unclear("the source and the destination are the same")
+    return senders, targets
 
 
 def find_group(network: ReadNetwork, text: str, wide: bool = False, senders: EndSet = frozenset()) -> EndGroup:

@@ -179,3 +179,15 @@ def test_check_without_the_southbound_database_says_so_and_refuses_a_backend_tha
     done = net.sh("node1", f"echo must vm2 10.96.0.1 tcp/80 > expected && OVN_SB_DB=unix:/missing ovn-nbctl --check=expected {change}")
     assert done.status == status, done
     assert ("new, whose port is not up" if status else "the southbound database (OVN_SB_DB) is unreachable") in done.out + done.err
+
+
+@pytest.mark.parametrize("command", ["echo must 10.0.1.2 vm1 | pyovn check -", "pyovn why web,-vm3 vm1"])
+def test_question_from_a_vm_to_itself_is_refused_under_any_name(net, command):
+    done = net.sh("node1", command)
+    assert done.status == 2 and "are the same" in done.out + done.err
+
+
+def test_unknown_traffic_within_a_group_leaves_no_failure_from_a_vm_to_itself(net):
+    type_in(net, "acl-add web to-lport 5 ip drop -- acl-add web to-lport 5 'ip4.src == 10.0.1.2' allow")
+    type_in(net, "acl-add web to-lport 6 'ip4.src == 10.0.1.3' allow")
+    assert net.sh("node1", "echo must web web | pyovn check -").status == 2
