@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, tracking
-from pyovn.diagnostics.reach.addresses import PRIVATE, UNKNOWN_MAC, PortAddress, macs_in
+from pyovn.diagnostics.reach.addresses import PRIVATE, UNKNOWN_MAC, PortAddress, addresses_in, macs_in
 from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
@@ -221,14 +221,19 @@ def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
     return port is not None and is_unicast and _is_bystander(context, port, last) and mac not in macs_in(port.addresses)
 
 
-def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
+def _send(
+    context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]], *, forwards: bool = False
+) -> Iterator[Sending]:
     """Send packets directly if their receiver is in the sender's subnet. Otherwise try each router of the subnet until they arrive."""
     routers = [address for _, address in context.network.routers(packets.datapath.uuid) if address.ipv6 == packets.ipv6]
     # A VM can use only the routers in its own subnet, whereas an external router can use every router on the switch.
-    forwards = _kind(context, packets.fields[INPORT]) in OUTWARD
+    forwards = forwards or _kind(context, packets.fields[INPORT]) in OUTWARD
     routed, alone = (packets.boxes, []) if forwards and routers else _within(packets.source, routers, packets.boxes)
     if context.answering and routers and alone:
         routed, alone, forwards = packets.boxes, [], True
+    elif routers and alone:
+        others, alone = divide(alone, context.sender.dimension, _with_router(context.sender, routers))
+        yield from _send(context, packets.copy(others), arrived, forwards=True) if others else ()
     near, far = _on_link(packets, routers, routed, forwards=forwards)
     if _kind(context, packets.fields[INPORT]) in PHYSICAL and not context.tracing:
         # Drop packets from the internet to private addresses, to which it has no routes. When tracing, send them anyway, because their
@@ -249,6 +254,12 @@ def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet
         for sending in _to_hop(context, packets.copy(boxes), router.ip, arrived) if boxes else ():
             yield sending
             far = [] if router is routers[-1] else subtract(far, (box for each in sending.arrivals for box in each.boxes))
+
+
+def _with_router(senders: Party, routers: list[PortAddress]) -> int:
+    """The bit set of the VMs that have an address in a router's subnet. They use that router from their other addresses too."""
+    listed = ((element, own) for element, each in senders.members.items() if each.port for own in addresses_in(each.port.addresses))
+    return sum({1 << element for element, own in listed if any(router.covers(own) for router in routers)})
 
 
 def _from_internet(context: WalkContext, packets: PacketSet, routers: list[PortAddress]) -> list[Box]:

@@ -100,6 +100,7 @@ def dependencies(after: Store, southbound: Store, network: ReadNetwork, changes:
     found = [each for change in _by_name(changes) for each in _of_columns(after, southbound, network, change)]
     found += [each for change in _by_name(changes) for each in _of_way_out(after, change)]
     found += [each for change in changes for each in _of_health_checks(network, change)]
+    found += [each for change in changes for each in _of_tunnel_key(after, change)]
     return sorted(set(found), key=lambda each: (each.table, each.row, each.column, each.sentence))
 
 
@@ -264,6 +265,19 @@ def _of_health_checks(network: ReadNetwork, change: Change) -> Iterator[Dependen
         if own and source and not source.ipv6 and not any(address.covers(source) for address in own):
             sentence = f"{name} must answer health checks from {source} directly, although that is outside the subnet"
             yield Dependency("Load_Balancer", _name(row), "ip_port_mappings", sentence, (name,))
+
+
+def _of_tunnel_key(after: Store, change: Change) -> Iterator[Dependency]:
+    """The ports whose tunnel key a changed port of the same switch requests too. Either may get the key."""
+    row, requested = change.new, SwitchPortOptions.requested_tnl_key
+    if not isinstance(row, nb.LogicalSwitchPort) or not (key := requested(row.options)):
+        return
+    if isinstance(change.old, nb.LogicalSwitchPort) and requested(change.old.options) == key:
+        return
+    beside = {uuid for switch in after.rows(nb.LogicalSwitch).values() if row.uuid in switch.ports for uuid in switch.ports} - {row.uuid}
+    for other in (port for port in after.rows(nb.LogicalSwitchPort).values() if port.uuid in beside and requested(port.options) == key):
+        sentence = f"{other.name} must keep the tunnel key {key}, which both ports request"
+        yield Dependency(PORT, row.name, "options:requested-tnl-key", sentence, (other.name,))
 
 
 def _of_way_out(after: Store, change: Change) -> Iterator[Dependency]:

@@ -19,8 +19,10 @@ from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import OUTPORT, equal, within
 from pyovn.diagnostics.reach.walk import Step
-from pyovn.diagnostics.trace.network import LogicalPort, as_list
+from pyovn.diagnostics.trace.network import LogicalPort, as_list, datapath_of
+from pyovn.diagnostics.why.endpoints import plain_address
 from pyovn.logical.sets import merge
+from pyovn.northd.router.vip_addresses import set_name
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -112,6 +114,23 @@ def _entries(network: ReadNetwork, switch: str) -> dict[str, tuple[str, ...]]:
     for row in network.southbound.among("Port_Binding", "logical_port", list(sides), columns="logical_port mac"):
         entries[sides[row["logical_port"]]] += tuple(as_list(row["mac"]))
     return entries
+
+
+@remembered
+def routers_by_address(network: ReadNetwork) -> dict[str, set[str]]:
+    """The routers that have each address, in a NAT rule, on a port, or as a VIP for which they answer ARP or ND."""
+    northbound, owners = network.northbound, dict[str, set[str]]()
+    texts = {row["_uuid"]: [row["external_ip"]] for row in northbound.where("NAT")}
+    texts |= {row["_uuid"]: as_list(row["networks"]) for row in northbound.where("Logical_Router_Port", columns="networks")}
+    for router in northbound.where("Logical_Router", columns="nat ports"):
+        for text in (text for column in ("nat", "ports") for uuid in as_list(router[column]) for text in texts[uuid]):
+            owners.setdefault(plain_address(text.partition("/")[0]), set()).add(router["_uuid"])
+    routers = (each for each in map(datapath_of, network.southbound.where("Datapath_Binding")) if each.is_router)
+    by_set = {set_name(router.key, ipv6=ipv6): router.northbound for router in routers for ipv6 in (False, True)}
+    for row in network.southbound.among("Address_Set", "name", list(by_set)):
+        for text in as_list(row["addresses"]):
+            owners.setdefault(plain_address(text), set()).add(by_set[row["name"]])
+    return owners
 
 
 def _is_enabled(network: ReadNetwork, port: LogicalPort) -> bool:

@@ -9,10 +9,10 @@ from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, subnets
 from pyovn.diagnostics.reach.ranges import Undecidable
 from pyovn.diagnostics.reach.space import Box, is_to_itself, subtract
-from pyovn.diagnostics.trace.network import as_list, datapath_of
 from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.dhcp import without_lease
-from pyovn.diagnostics.why.endpoints import plain_address
+from pyovn.diagnostics.why.duplicates import routers_by_address
+from pyovn.diagnostics.why.endpoints import INTERNET
 from pyovn.diagnostics.why.expectations import OK, UNCLEAR, CheckResult, Expectation, check, groups_of
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import EndSet, ends_in
@@ -20,9 +20,8 @@ from pyovn.diagnostics.why.listing import explained
 from pyovn.diagnostics.why.preview import VIP_SETS, Preview, hiding
 from pyovn.diagnostics.why.result import Ambiguous, Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
-from pyovn.diagnostics.why.unknown import doubts_of, undecided
+from pyovn.diagnostics.why.unknown import doubts_of, is_stranger, undecided
 from pyovn.diagnostics.why.unusual import only_in
-from pyovn.northd.router.vip_addresses import set_name
 from pyovn.schemas import nb, sb
 
 WITH_UPSTREAM = (
@@ -103,6 +102,7 @@ class Gate:
         yield from (_depending(need) for need in self._routed if str(parse_address(need.row)) in new - old)
         asked = {address for part in after for end in part.targets.values() for address in end.addresses} | {ip for ip, _ in hops}
         yield from _new_ways_out(after, before, asked)
+        yield from self._new_receivers_outside(after, before)
         yield from (f"several routers would have the address {address}" for address in sorted(self._shared & (new | asked)))
         served, used = ({each for part in parts for each, _ in part.landings() if each.port} for parts in (after, before))
         ports = {each.port for each in used}
@@ -118,6 +118,15 @@ class Gate:
         yield from (f"{name} would get no DHCP reply" for name in self._losing_leases(named | {each.name for each in served}))
         yield from self._faults_of_hosts(expected)
         yield from self._stopped_receivers(after, before) if self._up else ()
+
+    def _new_receivers_outside(self, after: list[Reachability], before: list[Reachability]) -> Iterator[str]:
+        """The addresses, such as deleted VIPs and mistyped backends, for which packets would newly go to a physical network. The
+        analysis assumes that a machine there has any address. Targets that were outside before are left out.
+        """
+        new, old = ({ip for part in parts for ip in part.physical_targets()} for parts in (after, before))
+        targets = (end for part in after for end in part.targets.values()) if new - old else ()
+        old |= {ip for end in targets if end.key == INTERNET.key or is_stranger(self._before, end) for ip in end.addresses}
+        yield from (f"it would send packets for {ip} to a physical network, and need a machine there" for ip in sorted(new - old))
 
     def _stopped_receivers(self, after: list[Reachability], before: list[Reachability]) -> Iterator[str]:
         """The VMs that would newly get traffic for a VIP or NAT address, although their ports are not up."""
@@ -192,7 +201,7 @@ def _behind(network: ReadNetwork, name: str) -> tuple[str, int] | str:
 
 def _is_left_with(after: list[Reachability], before: list[Reachability], *, ipv6: bool) -> bool:
     """Whether some traffic passes only in this address family after the change, and passed in the other one before it."""
-    single = [box for part in after for box in part.only_by(ipv6=ipv6)]
+    single = [box for part in after for box in part.without_node_ports(part.only_by(ipv6=ipv6))]
     earlier = [box for part in before for each in part.passages if each.context.sender.ipv6 != ipv6 for box in each.answered]
     return not all(map(is_to_itself, subtract(single, subtract(single, earlier))))
 
@@ -206,24 +215,8 @@ def _is_on_link(network: ReadNetwork, text: str) -> bool:
 
 def _newly_shared(before: ReadNetwork, after: ReadNetwork) -> set[str]:
     """The addresses on physical networks that a further router gets although another one has them. Either may then answer ARP."""
-    old, new = _owners(before), _owners(after)
+    old, new = routers_by_address(before), routers_by_address(after)
     return {address for address, routers in new.items() if len(routers) > max(len(old.get(address, ())), 1) and _is_on_link(after, address)}
-
-
-def _owners(network: ReadNetwork) -> dict[str, set[str]]:
-    """The routers that have each address, in a NAT rule, on a port, or as a VIP for which they answer ARP or ND."""
-    northbound, owners = network.northbound, dict[str, set[str]]()
-    texts = {row["_uuid"]: [row["external_ip"]] for row in northbound.where("NAT")}
-    texts |= {row["_uuid"]: as_list(row["networks"]) for row in northbound.where("Logical_Router_Port", columns="networks")}
-    for router in northbound.where("Logical_Router", columns="nat ports"):
-        for text in (text for column in ("nat", "ports") for uuid in as_list(router[column]) for text in texts[uuid]):
-            owners.setdefault(plain_address(text.partition("/")[0]), set()).add(router["_uuid"])
-    routers = (each for each in map(datapath_of, network.southbound.where("Datapath_Binding")) if each.is_router)
-    by_set = {set_name(router.key, ipv6=ipv6): router.northbound for router in routers for ipv6 in (False, True)}
-    for row in network.southbound.among("Address_Set", "name", list(by_set)):
-        for text in as_list(row["addresses"]):
-            owners.setdefault(plain_address(text), set()).add(by_set[row["name"]])
-    return owners
 
 
 def _ambiguity(network: ReadNetwork, expected: Expectation) -> str:

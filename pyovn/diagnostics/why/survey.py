@@ -89,9 +89,13 @@ class Reachability:
 
         It is not cached, because the load balancers can change without affecting these packets.
         """
+        return self.without_node_ports(self._unreliable)
+
+    def without_node_ports(self, boxes: list[Box]) -> list[Box]:
+        """The packet sets that have some source port other than a NodePort."""
         # Test the usual source ports first, because `node_ports` reads all load balancers.
         usual = NO_PORT | 1 << CLIENT_PORT
-        return [box for box in self._unreliable if box[SOURCE_PORT] & usual or box[SOURCE_PORT] & ~node_ports(self._network)]
+        return [box for box in boxes if box[SOURCE_PORT] & usual or box[SOURCE_PORT] & ~node_ports(self._network)]
 
     @property
     def fails_from_node_ports(self) -> bool:

@@ -9,18 +9,19 @@ import re
 from collections.abc import Iterator
 from typing import TypeAlias
 
-from pyovn.diagnostics.reach.addresses import PortAddress, parse_address, text_of
+from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, parse_address, text_of
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
-from pyovn.diagnostics.reach.outside import subnets
+from pyovn.diagnostics.reach.outside import physical_ports, subnets
 from pyovn.diagnostics.reach.physical import distributed_addresses
 from pyovn.diagnostics.reach.space import Box, subtract
 from pyovn.diagnostics.reach.ties import decision_of
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, equal, within
 from pyovn.diagnostics.reach.walk import ROUTING, Step
-from pyovn.diagnostics.trace.network import LogicalPort, Row
+from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
 from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
+from pyovn.diagnostics.why.duplicates import routers_by_address
 from pyovn.diagnostics.why.entry import balanced
 from pyovn.diagnostics.why.next_hops import all_remote_ports, ports_on_route
 from pyovn.diagnostics.why.stages import ACL_EVAL, stage_named
@@ -54,7 +55,8 @@ def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
     of_requests = (_committing_routers, _bridged_hairpin, _ambiguous_vip, _past_other_zones) if journey.is_request else ()
     of_hosts = _replaced_macs, _unreplaced_macs, _not_interconnected
-    for find in (_ports, _arp_proxies, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _ties, doubtful_routers):
+    of_addresses = _arp_proxies, _contested_addresses
+    for find in (_ports, *of_addresses, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _ties, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
 
@@ -89,7 +91,45 @@ def _feature_of(network: ReadNetwork, port: LogicalPort) -> str:
         return "a port with 802.1ad tags"
     if SwitchPortOptions.activation_strategy in port.options and "," in SwitchPortOptions.requested_chassis(port.options):
         return "the port of a migrating VM"
+    if twin := _subport_with_same_tag(network, port):
+        return f"a subport with the same parent and VLAN tag as {twin}"
     return _PORT_TYPES.get(port.kind, "")
+
+
+def _subport_with_same_tag(network: ReadNetwork, port: LogicalPort) -> str:
+    """The name of another port with this port's parent and tag, if any. It is undefined which of them gets the tagged frames."""
+    own = network.southbound.one("Port_Binding", "logical_port", port.name)
+    if own is None or not as_list(own["parent_port"]) or not as_list(own["tag"]):
+        return ""
+    rows = network.southbound.where("Port_Binding", columns="logical_port parent_port tag")
+    twins = (row["logical_port"] for row in rows if all(as_list(row[key]) == as_list(own[key]) for key in ("parent_port", "tag")))
+    return min(set(twins) - {port.name}, default="")
+
+
+def _contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report the packets on a physical network for an address that both a VM and a router have. Both answer ARP for it."""
+    ipv6 = journey.sent.ipv6
+    for step in (each for each in journey.steps if not each.datapath.is_router):
+        segments = map(network.segment, network.localnets(step.datapath.uuid))
+        for address, sentence in (each for segment in segments for each in _contested_on(network, segment)):
+            if address.ipv6 == ipv6:
+                yield sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address.ip, step.boxes)[0]
+
+
+@remembered
+def _contested_on(network: ReadNetwork, segment: tuple[str, int]) -> list[tuple[PortAddress, str]]:
+    """The addresses of running VMs on a physical network that a router there has as a NAT address or VIP, each with a sentence. An
+    unbound port does not count, because clouds reserve a VIP with such a port.
+    """
+    switches = [switch for switch, ports in physical_ports(network).items() if segment in map(network.segment, ports)]
+    vms = [(port, own) for each in switches for port in network.ports(each, "") if port.chassis for own in addresses_in(port.addresses)]
+    found = []
+    for vm, address in (each for each in vms if str(each[1]) in routers_by_address(network)):
+        sides = (side for each in switches for side, own in network.routers(each) if own.covers(address) and own.ip != address.ip)
+        for router in (network.datapath(side.datapath) for side in sides):
+            if router.northbound in routers_by_address(network)[str(address)]:
+                found.append((address, f"{vm.name} and router {called(router)} both have the address {address} on a physical network"))
+    return found
 
 
 def _arp_proxies(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:

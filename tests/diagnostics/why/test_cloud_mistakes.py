@@ -14,6 +14,8 @@ NEIGHBOR_AT_VIP = port("twin", "02:00:00:00:01:09 10.0.1.100", switch="web")
 TENANT_AT_VIP = f"ls-add tenant -- {port('twin', '02:00:00:00:09:09 10.0.1.100', switch='tenant')}"
 ROUTED_BALANCER = f"{BALANCER} -- lr-lb-add r1 shop"
 PROVIDER_VM = port("public", "02:00:00:00:03:09 172.16.0.9", switch="outside")
+RESOLVED = "static-mac-binding-add r1-outside 172.16.0.9 02:00:00:00:09:09"
+"""Stands for a MAC binding that outlives the address."""
 
 
 def connects(net, address):
@@ -192,3 +194,85 @@ def test_gateway_port_may_have_a_mac_address_that_people_often_choose(net):
     type_in(net, """set Logical_Router_Port r1-outside 'mac="0a:00:00:00:00:01"' -- lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2""")
     assert net.sh("outside", "nc -z -w 2 172.16.0.9 80").status == 0
     assert net.must("node1", "pyovn why internet vm1 tcp/80").startswith("yes")
+
+
+@pytest.mark.parametrize(
+    ("address", "setup", "commands"),
+    [
+        ("10.96.0.9", "lb-add shop 10.96.0.9:80 10.0.2.2:80 -- ls-lb-add web shop", "lb-del shop"),
+        ("172.16.0.9", f"lb-add shop 172.16.0.9:80 10.0.2.2:80 -- ls-lb-add web shop -- {RESOLVED}", "lb-del shop 172.16.0.9:80"),
+        ("172.16.0.9", f"lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2 -- {RESOLVED}", "lr-nat-del r1 dnat_and_snat 172.16.0.9"),
+        ("10.0.1.100", ROUTED_BALANCER, "--may-exist lb-add shop 10.0.1.100:80 10.0.22.2:80"),
+    ],
+    ids=["private VIP deleted", "external VIP deleted", "floating IP deleted", "mistyped backend"],
+)
+def test_check_refuses_a_change_that_leaves_the_traffic_of_a_vip_or_floating_ip_to_the_default_route(net, address, setup, commands):
+    type_in(net, setup)
+    assert connects(net, address)
+    refused = gate(net, f"must vm1 {address} tcp/80", commands)
+    assert refused.status == 1 and "to a physical network" in refused.err
+    type_in(net, commands)
+    assert not connects(net, address)
+
+
+def test_check_accepts_the_vip_of_a_line_and_keeps_a_backend_outside(net):
+    line = "must vm1 10.96.0.9 tcp/80"
+    assert gate(net, line, "--wait=sb lb-add shop 10.96.0.9:80 10.0.2.2:80 -- ls-lb-add web shop").status == 0
+    type_in(net, "--may-exist lb-add shop 10.96.0.9:80 172.16.0.254:80")
+    assert gate(net, line, "--may-exist lb-add shop 10.96.0.9:80 172.16.0.254:80,10.0.2.2:80").status == 0
+
+
+def test_check_accepts_a_node_port_in_one_of_two_families(net):
+    type_in(
+        net,
+        """
+        add Logical_Router_Port r1-web networks '"fd00:1::1/64"' -- add Logical_Router_Port r1-outside networks '"2001:db8::1/64"'
+        lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00:1::2' -- lr-route-add r1 ::/0 2001:db8::fe
+        lr-nat-add r1 snat 2001:db8::1 fd00:1::/64
+        lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1
+        """.strip(),
+    )
+    for vip, backend in (("172.16.0.1", "10.0.1.2"), ("[2001:db8::1]", "[fd00:1::2]")):
+        for number, status in ((30080, 0), (40000, 1)):
+            commands = f"--dry-run lb-add node '{vip}:{number}' '{backend}:80' -- lr-lb-add r1 node"
+            assert gate(net, "must vm1 internet tcp/443", commands).status == status
+
+
+@pytest.mark.parametrize(
+    "commands", ["lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2", "lb-add shop 172.16.0.9:80 10.0.1.2:80 -- lr-lb-add r1 shop"]
+)
+def test_address_of_a_running_vm_on_a_provider_network_is_contested_if_a_router_gets_it(net, commands):
+    type_in(net, PROVIDER_VM)
+    type_in(net, "node2# ovs-vsctl add-port br-int public -- set Interface public type=internal external_ids:iface-id=public")
+    try:
+        refused = gate(net, "must internet public tcp/22", commands)
+        assert refused.status == 1 and "public and router r1 both have the address 172.16.0.9" in refused.err
+        assert gate(net, "must internet public tcp/22", commands.replace("0.9", "0.10")).status == 0
+        type_in(net, commands.replace("shop", "other").replace("1.2", "1.3"))
+        assert net.sh("node1", "pyovn why internet public tcp/22").status == 2
+        assert check(net, "must vm2 internet").status == 0
+    finally:
+        type_in(net, "node2# ovs-vsctl del-port public")
+
+
+def test_two_subports_with_one_parent_and_tag_are_unknown(net):
+    type_in(net, "lsp-add db first vm1 100 -- lsp-set-addresses first '02:00:00:00:02:09 10.0.2.9'")
+    assert gate(net, "must vm2 first", "lsp-add web other vm1 101 -- lsp-add db elsewhere vm3 100").status == 0
+    refused = gate(net, "must vm2 first", "lsp-add web second vm1 100")
+    assert refused.status == 1 and "second" in refused.err
+    type_in(net, "lsp-add web second vm1 100")
+    assert net.sh("node1", "pyovn why vm2 first").status == 2
+    assert check(net, "must vm2 vm1").status == 0
+
+
+def test_vm_sends_from_an_address_that_a_route_leads_to_it(net):
+    type_in(net, "lr-route-add r1 198.51.100.8/29 10.0.1.2")
+    net.must("node1", "ip netns exec vm1 ip addr add 198.51.100.9/32 dev vm1")
+    try:
+        for target, address in (("vm2", "10.0.2.2"), ("vm3", "10.0.1.3")):
+            net.must("node1", f"ip netns exec vm1 ping -c 2 -I 198.51.100.9 {address}")
+            assert check(net, f"must vm1@198.51.100.9 {target}").status == 0
+        assert net.must("node1", "pyovn why vm1@198.51.100.9 internet").startswith("yes")
+        assert gate(net, "must vm1@198.51.100.9 vm2", "lr-route-del r1 198.51.100.8/29").status == 1
+    finally:
+        net.must("node1", "ip netns exec vm1 ip addr del 198.51.100.9/32 dev vm1")

@@ -245,3 +245,12 @@ def test_acls_apply_only_to_the_local_senders_of_a_list(zones):
     result = check(zones, "must 10.0.1.9,vm3 vm1 tcp/80")
     assert result.status == NO
     assert "missing  vm3  → vm1" in result.out
+
+
+@pytest.mark.parametrize(("key", "status"), [(1, 1), (2, 1), (3, 0)], ids=["of this zone", "of another zone", "free"])
+def test_check_refuses_a_new_port_with_the_tunnel_key_of_a_port_on_the_path(zones, key, status):
+    keyed = "set Logical_Switch_Port {} options:requested-tnl-key={}".format
+    type_in(zones, f"{keyed('transit-r1', 1)} -- {keyed('to-far', 2)}")
+    new = f"lsp-add transit new -- lsp-set-type new remote -- lsp-set-options new requested-chassis=farther -- {keyed('new', key)}"
+    outcome = zones.sh("node1", f"echo must vm1 10.0.9.5 | ovn-nbctl --check=- {new}")
+    assert outcome.status == status, outcome.err
