@@ -22,7 +22,7 @@ from pyovn.diagnostics.reach.walk import Step
 from pyovn.diagnostics.trace.network import LogicalPort, as_list, datapath_of
 from pyovn.diagnostics.why.endpoints import plain_address
 from pyovn.logical.sets import merge
-from pyovn.northd.router.vip_addresses import set_name
+from pyovn.northd.vip_sets import set_name
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.schemas.nb_settings import SwitchPortOptions

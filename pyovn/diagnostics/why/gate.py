@@ -17,11 +17,12 @@ from pyovn.diagnostics.why.expectations import OK, UNCLEAR, CheckResult, Expecta
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import EndSet, ends_in
 from pyovn.diagnostics.why.listing import explained
-from pyovn.diagnostics.why.preview import VIP_SETS, Preview, hiding
+from pyovn.diagnostics.why.preview import Preview, hiding
 from pyovn.diagnostics.why.result import Ambiguous, Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.why.unknown import doubts_of, is_stranger, undecided
 from pyovn.diagnostics.why.unusual import only_in
+from pyovn.northd.vip_sets import VIP_SETS
 from pyovn.schemas import nb, sb
 
 WITH_UPSTREAM = (

@@ -18,6 +18,7 @@ from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.northd.flow import Problem
 from pyovn.northd.northd import Northd
 from pyovn.northd.problems.contents import SHOWN
+from pyovn.northd.vip_sets import VIP_SETS
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.data.plain import plain
@@ -27,8 +28,6 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
 
 _TARGETS = re.compile(r"(?:arp\.tpa|nd\.target) == (\{[^}]*\}|[^\s)]+)")
-VIP_SETS = "_rtr_lb_"
-"""The prefix of the address sets in which routers keep their VIPs."""
 _ONLY_PYOVN = "only pyovn's ovn-northd makes some of the changed flows; with upstream's, the effect may differ"
 
 

@@ -15,6 +15,7 @@ from pyovn.northd.router.own_addresses import INPUT, SEND_BACK, arp_reply
 from pyovn.northd.router.peer_ports import peer_port_of
 from pyovn.northd.switch.arp_forwarding import request_flows
 from pyovn.northd.topology import RouterPort
+from pyovn.northd.vip_sets import set_name
 from pyovn.query import Engine, index, query
 from pyovn.schemas.nb import LoadBalancer, LogicalRouter
 from pyovn.schemas.nb_settings import LoadBalancerOptions
@@ -62,11 +63,6 @@ def is_answered(db: Engine, router: str, address: str) -> bool:
     """Whether `address` is a VIP for which the router answers ARP or ND."""
     modes = {_mode(found) for ref in BY_ADDRESS(db, address) if is_on(db, ref, router) and (found := balancer(db, ref))}
     return "all" in modes or ("reachable" in modes and any(port.router == router for port in ports_towards(db, EVERY_ROUTER, address)))
-
-
-def set_name(key: int, *, ipv6: bool) -> str:
-    """The name of the address set with the VIPs of the router that has tunnel key `key`."""
-    return f"_rtr_lb_{key}_ip{6 if ipv6 else 4}"
 
 
 def answers(db: Engine, port: RouterPort) -> Iterator[Flow]:

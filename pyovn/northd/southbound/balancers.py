@@ -9,9 +9,10 @@ from pyovn.northd import topology
 from pyovn.northd.allotted import DatapathKey
 from pyovn.northd.chassis_features import GROUP_OF_SWITCHES, everywhere
 from pyovn.northd.load_balancers import balancer, groups_of, holders_by, is_template, switches_by
-from pyovn.northd.router.vip_addresses import ANSWERED, set_name
+from pyovn.northd.router.vip_addresses import ANSWERED
 from pyovn.northd.southbound.datapaths import datapath, is_numbered
 from pyovn.northd.southbound.wanted import Key, Wanted, wanted
+from pyovn.northd.vip_sets import set_name
 from pyovn.northd.vips import PREFIX
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import nb, sb
