@@ -80,3 +80,8 @@ def test_acl_is_shadowed_exactly_when_others_cover_all_its_packets():
         is_left = any(eval(f"{matches[0]} and not ({matches[1]} or {matches[2]})", packet) for packet in packets)
         assert bool(uncovered(own, others[0] + others[1])) == is_left, matches
         assert is_left or not has_gap(own, others[0] + others[1]), matches
+
+
+def test_shadowed_default_deny_rule_gets_no_advice_to_raise_its_priority():
+    (problem,) = shadowed(*(f"acl-add g from-lport {rule}" for rule in ("1 'inport == @g && ip' drop", "2 'inport == @g && ip' allow")))[1]
+    assert problem.is_idle and not problem.remedy

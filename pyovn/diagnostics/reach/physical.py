@@ -116,6 +116,7 @@ class Attachment(NamedTuple):
     ips: Mapping[bool, Sequence[Range]]
     """The IP addresses, keyed by whether they are IPv6."""
     has_routers: bool
+    has_vms: bool
 
 
 @remembered
@@ -148,7 +149,7 @@ def _attachment(localnet: str, entries: list[str], routers: list[PortAddress]) -
     addresses = [*routers, *(address for entry in entries for address in addresses_in((entry,)))]
     macs = {address.mac for address in routers} | {mac_in((entry,)) for entry in entries}
     ips = {ipv6: merge([(each.ip, each.ip) for each in addresses if each.ipv6 == ipv6]) for ipv6 in (False, True)}
-    return Attachment(localnet, merge([(mac, mac) for mac in macs - {UNKNOWN_MAC}]), ips, bool(routers))
+    return Attachment(localnet, merge([(mac, mac) for mac in macs - {UNKNOWN_MAC}]), ips, bool(routers), bool(entries))
 
 
 def is_foreign(network: ReadNetwork, localnet: LogicalPort, mac: Bits) -> bool:

@@ -14,7 +14,7 @@ from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, subnets
-from pyovn.diagnostics.reach.physical import distributed_addresses
+from pyovn.diagnostics.reach.physical import attachments, distributed_addresses
 from pyovn.diagnostics.reach.space import Box, subtract
 from pyovn.diagnostics.reach.ties import decision_of
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, equal, within
@@ -121,6 +121,8 @@ def _contested_on(network: ReadNetwork, segment: tuple[str, int]) -> list[tuple[
     """The addresses of running VMs on a physical network that a router there has as a NAT address or VIP, each with a sentence. An
     unbound port does not count, because clouds reserve a VIP with such a port.
     """
+    if not any(each.has_vms for each in attachments(network, segment)):
+        return []
     switches = [switch for switch, ports in physical_ports(network).items() if segment in map(network.segment, ports)]
     vms = [(port, own) for each in switches for port in network.ports(each, "") if port.chassis for own in addresses_in(port.addresses)]
     found = []

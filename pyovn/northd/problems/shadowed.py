@@ -7,6 +7,7 @@ purpose.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -26,6 +27,7 @@ from pyovn.schemas.nb import ACL, AddressSet, LogicalSwitch, PortGroup
 
 MAX_PRIORITY = 32767
 MAX_NAMED = 3
+_ALL_OF_PORTS = re.compile(r"1|ip[46]?|(?:in|out)port *== *@[\w.]+")
 
 
 def _both_ways(db: Engine, pair: tuple[str, str]) -> Iterator[tuple[str, str]]:
@@ -95,8 +97,8 @@ def _verdict(row: ACL) -> str:
 
 
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
-    """Report a shadowed ACL. If the earlier ACLs all have its verdict, the ACL is reported as redundant (`is_idle`) rather than as a
-    mistake.
+    """Report a shadowed ACL. If the earlier ACLs all have its verdict, or it is a default rule, the ACL is reported as redundant
+    (`is_idle`) rather than as a mistake.
     """
     row, groups = db.get(ACL, ref), db.referrers(PortGroup, "acls", ref)
     # Skip Neutron's default drop group. Its ACLs have no `external_ids`, so the filter for CMS rows misses them.
@@ -115,11 +117,16 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
         yield _problem(row, list(rivals.values()))
 
 
+def _is_default_deny(row: ACL) -> bool:
+    """Whether an ACL drops all IP traffic of its ports. It is meant to come last, whatever the other ACLs allow at present."""
+    return _verdict(row) == "drop" and all(_ALL_OF_PORTS.fullmatch(part.strip(" ()")) for part in row.match.split("&&"))
+
+
 def _problem(row: ACL, rivals: list[ACL]) -> Problem:
     named = [f"ACL {each.direction} {each.priority} {each.action}: {each.match}" for each in rivals]
     others = ", ".join(named[:MAX_NAMED]) + (f", and {len(named) - MAX_NAMED} more" if len(named) > MAX_NAMED else "")
     fact = f'{row.direction} {row.priority} {row.action} "{row.match}" has no effect: it is shadowed by {others}'
-    opposed = [each for each in rivals if _verdict(each) != _verdict(row)]
+    opposed = [] if _is_default_deny(row) else [each for each in rivals if _verdict(each) != _verdict(row)]
     first = min(opposed or rivals, key=lambda each: (each.tier, -each.priority))
     tier = [f"tier={first.tier}"] if first.tier != row.tier else []
     remedy = nbctl("set", "ACL", row.uuid, *tier, f"priority={first.priority + 1}") if opposed and first.priority < MAX_PRIORITY else ""
