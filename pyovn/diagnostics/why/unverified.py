@@ -53,7 +53,9 @@ _NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
 
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
-    of_requests = (_committing_routers, _bridged_hairpin, _ambiguous_vip, _past_other_zones) if journey.is_request else ()
+    of_requests = (
+        (_committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, _past_other_zones) if journey.is_request else ()
+    )
     of_hosts = _replaced_macs, _unreplaced_macs, _not_interconnected
     of_addresses = _arp_proxies, _contested_addresses
     for find in (_ports, *of_addresses, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _ties, doubtful_routers):
@@ -250,6 +252,24 @@ def _ambiguous_vip(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
             for vip, boxes in ((vips[address], boxes) for address, boxes in cases(sent.destination, first) if address in vips):
                 yield f"several hosts answer for the VIP {vip} on a physical network, whose switches may choose any of them", boxes
         routed += step.boxes
+
+
+def _balanced_on_return(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report packets that leave by a localnet port, and that the same switch's load balancer translates when they enter again.
+
+    The two hosts then have different conntrack entries for that port, and the model has only one.
+    """
+    at, left = slot.IPV6_DST if journey.sent.ipv6 else slot.NW_DST, dict[LogicalPort, list[Step]]()
+    for step in (each for each in journey.steps if not each.datapath.is_router):
+        inport, outport = _port_at(network, step.fields[INPORT]), _port_at(network, step.fields[OUTPORT])
+        if inport in left and isinstance(step.fields[at], int):
+            boxes = subtract(step.boxes, subtract(step.boxes, (box for each in left[inport] for box in each.boxes)))
+            for earlier in left[inport]:
+                boxes = equal(step.fields[at], earlier.fields[at], boxes)[1]
+            fact = f"a load balancer of {place(step.datapath)} translates packets that another host has sent through {inport.name}"
+            yield f"{fact}, which is not analyzed", boxes
+        if outport and outport.kind == "localnet":
+            left.setdefault(outport, []).append(step)
 
 
 def _replaced_macs(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:

@@ -472,3 +472,14 @@ def test_verdict_is_unknown_for_a_bridged_redirect_from_a_host_without_a_chassis
 def test_backend_reaches_its_own_vip_only_if_the_returned_request_is_tracked(lab, action, connects):
     change(lab, f"lb-add lb 10.0.9.9:80 10.0.1.2:80 tcp -- ls-lb-add red lb -- acl-add red to-lport 100 tcp.dst==80 {action}")
     assert verdicts(lab, "a", "10.0.9.9") == (connects,) * 3
+
+
+def test_answer_is_unknown_if_the_provider_switch_balances_packets_from_a_router_on_another_host(lab):
+    change(
+        lab, "lb-add f 172.16.0.50:80 10.0.1.2:80 -- lr-lb-add r1 f -- lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.3 c 02:00:00:ff:00:21"
+    )
+    assert verdicts(lab, "b", "172.16.0.50") == (True, True, True)
+    change(lab, "ls-lb-add outside f")
+    assert lab.sh("b", "nc -z -w 3 172.16.0.50 80").status == 0
+    for line in ("pyovn why b 172.16.0.50 tcp/80", "echo must b 172.16.0.50 tcp/80 | pyovn check -"):
+        assert lab.sh("node1", line).status == 2
