@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import Finding
+from pyovn.diagnostics.doctor.tunnels import tunnels
 from pyovn.diagnostics.reach.addresses import addresses_in, parse_address
 from pyovn.diagnostics.reach.network import bridge_mappings
 from pyovn.diagnostics.reach.rows import only
@@ -14,7 +15,7 @@ from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.diagnostics.why.words import command, nearest, some_of, vsctl
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas.sb_settings import PortOptions
-from pyovn.schemas.vswitch_settings import InterfaceOptions
+from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 
 _SINGLE_VLAN_MODES = ("access", "dot1q-tunnel")
 
@@ -60,9 +61,10 @@ def _has_address(node: Node, bridge: str) -> bool:
 
 def uplinks(node: Node) -> Iterator[Finding]:
     """Check that each mapped bridge exists and has a live uplink that carries the VLANs in use. A bridge with an IP address needs no uplink
-    for untagged frames, because the host may route them.
+    for untagged frames, because the host may route them. Also check the link that the tunnels use.
     """
     yield from _missing_uplinks(node)
+    yield from _down_underlay(node)
     yield from _dropped_vlans(node)
 
 
@@ -106,12 +108,31 @@ def _missing_uplinks(node: Node) -> Iterator[Finding]:
         if not links and not _has_address(node, bridge):
             evidence = f"its interfaces are {some_of(sorted(row['name'] for row in node.bridges[bridge]))}"
             yield Finding(f"the bridge {bridge} has no uplink to the physical network {network}", evidence, vsctl(*add_port))
-        elif links and all(only(row["error"]) or only(row["link_state"]) == "down" for row in links):
-            name = links[0]["name"]
-            evidence, fix = only(links[0]["error"]) or f"the link_state of {name} is down", command("ip", "link", "set", name, "up")
-            if "UP" in node.devices.get(name, {}).get("flags", ()) and not only(links[0]["error"]):
-                evidence, fix = f"{name} has no carrier", command("ethtool", name) + "  # and check its cable and the physical switch"
-            yield Finding(f"the uplink of the bridge {bridge} is down", evidence, fix)
+        else:
+            yield from _down_uplinks(node, bridge)
+
+
+def _down_uplinks(node: Node, bridge: str) -> Iterator[Finding]:
+    links = uplinks_of(node, bridge)
+    if links and all(only(row["error"]) or only(row["link_state"]) == "down" for row in links):
+        yield _down(node, f"the uplink of the bridge {bridge} is down", links[0]["name"], only(links[0]["error"]))
+
+
+def _down(node: Node, problem: str, device: str, error: str | None = None) -> Finding:
+    if "UP" in node.devices.get(device, {}).get("flags", ()) and not error:
+        return Finding(problem, f"{device} has no carrier", command("ethtool", device) + "  # and check its cable and the physical switch")
+    return Finding(problem, error or f"the link_state of {device} is down", command("ip", "link", "set", device, "up"))
+
+
+def _down_underlay(node: Node) -> Iterator[Finding]:
+    """The finding if the device with a tunnel endpoint is down, or is a bridge whose uplinks are."""
+    endpoints = set(map(parse_address, HostIds.ovn_encap_ip(node.settings).replace(" ", "").split(",")))
+    for name, device in node.devices.items() if tunnels(node) else ():
+        for address in (info["local"] for info in device["addr_info"] if parse_address(info["local"]) in endpoints):
+            if "UP" not in device["flags"] or ("NO-CARRIER" in device["flags"] and name not in node.bridges):
+                yield _down(node, f"the device of the tunnel endpoint {address} is down", name)
+            elif name in node.bridges and name not in mapped_bridges(node).values():
+                yield from _down_uplinks(node, name)
 
 
 def flows(node: Node) -> Iterator[Finding]:

@@ -76,3 +76,20 @@ def test_bridge_that_shares_its_mac_address_with_a_gateway_router_needs_its_own_
     )
     node.system.run = lambda *words: f"flow_count={flows}"
     assert problems(physical.flows, node) == ["the bridge breth0 lacks the flows that divide packets between the host and rtoe"] * is_fault
+
+
+@pytest.mark.parametrize(
+    ("device", "flags", "link", "expected"),
+    [
+        ("eth0", ["UP"], "up", []),
+        ("eth0", [], "up", ["the device of the tunnel endpoint 192.0.2.1 is down"]),
+        ("eth0", ["UP", "NO-CARRIER"], "up", ["the device of the tunnel endpoint 192.0.2.1 is down"]),
+        ("br-phy", ["UP"], "up", []),
+        ("br-phy", ["UP"], "down", ["the uplink of the bridge br-phy is down"]),
+    ],
+)
+def test_underlay_link_that_is_down_is_reported_although_the_databases_are_local(device, flags, link, expected):
+    uplink = {"name": "eth1", "type": "", "options": {}, "error": [], "link_state": link}
+    bridges = {"br-int": [{"name": "far", "type": "geneve", "options": {"remote_ip": "192.0.2.7"}}], "br-phy": [uplink]}
+    node = node_with({}, settings={"ovn-encap-ip": "192.0.2.1"}, bridges=bridges, devices={device: DEVICE | {"flags": flags}})
+    assert problems(physical.uplinks, node) == expected
