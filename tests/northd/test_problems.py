@@ -44,6 +44,8 @@ LEASE = {"server_id": "10.0.0.1", "server_mac": "00:00:00:00:00:01", "lease_time
         (switch(port("vm", f"{MAC} 10.0.0.2 fd00::2", port_security=(f"{MAC} 10.0.0.2",))), "vm", f"does not allow {MAC} fd00::2"),
         ([*switch(port("vm")), LogicalSwitch("other", name="other", ports=("vm",))], "vm", "is in 2 switches"),
         (switch(towards("side", "missing")), "side", 'router-port "missing" names no router port'),
+        (switch(port("vm", parent_name="missing", tag=7)), "vm", 'parent_name "missing" names no port'),
+        ([LoadBalancer("lb", name="lb", vips={"10.0.0.1": "10.0.0.2"}, ip_port_mappings={"10.0.0.2": "x:10.0.0.9"})], "lb", 'no port "x"'),
         (switch(port("odd", type="junk")), "odd", 'type "junk" is not known'),
         (switch(port("vm", options={"mcast_flood": "yes"})), "vm", 'options:mcast_flood "yes" is neither true nor false'),
         (switch(port("vm", options={"requested_chassis": "a"})), "vm", "no effect; did you mean requested-chassis?"),

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from pyovn.core.printable import printable
 from pyovn.diagnostics.why.listing import TrafficLine, TrafficTable
-from pyovn.diagnostics.why.result import NOT_ALWAYS, Answer, Hop
+from pyovn.diagnostics.why.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Hop
 from pyovn.diagnostics.why.words import counted, is_complete, some_of
 
 if TYPE_CHECKING:
@@ -46,7 +46,8 @@ def answer_lines(answer: Answer) -> Iterator[str]:
 
 def example_lines(answer: Answer) -> Iterator[str]:
     """The lines of an answer for one example packet of a set."""
-    passes = "it passes only sometimes" if any(note.startswith(NOT_ALWAYS) for note in answer.notes) else "it passes"
+    partly = {NOT_ALWAYS: "it passes only sometimes", PERHAPS_NOT_ALWAYS: "it passes at least sometimes"}
+    passes = next((text for start, text in partly.items() if any(note.startswith(start) for note in answer.notes)), "it passes")
     yield f"{answer.source} → {answer.destination}, {answer.traffic}: {passes if answer.reached else answer.sentence}"
     yield from _details(answer)
 

@@ -275,32 +275,38 @@ def largest_vm(node: Node) -> tuple[str, int] | None:
     """The name and MTU of the VM port with the largest MTU, among the ports whose logical switch has no localnet port and so uses
     tunnels.
     """
+    return max(((name, mtu) for name, mtu, _ in _vm_mtus(node)), key=lambda each: each[1], default=None)
+
+
+def _vm_mtus(node: Node) -> list[tuple[str, int, bool]]:
+    """The name of each VM port that uses tunnels, with the result of `_device_mtu` if the MTU is known."""
     ports = (row["logical_port"] for row in node.bound_ports if row["datapath"] not in node.localnets)
-    found = [(name, mtu) for name in ports if name in node.plugged and (mtu := _device_mtu(node, node.plugged[name]))]
-    return max(found, key=lambda each: each[1], default=None)
+    return [(name, *found) for name in ports if name in node.plugged and (found := _device_mtu(node, node.plugged[name]))[0]]
 
 
-def _device_mtu(node: Node, interface: Row) -> int:
-    """The MTU of a VM's device, or 0 if unknown. A veth pair carries only the packets that fit both of its ends."""
+def _device_mtu(node: Node, interface: Row) -> tuple[int, bool]:
+    """The MTU of a VM's device, or 0 if unknown, and whether it is the guest's own setting, as in a container's network namespace. A veth
+    pair carries only the packets that fit both of its ends.
+    """
     mtu: int = only(interface["mtu"]) or 0
     with suppress(CannotCheck):
-        if node.devices.get(interface["name"], {}).keys() & {"link", "link_netnsid"}:
-            return min(mtu, node.system.peer_mtu(interface["name"]))
-    return mtu
+        if links := node.devices.get(interface["name"], {}).keys() & {"link", "link_netnsid"}:
+            return min(mtu, node.system.peer_mtu(interface["name"])), "link_netnsid" in links
+    return mtu, False
 
 
 def mtus(node: Node) -> Iterator[Finding]:
     """Check that the VMs' largest packets fit through the tunnels."""
-    vm = largest_vm(node) if tunnels(node) else None
-    if vm is None:
+    vms = _vm_mtus(node) if tunnels(node) else []
+    if not vms:
         return
     devices = [(tunnel, underlay_device(node, tunnel)) for tunnel in tunnels(node)[:MAX_PEERS]]
     tunnel, device = min(devices, key=lambda each: each[1]["mtu"] - overhead(each[0]))
     fits = device["mtu"] - overhead(tunnel)
-    if vm[1] > fits and (mtu := _dhcp_mtu(node, vm[0]) or vm[1]) > fits:
-        evidence = (
-            f"{vm[0]} has the MTU {mtu}, the tunnel adds {overhead(tunnel)} bytes, and {device['ifname']} has the MTU {device['mtu']}"
-        )
+    # Prefer a guest whose own setting is known. Any other is taken to follow DHCP.
+    name, mtu, is_own = max(vms, key=lambda each: (each[2] and each[1] > fits, each[1]))
+    if mtu > fits and (is_own or (mtu := _dhcp_mtu(node, name) or mtu) > fits):
+        evidence = f"{name} has the MTU {mtu}, the tunnel adds {overhead(tunnel)} bytes, and {device['ifname']} has the MTU {device['mtu']}"
         fix = command("ip", "link", "set", device["ifname"], "mtu", mtu + overhead(tunnel))
         yield Finding(f"packets above {fits} bytes do not fit through the tunnels", evidence, f"{fix}  # or set the MTU {fits} in the VMs")
 

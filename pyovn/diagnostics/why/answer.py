@@ -21,7 +21,7 @@ from pyovn.diagnostics.why.notes import doubts, notes
 from pyovn.diagnostics.why.packet_trace import packet_traces
 from pyovn.diagnostics.why.path import hops
 from pyovn.diagnostics.why.question import Question, kind_of
-from pyovn.diagnostics.why.result import NOT_ALWAYS, Answer, Cause, Unclear
+from pyovn.diagnostics.why.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Cause, Unclear
 from pyovn.diagnostics.why.unverified import unverified_features
 
 MAX_ADDRESSES = 8
@@ -151,11 +151,12 @@ def _yes(working: list[Question], failing: list[Cause]) -> Answer:
     if question.there and plain_address(question.goal.name) not in ("", question.there.destination):
         sentence += f" at {question.there.destination}"
     if failing:
-        sentence += ", but only sometimes"
+        sentence += ", but only sometimes" if any(cause.certain for cause in failing) else ", at least sometimes"
     if any(leg.departed and leg.departed.kind == "remote" for each in working for leg in each.legs):
         sentence += ", unless another availability zone drops it"
     ways = hops(question, question.there), hops(question, question.back)
-    seen = dict.fromkeys([*(NOT_ALWAYS + cause.sentence for cause in failing), *notes(question)])
+    others = ((NOT_ALWAYS if cause.certain else PERHAPS_NOT_ALWAYS) + cause.sentence for cause in failing)
+    seen = dict.fromkeys([*others, *notes(question)])
     rests_on = tuple(dict.fromkeys(line for each in working for line in depends(each)))
     return Answer(*about, True, sentence, *ways, depends=rests_on, notes=tuple(seen), certain=not any(doubts(question)))
 

@@ -10,9 +10,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from pyovn.core.value import Value
-from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
 from pyovn.diagnostics.trace.network import datapath_of
+from pyovn.diagnostics.why.health_checks import probed_from, unanswerable
 from pyovn.diagnostics.why.leases import fits_switch, is_equivalent
 from pyovn.diagnostics.why.next_hops import all_remote_ports
 from pyovn.ovsdb.change import Change, changed_columns
@@ -78,6 +78,8 @@ NOT_CUTTING_OFF = "activation-strategy hostname mcast_flood mcast_flood_reports 
 """The options of a switch port that cannot block its unicast traffic. `activation-strategy` applies only during a migration, and
 `unverified.py` reports the paths through such a port.
 """
+BINDING = ("name", "type", "parent_name", "options:iface-id-ver")
+"""The columns and keys of a switch port by which a host finds its interface."""
 OWN_ADDRESSES = ("addresses", "dynamic_addresses", "networks")
 """The address columns. Adding an address is harmless, so only a removal is reported."""
 
@@ -100,6 +102,7 @@ def dependencies(after: Store, southbound: Store, network: ReadNetwork, changes:
     found = [each for change in _by_name(changes) for each in _of_columns(after, southbound, network, change)]
     found += [each for change in _by_name(changes) for each in _of_way_out(after, change)]
     found += [each for change in changes for each in _of_health_checks(network, change)]
+    found += _of_nested_ports(after, network, list(_by_name(changes)))
     found += [each for change in changes for each in _of_tunnel_key(after, change)]
     return sorted(set(found), key=lambda each: (each.table, each.row, each.column, each.sentence))
 
@@ -253,18 +256,33 @@ def _ports_of_other_zones(network: ReadNetwork, row: Any) -> list[str]:
 
 
 def _of_health_checks(network: ReadNetwork, change: Change) -> Iterator[Dependency]:
-    """The backends whose health checks would newly come from outside their subnet. They send the replies to their router, so they go
-    offline.
-    """
+    """The backends whose health checks would newly come from an address that they cannot answer."""
     if not isinstance(row := change.new, nb.LoadBalancer) or not row.health_check:
         return
-    known = change.old.ip_port_mappings.values() if isinstance(change.old, nb.LoadBalancer) and change.old.health_check else ()
-    for name, _, text in (mapping.partition(":") for mapping in row.ip_port_mappings.values() if mapping not in known):
-        port, source = network.port(name), parse_address(text)
-        own = [address for _, address in network.routers(port.datapath) if not address.ipv6] if port else []
-        if own and source and not source.ipv6 and not any(address.covers(source) for address in own):
-            sentence = f"{name} must answer health checks from {source} directly, although that is outside the subnet"
-            yield Dependency("Load_Balancer", _name(row), "ip_port_mappings", sentence, (name,))
+    known = change.old.ip_port_mappings if isinstance(change.old, nb.LoadBalancer) and change.old.health_check else {}
+    for backend, mapping in row.ip_port_mappings.items() - known.items():
+        if (probed := probed_from(network, mapping)) and (fault := unanswerable(network, backend, *probed)):
+            port, source = probed
+            sentence = f"{port.name} must answer health checks from {source} directly, although that is {fault}"
+            yield Dependency("Load_Balancer", _name(row), "ip_port_mappings", sentence, (port.name,))
+
+
+def _of_nested_ports(after: Store, network: ReadNetwork, changes: Sequence[Change]) -> Iterator[Dependency]:
+    """The nested ports whose parent may lose its host. They are bound only as long as it is."""
+    unbound = {each.old.name for each in changes if isinstance(each.old, nb.LogicalSwitchPort) and _may_unbind(network, each)}
+    for row in after.rows(nb.LogicalSwitchPort).values() if unbound else ():
+        if row.parent_name in unbound:
+            yield Dependency(PORT, row.name, "parent_name", f"its parent {row.parent_name} must stay bound to a host", (row.name,))
+
+
+def _may_unbind(network: ReadNetwork, change: Change) -> bool:
+    """Whether a host may release a switch port because of its change."""
+    row: Any = change.new or change.old
+    if change.new is None:
+        return network.port(row.name) is None
+    keys = {key for key, _, _ in _changed(change)}
+    is_moved = "options:requested-chassis" in keys and SwitchPortOptions.requested_chassis in row.options
+    return not keys.isdisjoint(BINDING) or (is_moved and not _keeps_host(network, change.old, row))
 
 
 def _of_tunnel_key(after: Store, change: Change) -> Iterator[Dependency]:

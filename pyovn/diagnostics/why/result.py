@@ -6,6 +6,8 @@ from pyovn.core.value import Value
 
 NOT_ALWAYS = "not always: "
 """Begins a note about a load balancer backend or an ECMP route that fails while others work."""
+PERHAPS_NOT_ALWAYS = "perhaps not always: "
+"""Begins a note about a backend or route whose outcome is unknown, while others work."""
 
 
 class Hop(Value, frozen=True):

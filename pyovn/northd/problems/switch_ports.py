@@ -46,6 +46,9 @@ def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
     if len(holders) > 1:
         fact = f"duplicate logical port {row.name}: is in {len(holders)} switches; all but the first ignore it"
         yield Problem(PORT, row.name, fact, nbctl("remove", "Logical_Switch", holders[-1], "ports", ref))
+    if row.parent_name and not db.find(LogicalSwitchPort, "name", row.parent_name):
+        fact = f'parent_name "{row.parent_name}" names no port; no host can bind it'
+        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "parent_name=PORT"))
     if row.type or row.options:
         yield from _ends(db, row)
     yield from _forbidden_address(db, row)

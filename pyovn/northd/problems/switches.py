@@ -22,6 +22,7 @@ from pyovn.schemas.nb import (
     ACL,
     LoadBalancer,
     LogicalSwitch,
+    LogicalSwitchPort,
     Meter,
     NetworkFunction,
     NetworkFunctionGroup,
@@ -81,17 +82,23 @@ def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports an invalid entry of `ip_port_mappings`. The message quotes all entries, so it is logged again when any entry changes."""
+    """Reports an entry of `ip_port_mappings` that is invalid or names no port. The message for an invalid one quotes all entries, so it is
+    logged again when any entry changes.
+    """
     row, lb = db.get(LoadBalancer, ref), balancer(db, ref)
     if row is None or lb is None or not row.ip_port_mappings:
         return
     all_mappings = ", ".join(f'{address}="{mapping}"' for address, mapping in row.ip_port_mappings.items())
     for vip, backend in ((each_vip, backend) for each_vip in lb.vips for backend in each_vip.backends):
         try:
-            mapping_of(db, lb, vip, backend)
+            mapping = mapping_of(db, lb, vip, backend)
+            if mapping is None or mapping.az or db.find(LogicalSwitchPort, "name", mapping.logical_port):
+                continue
+            fact = f'ip_port_mappings: there is no port "{mapping.logical_port}" for the backend {backend.address}'
         except ValueError as error:
-            remedy = nbctl("set", "Load_Balancer", ref, f"ip_port_mappings:{quoted(backend.address)}=PORT:IP")
-            yield Problem("Load_Balancer", row.name, f"{error}; the backend is skipped; ip_port_mappings are {all_mappings}", remedy)
+            fact = f"{error}; the backend is skipped; ip_port_mappings are {all_mappings}"
+        remedy = nbctl("set", "Load_Balancer", ref, f"ip_port_mappings:{quoted(backend.address)}=PORT:IP")
+        yield Problem("Load_Balancer", row.name, fact, remedy)
 
 
 def qos(db: Engine, ref: str) -> Iterator[Problem]:

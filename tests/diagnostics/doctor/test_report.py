@@ -290,6 +290,17 @@ def test_mtu_of_a_veth_pair_is_that_of_its_smaller_end(system, inside, fault):
     assert status == bool(fault) and fault in text, text
 
 
+@pytest.mark.parametrize(("link", "status"), [({"link_netnsid": 0}, 1), ({"link": "qvb"}, 0), ({}, 0)], ids=["container", "bridge", "tap"])
+def test_mtu_from_dhcp_counts_only_if_the_guests_own_device_cannot_be_read(link, status):
+    system = LabSystem(in_lab())
+    options = """options:server_id=10.0.1.1 options:lease_time=60 options:mtu=1400 'options:server_mac="02:00:00:00:01:01"'"""
+    ports = " ".join(f"-- set Logical_Switch_Port {name} dhcpv4_options=@d" for name in ("vm2", "vm3"))
+    system.lab.must("node1", f"ovn-nbctl --wait=hv -- --id=@d create DHCP_Options cidr=10.0.0.0/16 {options} {ports}")
+    device = {"ifname": "vm3", "mtu": 1500, "flags": ["UP"], "addr_info": []} | link
+    system.replies |= {"ip -j address": json.dumps([DEVICES[0] | {"mtu": 1500}, device]), "peer of vm3": "1500"}
+    assert ("vm3 has the MTU 1500" in run(system)[1]) == bool(status)
+
+
 @pytest.mark.parametrize(
     ("daemon", "files", "end", "fix"),
     [

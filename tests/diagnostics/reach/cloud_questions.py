@@ -161,7 +161,7 @@ def ask_by_names(seed, count):
             for own in start.family(ipv6=":" in address)
         )
         real = any(wires.exchange(wires.machines[source], each, wires.machines[target])[1] for each in packets)
-        is_partial = any(note.startswith("not always") for note in answer.notes)
+        is_partial = any(note.startswith(("not always", "perhaps not always")) for note in answer.notes)
         result = "unknown" if not answer.certain else "sometimes" if is_partial else _verdict(answer.reached, real)
         results[result] += 1
         wrong += [f"seed {seed}: {result}: {source} → {target} {kind}: {answer.sentence}"] if result.startswith("wrong") else []

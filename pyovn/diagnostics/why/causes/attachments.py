@@ -48,7 +48,9 @@ def unattached(question: Question, leg: Leg, port: LogicalPort) -> Cause | None:
         return None
     if named := only(row["peer"]):
         fact = f"the router port {port.name} has the peer {named}"
-        if question.northbound.named("Logical_Router_Port", named):
+        if other := question.northbound.named("Logical_Router_Port", named):
+            if disabled := disabled_router(question, other):
+                return disabled
             remedy = nbctl("set", "Logical_Router_Port", named, f"peer={atom(port.name)}")
             return Cause(f"{fact}, whose own peer is a different port", Row("Logical_Router_Port", named, "peer"), (remedy,))
         remedy = nbctl("clear", "Logical_Router_Port", port.name, "peer")

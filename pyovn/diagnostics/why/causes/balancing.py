@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.balancers import vips_of, without_port
 from pyovn.diagnostics.reach.network import MACHINES, PHYSICAL
 from pyovn.diagnostics.reach.rows import only
@@ -17,6 +16,7 @@ from pyovn.diagnostics.why.causes.route_commands import destination_of
 from pyovn.diagnostics.why.endpoints import free_address, owners, plain_address
 from pyovn.diagnostics.why.entry import translating
 from pyovn.diagnostics.why.external_router import RoutedBack, routed_back
+from pyovn.diagnostics.why.health_checks import probed_from, unanswerable
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
@@ -60,12 +60,12 @@ def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Ite
     network, addresses = question.network, set(map(without_port, backends.split(",")))
     (rows,) = question.northbound.fetch("Load_Balancer", [["_uuid", "==", ["uuid", decided.uuid]]], ("_uuid", "ip_port_mappings"))
     for key, mapping in (each for row in rows for each in row["ip_port_mappings"].items() if without_port(each[0]) in addresses):
-        port, source = network.port(mapping.partition(":")[0]), parse_address(without_port(mapping.partition(":")[2]))
-        subnets = [own for _, own in network.routers(port.datapath)] if port else []
-        if port is None or source is None or source.ipv6:
+        probed = probed_from(network, mapping)
+        if probed is None or probed[1].ipv6:
             continue
+        port, source = probed
         is_taken = any(each.datapath == port.datapath for each in owners(network, str(source)))
-        if is_taken or (subnets and not any(own.covers(source) for own in subnets)):
+        if is_taken or unanswerable(network, key, port, source):
             setting = f"ip_port_mappings:{atom(key)}={atom(f'{port.name}:{free_address(network, port)}')}"
             sentence, row = (
                 f"{fact}; the probes' source {source} is not a free address in the subnet",

@@ -130,16 +130,28 @@ def _is_plugged_on_another_host(question: Question, port: LogicalPort, wanted: l
 
 
 def _in_vm(question: Question, row: Columns, parent: str) -> Iterator[Cause]:
-    """Causes for a container whose parent port is missing or unbound."""
+    """Causes for a container whose parent port is missing or unbound, or that is not bound although its parent is."""
     vm = question.northbound.named("Logical_Switch_Port", parent)
     port = question.network.port(parent)
     if vm is not None and port is not None and not only(vm["parent_name"]):
-        yield from unbound(question, port, vm)
+        yield from list(unbound(question, port, vm)) or _left_out(question, row, port)
         return
     names = {each["name"] for each in question.northbound.where("Logical_Switch_Port", "type", "")} - {row["name"]}
     near = (nearest(parent, sorted(names), 0.5) or ["VM"])[0]
     remedy = set_port(row["name"], "parent_name", near)
     yield Cause(f"{row['name']} is a container in {parent}, and there is no port {parent}", _of(row, "parent_name"), (remedy,))
+
+
+def _left_out(question: Question, row: Columns, parent: LogicalPort) -> Iterator[Cause]:
+    """The cause if a container has a VLAN tag, but its parent's host has not claimed it."""
+    host, wanted = question.network.chassis(question.network.host_of(parent)), REQUESTED(row["options"])
+    if host and wanted and {host["name"], host["hostname"]}.isdisjoint(wanted.split(",")):
+        fact = f"{row['name']} may only be on host {wanted}, but its parent {parent.name} is on {host['hostname'] or host['name']}"
+        # Upstream's ovn-controller may keep the flows of the released port, so that traffic within its host still passes.
+        is_far = any(end.port and end.port.chassis not in ("", parent.chassis) for end in (question.start, question.goal))
+        yield Cause(fact, _of(row, "options"), (nbctl("remove", "Logical_Switch_Port", row["name"], "options", REQUESTED),), certain=is_far)
+    elif only(row["tag"]):
+        yield Cause(f"{row['name']} is a container in {parent.name}, and no host has bound it", _of(row, "parent_name"))
 
 
 def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
