@@ -55,6 +55,8 @@ class Expectation(NamedTuple):
     source: str
     destination: str
     traffic: tuple[Box, ...]
+    left_out: tuple[frozenset[str], ...] = ()
+    """The keys of some senders, and of some targets, that the line names but that are not checked."""
 
 
 class CheckResult(Value, frozen=True):
@@ -109,7 +111,8 @@ def check(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_beha
 
 def groups_of(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
     """The senders and the targets of an expectation. Raises `Unclear`."""
-    return list(find_groups(network, expected.source, expected.destination, not expected.must))
+    groups = list(find_groups(network, expected.source, expected.destination, not expected.must))
+    return [grouped(end for end in ends_in(group) if end.key not in keys) for group, keys in zip(groups, expected.left_out)] or groups
 
 
 @remembered

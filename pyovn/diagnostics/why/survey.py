@@ -120,7 +120,15 @@ class Reachability:
         """
         found = ((hop, each.ipv6) for passage in self.passages for each in passage.arrivals for hop in each.assumed)
         hops = {(text_of(address, ipv6=ipv6), port) for (address, port), ipv6 in found if isinstance(address, int)}
-        return hops | {each for passage in self.passages for find in (_behind_vms, _in_other_zones) for each in find(passage)}
+        for passage, each, port in self._leaving_by((*MACHINES, "remote")):
+            if port.kind == "remote":
+                # Leave out the backends of a VIP.
+                boxes = equal(each.destination, passage.context.receiver.ip, each.boxes)[0]
+            else:
+                # A VM that does not have the address is a next hop, or has `unknown` addresses.
+                boxes = owned(passage.context, port, each.copy(divide(each.boxes, TARGET, passage.context.receiver.portless)[0]))[1]
+            hops |= {(text_of(address, ipv6=each.ipv6), port.name) for address, _ in cases(each.destination, boxes)}
+        return hops
 
     def crosses_zones(self) -> bool:
         """Whether some of the traffic comes from or goes to another availability zone."""
@@ -129,22 +137,23 @@ class Reachability:
         ports = (self._network.port_at(number) for number in numbers if isinstance(number, int))
         return any(port and port.kind == "remote" for port in ports)
 
-    def _leaving_by(self, kinds: Collection[str]) -> Iterator[tuple[Passage, PacketSet]]:
-        """The requests that leave by ports of these types."""
+    def _leaving_by(self, kinds: Collection[str]) -> Iterator[tuple[Passage, PacketSet, LogicalPort]]:
+        """The requests that leave by ports of these types, each with its port."""
         requests = ((passage, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply)
         for passage, each in requests:
             outport = each.fields[OUTPORT]
             if isinstance(outport, int) and (port := self._network.port_at(outport)) and port.kind in kinds:
-                yield passage, each
+                yield passage, each, port
 
     def physical_targets(self) -> set[str]:
         """The addresses for which some of the traffic goes to a physical network."""
-        leaving = (each for _, each in self._leaving_by(PHYSICAL))
+        leaving = (each for _, each, _ in self._leaving_by(PHYSICAL))
         return {text_of(address, ipv6=each.ipv6) for each in leaving for address, _ in cases(each.destination, each.boxes)}
 
     def sources_for_other_zones(self) -> set[str]:
         """The addresses that SNAT gives to the traffic for other availability zones."""
-        leaving = ((each, equal(each.source, passage.context.sender.ip, each.boxes)[1]) for passage, each in self._leaving_by(("remote",)))
+        crossing = self._leaving_by(("remote",))
+        leaving = ((each, equal(each.source, passage.context.sender.ip, each.boxes)[1]) for passage, each, _ in crossing)
         return {text_of(address, ipv6=each.ipv6) for each, boxes in leaving if boxes for address, _ in cases(each.source, boxes)}
 
     def external_addresses(self) -> set[str]:
@@ -190,29 +199,6 @@ class Reachability:
         """The sender and the target, each reduced to the one address that it uses in `passage`."""
         source, destination = passage.context.sender.members[sender].address, passage.context.receiver.members[target].address
         return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(addresses=(str(destination),))
-
-
-def _behind_vms(passage: Passage) -> Iterator[tuple[str, str]]:
-    """The addresses whose traffic ends at a VM that does not have them, each with its port. Such a VM is a next hop, or has `unknown`
-    addresses.
-    """
-    network, receiver = passage.context.network, passage.context.receiver
-    for each in passage.arrivals:
-        outport = each.fields[OUTPORT]
-        port = network.port_at(outport) if isinstance(outport, int) else None
-        if port and port.kind in MACHINES and not each.is_echo_reply:
-            strangers = owned(passage.context, port, each.copy(divide(each.boxes, TARGET, receiver.portless)[0]))[1]
-            yield from ((text_of(address, ipv6=each.ipv6), port.name) for address, _ in cases(each.destination, strangers))
-
-
-def _in_other_zones(passage: Passage) -> Iterator[tuple[str, str]]:
-    """The targets whose packets go to another availability zone, each with its remote port. The backends of a VIP are left out."""
-    for each in passage.arrivals:
-        outport = each.fields[OUTPORT]
-        port = passage.context.network.port_at(outport) if isinstance(outport, int) else None
-        if port and port.kind == "remote" and not each.is_echo_reply:
-            untranslated = equal(each.destination, passage.context.receiver.ip, each.boxes)[0]
-            yield from ((text_of(address, ipv6=each.ipv6), port.name) for address, _ in cases(each.destination, untranslated))
 
 
 def _real(boxes: list[Box]) -> list[Box]:

@@ -18,6 +18,7 @@ from pyovn.diagnostics.why.groups import find_group
 from pyovn.diagnostics.why.survey import SurveyTerms, survey
 from pyovn.lab import Network
 from tests.diagnostics.reach.networks import plan_gateways, random_acl, read, servers, some_machines
+from tests.diagnostics.why.small_network import type_in
 from tests.lab.networks import Plan
 
 NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "2"))
@@ -64,3 +65,18 @@ def test_watch_reports_the_changes_that_the_preview_predicted(seed: int, ordinar
         lost = [pair for pair, boxes in before.items() if subtract(boxes, now.get(pair, ()))]
         assert len(lost) == int(predicted[1] if predicted else 0), change
         before = now
+
+
+@pytest.mark.parametrize("line", ["must web db", "must db web"])
+@pytest.mark.parametrize(
+    ("commands", "status"),
+    [
+        ("lsp-set-options vm1 requested-chassis=node2", 1),
+        ("lsp-set-options vm2 requested-chassis=node1", 1),
+        ("lsp-set-enabled vm3 enabled -- lsp-set-options vm3 iface-id-ver=2", 0),
+    ],
+)
+def test_must_line_that_fails_for_one_vm_still_protects_the_others(net, line, commands, status):
+    type_in(net, "lsp-set-enabled vm3 disabled")
+    net.must("node1", f"echo {line} > partly.reach")
+    assert net.sh("node1", f"ovn-nbctl --check=partly.reach {commands}").status == status

@@ -1,0 +1,220 @@
+"""Finds the new assumptions that a `must` line needs after a change. Its logical flows still pass the traffic, but the machines, hosts
+and physical networks on its path may not.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from typing import TypeVar
+
+from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.outside import physical_ports, subnets
+from pyovn.diagnostics.reach.space import SENDER, TARGET, divide, is_to_itself, members, spread, subtract
+from pyovn.diagnostics.why.dependencies import Dependency
+from pyovn.diagnostics.why.dhcp import without_lease
+from pyovn.diagnostics.why.duplicates import routers_by_address
+from pyovn.diagnostics.why.endpoints import INTERNET
+from pyovn.diagnostics.why.expectations import Expectation, groups_of
+from pyovn.diagnostics.why.groups import EndSet, ends_in
+from pyovn.diagnostics.why.listing import explained
+from pyovn.diagnostics.why.preview import Preview, hiding
+from pyovn.diagnostics.why.result import Unclear
+from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
+from pyovn.diagnostics.why.unknown import is_stranger
+from pyovn.northd.vip_sets import VIP_SETS
+from pyovn.schemas import nb, sb
+
+T = TypeVar("T")
+
+
+class _Traffic:
+    """The traffic of a `must` line, before and after a change."""
+
+    def __init__(self, before: ReadNetwork, after: ReadNetwork, expected: Expectation) -> None:
+        self.expected, self.before, self.after = expected, parts_of(before, expected), parts_of(after, expected)
+        self.old_hops, self.hops = self.both(Reachability.assumed)
+        """The addresses that are assumed to exist, each with the port that leads to it."""
+        self.old_landings, self.landings = self.both(lambda part: (landing for landing, _ in part.landings()))
+        self.old_outside, self.outside = self.both(Reachability.physical_targets)
+        self.targets = [end for part in self.after for end in part.targets.values()]
+        self.addresses = {address for end in self.targets for address in end.addresses} | {ip for ip, _ in self.hops}
+        """The addresses of the targets and next hops."""
+        self.named = {end.port.name for ends in ends_of(after, expected) for end in ends if end.port}
+
+    def both(self, find: Callable[[Reachability], Iterable[T]]) -> tuple[set[T], set[T]]:
+        """All results of a function, before and after the change."""
+        return {each for part in self.before for each in find(part)}, {each for part in self.after for each in find(part)}
+
+
+class Assumptions:
+    """The assumptions that one change adds to `must` lines."""
+
+    def __init__(self, preview: Preview, networks: Sequence[ReadNetwork], needs: Sequence[Dependency], up: Collection[str]) -> None:
+        """`up` has the names of the ports that are up, if the preview lacks the hosts' state."""
+        (self._before, self._after), self._up = networks, up
+        self._shared = _newly_shared(self._before, self._after) if _claims_addresses(preview) else set()
+        self._routed = [each for each in needs if each.column == "external_ip" and not _is_on_link(self._after, each.row)]
+        self._doubtful = [(each, self._without(preview, each.ports)) for each in needs if each.ports]
+
+    def _without(self, preview: Preview, names: Collection[str]) -> ReadNetwork:
+        """The network after the change, without these ports."""
+        northbound, southbound = preview.fetches
+        return ReadNetwork(northbound, hiding(southbound, {port.uuid for port in map(self._after.port, names) if port}))
+
+    def of(self, expected: Expectation) -> Iterator[str]:
+        """A sentence for each new assumption of the part of a line that passes before the change."""
+        expected = _passing_part(self._before, expected)
+        if not _passes(self._before, expected):
+            return
+        traffic = _Traffic(self._before, self._after, expected)
+        finders = (
+            self._meanings, self._next_hops, self._external_addresses, _ways_out, self._receivers_outside, _backend_ports,
+            self._dependencies, _families, self._leases, self._faults_of_hosts, self._stopped_receivers,
+        )  # fmt: skip
+        yield from (sentence for find in finders for sentence in find(traffic))
+
+    def _meanings(self, traffic: _Traffic) -> Iterator[str]:
+        """The addresses in a line that stand for a port on only one side of the change. The line then holds for other traffic."""
+        for ends in zip(ends_of(self._before, traffic.expected), ends_of(self._after, traffic.expected)):
+            old, new = ({end.key for end in some if end.port is None} for some in ends)
+            yield from (f"{address} would become the address of a port" for address in sorted(old - new))
+            yield from (f"{address} would no longer lead to its port" for address in sorted(new - old))
+
+    def _next_hops(self, traffic: _Traffic) -> Iterator[str]:
+        known = {(ip, _behind(self._before, port)) for ip, port in traffic.old_hops}
+        needed = ((ip, port) for ip, port in sorted(traffic.hops) if (ip, _behind(self._after, port)) not in known)
+        yield from (f"it would need a machine with the address {ip} behind {port}" for ip, port in needed)
+
+    def _external_addresses(self, traffic: _Traffic) -> Iterator[str]:
+        """The addresses that machines outside would have to route to OVN, or for which several routers would answer."""
+        old, new = traffic.both(Reachability.external_addresses)
+        yield from (_depending(need) for need in self._routed if str(parse_address(need.row)) in new - old)
+        yield from (f"several routers would have the address {address}" for address in sorted(self._shared & (new | traffic.addresses)))
+
+    def _receivers_outside(self, traffic: _Traffic) -> Iterator[str]:
+        """The addresses, such as deleted VIPs and mistyped backends, for which packets would newly go to a physical network. The
+        analysis assumes that a machine there has any address. Targets that were outside before are left out.
+        """
+        if new := traffic.outside - traffic.old_outside:
+            new -= {ip for end in traffic.targets if end.key == INTERNET.key or is_stranger(self._before, end) for ip in end.addresses}
+        yield from (f"it would send packets for {ip} to a physical network, and need a machine there" for ip in sorted(new))
+
+    def _dependencies(self, traffic: _Traffic) -> Iterator[str]:
+        """The dependencies without whose ports the line fails, or needs a new next hop. Such a next hop is assumed when a VM with
+        `unknown` addresses stands in for a missing localnet port, which is not a real alternative path.
+        """
+        for need, network in self._doubtful:
+            is_needed = traffic.named.intersection(need.ports) or not _passes(network, traffic.expected)
+            if is_needed or any(part.assumed() - traffic.hops for part in parts_of(network, traffic.expected)):
+                yield _depending(need)
+
+    def _leases(self, traffic: _Traffic) -> Iterator[str]:
+        """The VMs and backends whose DHCP discovery gets no reply after the change, unless it got none before either."""
+        names = traffic.named | {each.name for each in traffic.landings if each.port}
+        after = without_lease(self._after, filter(None, map(self._after.port, names)))
+        losing = after - without_lease(self._before, filter(None, map(self._before.port, after)))
+        yield from (f"{name} would get no DHCP reply" for name in sorted(losing))
+
+    def _faults_of_hosts(self, traffic: _Traffic) -> Iterator[str]:
+        """The reasons why traffic that passes now would be lost on the hosts as they are, for example at an unbound port."""
+        for part in (each for each in parts_of(self._after, traffic.expected, on_hosts=True) if each.missing):
+            passing = [box for each in parts_of(self._before, traffic.expected, on_hosts=True) for box in each.reliable]
+            if lost := [box for box in subtract(part.missing, subtract(part.missing, passing)) if not is_to_itself(box)]:
+                example = explained(self._after, part, min(lost), on_hosts=True)
+                reason = example.notes[0] if example.reached and example.notes else example.sentence
+                yield f"it would fail on the hosts as they are now: {reason}"
+
+    def _stopped_receivers(self, traffic: _Traffic) -> Iterator[str]:
+        """The VMs that would newly get traffic for a VIP or NAT address, although their ports are not up."""
+        old, new = ({each.name for each in landings} for landings in (traffic.old_landings, traffic.landings))
+        ports = filter(None, map(self._after.port, sorted(new - old - set(self._up)))) if self._up else ()
+        yield from (f"it would need {port.name}, whose port is not up" for port in ports if not port.kind)
+
+
+def ends_of(network: ReadNetwork, expected: Expectation) -> list[EndSet]:
+    """The senders and the targets of an expectation. Empty if its names cannot be resolved."""
+    try:
+        return list(map(ends_in, groups_of(network, expected)))
+    except Unclear:
+        return []
+
+
+def parts_of(network: ReadNetwork, expected: Expectation, *, on_hosts: bool = False) -> list[Reachability]:
+    """The traffic of a `must` line. Empty if its names cannot be resolved."""
+    try:
+        senders, targets = groups_of(network, expected)
+        return survey(network, senders, targets, SurveyTerms(expected.traffic, on_hosts))
+    except Unclear:
+        return []
+
+
+def _passes(network: ReadNetwork, expected: Expectation) -> bool:
+    """Whether the logical flows pass all traffic of a `must` line. The line may still be unclear."""
+    parts = parts_of(network, expected)
+    return any(part.targets for part in parts) and not any(part.missing for part in parts)
+
+
+def _passing_part(network: ReadNetwork, expected: Expectation) -> Expectation:
+    """A `must` line without the targets that no sender reaches, and without the senders that miss any other target."""
+    parts = parts_of(network, expected)
+    reached = spread((box for part in parts for box in part.reliable), TARGET)
+    missing = [(part, *divide(part.missing, TARGET, reached)) for part in parts]
+    missing = [(part, [box for box in some if not is_to_itself(box)], others) for part, some, others in missing]
+    senders = {part.senders[each].key for part, boxes, _ in missing for each in members(spread(boxes, SENDER))}
+    targets = {part.targets[each].key for part, _, boxes in missing for each in members(spread(boxes, TARGET))}
+    return expected._replace(left_out=(frozenset(senders), frozenset(targets))) if senders or targets else expected
+
+
+def _depending(need: Dependency) -> str:
+    return f"it would depend on {need.table} {need.row}: {need.sentence}"
+
+
+def _ways_out(traffic: _Traffic) -> Iterator[str]:
+    """The changes for traffic that goes to another availability zone, or to an address behind a VM. Its receivers may not follow them."""
+    kept, known = {ip for ip, _ in traffic.hops}, [(ip, port) for ip, port in sorted(traffic.old_hops) if ip in traffic.addresses]
+    yield from (f"it would no longer send packets for {ip} to {port}" for ip, port in known if ip not in kept)
+    leaving = traffic.outside - traffic.old_outside
+    yield from (f"it would send some packets for {ip} to a physical network instead of {port}" for ip, port in known if ip in leaving)
+    old, new = traffic.both(Reachability.sources_for_other_zones)
+    yield from (f"another availability zone would need a route to {ip}" for ip in sorted(new - old))
+
+
+def _backend_ports(traffic: _Traffic) -> Iterator[str]:
+    used = {each.port for each in traffic.old_landings if each.port}
+    new = (each for each in sorted(traffic.landings) if used and each.port and each.port not in used)
+    yield from (f"it would need {each.name} to listen on port {each.port}" for each in new)
+
+
+def _families(traffic: _Traffic) -> Iterator[str]:
+    """The address families in which alone some traffic would pass, although it passes in the other one before the change."""
+    for ipv6 in (False, True):
+        single = [box for part in traffic.after for box in part.without_node_ports(part.only_by(ipv6=ipv6))]
+        earlier = [box for part in traffic.before for each in part.passages if each.context.sender.ipv6 != ipv6 for box in each.answered]
+        if not all(map(is_to_itself, subtract(single, subtract(single, earlier)))):
+            yield f"it would pass only by IPv{6 if ipv6 else 4}"
+
+
+def _behind(network: ReadNetwork, name: str) -> tuple[str, int] | str:
+    """The physical network and VLAN of a localnet port, which other ports may share. For any other port, its name."""
+    port = network.port(name)
+    return network.segment(port) if port and port.kind == "localnet" else name
+
+
+def _is_on_link(network: ReadNetwork, text: str) -> bool:
+    """Whether an address is in the subnet of a physical network, where external routers find it without a route."""
+    address = parse_address(text)
+    own = [each for switch in physical_ports(network) for _, each in network.routers(switch)]
+    return address is not None and subnets(own, ipv6=address.ipv6).has(address.ip)
+
+
+def _claims_addresses(preview: Preview) -> bool:
+    """Whether a change may give a router a new address."""
+    has_vips = any(isinstance(each.new, sb.AddressSet) and each.new.name.startswith(VIP_SETS) for each in preview.southbound)
+    return has_vips or any(each.new and each.table in (nb.NAT, nb.LogicalRouterPort) for each in preview.northbound)
+
+
+def _newly_shared(before: ReadNetwork, after: ReadNetwork) -> set[str]:
+    """The addresses on physical networks that a further router gets although another one has them. Either may then answer ARP."""
+    old, new = routers_by_address(before), routers_by_address(after)
+    return {address for address, routers in new.items() if len(routers) > max(len(old.get(address, ())), 1) and _is_on_link(after, address)}
