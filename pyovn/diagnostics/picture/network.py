@@ -117,7 +117,7 @@ def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults)
 
 
 def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iterator[Element]:
-    ports = store.rows(nb.LogicalRouterPort)
+    ports, nats = store.rows(nb.LogicalRouterPort), store.rows(nb.NAT)
     for row in sorted(store.rows(nb.LogicalRouter).values(), key=lambda row: (natural(title(row)), row.uuid)):
         held = [ports[ref] for ref in row.ports if ref in ports]
         # Check both names: all ports of a gateway router are bound to its host, but a distributed gateway port is bound as `cr-PORT`.
@@ -127,7 +127,8 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Itera
         notes += ["disabled"] if row.enabled is False else []
         wrong = _wrong(row, faults)
         joints = [problem for port in held for problem in faults.get(port.uuid, ())]
-        yield Element(row.uuid, "router", title(row), tuple(notes), (), (*wrong, *joints), rules.of(row))
+        addresses = *(text for port in held for text in port.networks), *(nats[ref].external_ip for ref in row.nat if ref in nats)
+        yield Element(row.uuid, "router", title(row), tuple(notes), (), (*wrong, *joints), rules.of(row), addresses)
 
 
 def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Problem]:

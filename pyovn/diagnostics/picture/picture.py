@@ -68,6 +68,8 @@ class Element(NamedTuple):
     ports: tuple[ShownPort, ...] = ()
     problems: tuple[Problem, ...] = ()
     rules: tuple[RuleSet, ...] = ()
+    addresses: tuple[str, ...] = ()
+    """A router's own and external NAT addresses. They can be searched for, but are too many to draw."""
 
 
 class Link(NamedTuple):

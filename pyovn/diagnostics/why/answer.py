@@ -82,7 +82,8 @@ def _by_any_address(question: Question, goal: End) -> Answer:
     start, first = question.start, explain(replace(question, goal=goal))
     if first.reached or goal.name in goal.addresses:
         return first
-    others = [goal.at(each) for each in goal.addresses[1:] if goal.port] if start.port else aliases(question.network, goal)
+    others = [goal.at(each) for each in goal.addresses[1:] if goal.port and start.port]
+    others += aliases(question.network, goal) if not start.port or not _is_stopped_at(first, goal) else []
     closest = first
     for other in others[:MAX_ADDRESSES]:
         result = explain(replace(question, goal=other))

@@ -7,13 +7,15 @@ column that is not listed is never mistaken for harmless.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import product
 from typing import Any
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.reach.addresses import addresses_in
 from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
 from pyovn.diagnostics.trace.network import datapath_of
 from pyovn.diagnostics.why.health_checks import probed_from, unanswerable
-from pyovn.diagnostics.why.leases import fits_switch, is_equivalent
+from pyovn.diagnostics.why.leases import fits_switch, is_equivalent, offers
 from pyovn.diagnostics.why.next_hops import all_remote_ports
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import defaults_of, table_schema
@@ -102,6 +104,7 @@ def dependencies(after: Store, southbound: Store, network: ReadNetwork, changes:
     found = [each for change in _by_name(changes) for each in _of_columns(after, southbound, network, change)]
     found += [each for change in _by_name(changes) for each in _of_way_out(after, change)]
     found += [each for change in changes for each in _of_health_checks(network, change)]
+    found += [each for change in _by_name(changes) for each in _of_offers(after, change)]
     found += _of_nested_ports(after, network, list(_by_name(changes)))
     found += [each for change in changes for each in _of_tunnel_key(after, change)]
     return sorted(set(found), key=lambda each: (each.table, each.row, each.column, each.sentence))
@@ -265,6 +268,19 @@ def _of_health_checks(network: ReadNetwork, change: Change) -> Iterator[Dependen
             port, source = probed
             sentence = f"{port.name} must answer health checks from {source} directly, although that is {fault}"
             yield Dependency("Load_Balancer", _name(row), "ip_port_mappings", sentence, (port.name,))
+
+
+def _of_offers(after: Store, change: Change) -> Iterator[Dependency]:
+    """The new addresses that DHCP offers to a VM that keeps its old one in the database. The VM then gives up the old one."""
+    old, new = change.old, change.new
+    if not isinstance(old, nb.LogicalSwitchPort) or not isinstance(new, nb.LogicalSwitchPort):
+        return
+    rows: Mapping[Any, Any] = after.rows(nb.DHCPOptions)
+    for row in filter(None, map(rows.get, (new.dhcpv4_options, new.dhcpv6_options))):
+        known, listed = offers(old, row), addresses_in(new.addresses)
+        for was, now in product(known.intersection(listed), offers(new, row) - known):
+            if was.mac == now.mac:
+                yield Dependency(PORT, new.name, "addresses", f"DHCP offers its VM {now} instead of {was}", (new.name,))
 
 
 def _of_nested_ports(after: Store, network: ReadNetwork, changes: Sequence[Change]) -> Iterator[Dependency]:

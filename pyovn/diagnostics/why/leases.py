@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.diagnostics.reach.addresses import PortAddress, is_within, parse_address
+from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, is_within, parse_address
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.physical import physical_routers
 from pyovn.diagnostics.why.dhcp import ROUTES, default_routes, routing_tables
@@ -19,6 +19,13 @@ _LINK_LOCAL = "169.254.0.0/16"
 def is_equivalent(old: nb.DHCPOptions, new: nb.DHCPOptions) -> bool:
     """Whether VMs that have a lease from `old` get the same addresses and routes from `new`."""
     return is_served(new) and old.cidr == new.cidr and all(old.options.get(key) == new.options.get(key) for key in _ESSENTIAL)
+
+
+def offers(port: nb.LogicalSwitchPort, row: nb.DHCPOptions) -> set[PortAddress]:
+    """The addresses that DHCP options offer to a port: of each entry of its addresses, the first one in their subnet."""
+    entries = (addresses_in((entry,)) for entry in (*port.addresses, port.dynamic_addresses or ""))
+    firsts = (next((each for each in entry if is_within(str(each), row.cidr)), None) for entry in entries)
+    return set() if row.options.get("dhcpv6_stateless") == "true" else set(filter(None, firsts))
 
 
 def fits_switch(network: ReadNetwork, name: str, row: nb.DHCPOptions) -> bool:

@@ -100,3 +100,9 @@ def test_why_query_with_a_switch_as_endpoint_asks_for_one_of_its_vms():
     network = Databases(ROUTED)
     with pytest.raises(Unclear, match="web is a switch; name one of its VMs"):
         answer(fetch_in(network.nb, tables_of(nb)), fetch_in(network.sb, tables_of(sb)), "web", "vm3", "icmp")
+
+
+def test_search_for_a_floating_ip_finds_its_router():
+    network = Databases(f"{ROUTED}ovn-nbctl lr-nat-add r1 dnat_and_snat 198.51.100.77 10.0.1.2")
+    found = Index(Parts(View(network.nb, network.sb).seen())).search("198.51.100.77")
+    assert [each["title"] for each in found["results"]] == ["router r1"]

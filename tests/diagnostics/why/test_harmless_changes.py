@@ -11,6 +11,7 @@ SERVER = "options:server_id=10.0.1.1 options:server_mac=02:00:00:00:01:01 option
 ROUTED = f"{SERVER} options:router=10.0.1.1"
 ROUTES = """'options:classless_static_route="{{169.254.169.254/32,10.0.1.9, 0.0.0.0/0,{}}}"'""".format
 IPV6 = "lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2'"
+ADDRESSES = "lsp-set-addresses vm1 '02:00:00:00:01:02 {}'".format
 ACTIVATION = "set Logical_Switch_Port vm1 options:activation-strategy=rarp"
 ADVERTISE = "set Logical_Router_Port r1-web ipv6_ra_configs:address_mode=slaac"
 ROW = "DHCP_Options $(ovn-nbctl dhcp-options-list)"
@@ -38,6 +39,16 @@ CASES = {
     "no lease time": (dhcp(ROUTED), f"remove {ROW} options lease_time", 1),
     "an invalid value": (dhcp(ROUTED), f"set {ROW} options:dns_server=nonsense", 1),
     "options removed": (dhcp(ROUTED), "clear Logical_Switch_Port vm1 dhcpv4_options", 1),
+    "an address after the offered one": (dhcp(ROUTED), ADDRESSES("10.0.1.2 10.0.1.77"), 0),
+    "an address before the offered one": (dhcp(ROUTED), ADDRESSES("10.0.1.77 10.0.1.2"), 1),
+    "a first address outside the subnet": (dhcp(ROUTED), ADDRESSES("10.0.7.77 10.0.1.2"), 0),
+    "a first address without DHCP": ("", ADDRESSES("10.0.1.77 10.0.1.2"), 0),
+    "a second entry for the MAC address": (dhcp(ROUTED), f"{ADDRESSES('10.0.1.2')} '02:00:00:00:01:02 10.0.1.77'", 1),
+    "an address before the one that DHCPv6 offers": (
+        f"{IPV6} {dhcp('options:server_id=02:00:00:00:01:01', 'fd00::/64', 6)}",
+        ADDRESSES("10.0.1.2 fd00::77 fd00::2"),
+        1,
+    ),
     "options deleted": (dhcp(ROUTED), f"destroy {ROW}", 1),
     "first router advertisements": ("", ADVERTISE, 0),
     "a search domain in router advertisements": (ADVERTISE, "set Logical_Router_Port r1-web ipv6_ra_configs:dnssl=example.org", 0),

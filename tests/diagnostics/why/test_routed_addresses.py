@@ -127,3 +127,9 @@ def test_answer_is_unknown_if_a_physical_router_may_return_the_packets_for_a_vip
 def test_address_after_a_name_that_is_no_vm_stands_for_itself(lab, name):
     done, plain = (lab.sh("node1", f"echo never a {target} | pyovn check -") for target in (f"{name}@8.8.8.8", "8.8.8.8"))
     assert done.status == plain.status == NO
+
+
+def test_no_between_tenants_names_the_floating_ip_that_works(lab):
+    change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
+    done = lab.sh("node1", "pyovn why --no-preview a b tcp/80")
+    assert done.status == NO and "note:    a reaches b@172.16.0.22" in done.out, done.out
