@@ -15,6 +15,10 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.reach.rows import Fetch, RowChange
     from pyovn.diagnostics.trace.network import Row
 
+GROUP, SCANS_AT_ONCE = "logical_dp_group", 4
+MANY_GROUPS = 40
+"""A provider switch can have more datapath groups than this, because it shares one with each of its routers."""
+
 
 class ServedDatabase:
     """A database read through a `Client`. Tables and columns that an older server lacks are read as empty."""
@@ -34,6 +38,8 @@ class ServedDatabase:
         return [column for column in columns if column == "_uuid" or column in theirs["columns"]] if theirs else []
 
     def fetch(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[Row]]:
+        if len(conditions) > SCANS_AT_ONCE and all(each[:2] == [GROUP, "=="] for each in conditions):
+            return self._of_groups(table, conditions, columns)
         asked = list(columns) if self._schema is None else self._known(table, columns)
         if not asked or not conditions:
             return [[] for _ in conditions]
@@ -45,6 +51,19 @@ class ServedDatabase:
         if self._known(table, columns) == asked:
             raise ServerError(error)
         return self.fetch(table, conditions, columns)
+
+    def _of_groups(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[Row]]:
+        """The flows of several datapath groups. Upstream's server scans all flows for each condition, and serves no other client until
+        the request is done. So ask for a few groups at a time, or else for the flows of all groups.
+        """
+        if len(conditions) <= MANY_GROUPS:
+            starts = range(0, len(conditions), SCANS_AT_ONCE)
+            return [rows for at in starts for rows in self.fetch(table, conditions[at : at + SCANS_AT_ONCE], columns)]
+        groups = [each[2][1] for each in conditions]
+        found: dict[str, list[Row]] = {uuid: [] for uuid in groups}
+        for row in self.fetch(table, [[GROUP, "!=", ["set", []]]], list(dict.fromkeys([*columns, GROUP])))[0]:
+            found.get(row[GROUP], []).append({column: row[column] for column in columns})
+        return [found[uuid] for uuid in groups]
 
     def watch(self, tables: Mapping[str, str]) -> None:
         """Have the server report changes of these tables' columns from now on."""

@@ -4,13 +4,17 @@ import random
 
 import pytest
 
+from pyovn.cli.why import servers
 from pyovn.diagnostics.reach.memory import ROWS_PER_ENTRY, ResultCache, RowListCache
 from pyovn.diagnostics.reach.rows import FEW, MANY, FetchedRows
 from pyovn.diagnostics.reach.store import MANY_CONDITIONS, fetch_in
+from pyovn.lab import load
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import Condition, Delete, Insert, Update
 from pyovn.ovsdb.row import tables_of
-from pyovn.schemas import nb
+from pyovn.schemas import nb, sb
+from tests.diagnostics.reach import networks
+from tests.diagnostics.why.test_across_hosts import TENANTS
 from tests.ovsdb.wires import empty_database
 
 TABLE = "Load_Balancer"
@@ -74,3 +78,18 @@ def test_cached_table_answers_lookups_by_other_columns():
     rows.where(TABLE)
     assert [rows.where(TABLE, "name", f"lb{each}", columns="protocol")[0]["protocol"] for each in range(0, 100, 2)].count("udp") == 5
     assert len(requests) == 1 + FEW
+
+
+@pytest.mark.parametrize("many", [1, 1000])
+def test_flows_of_many_datapath_groups_are_fetched_with_few_scans_in_each_request(monkeypatch, many):
+    lab = load(TENANTS)
+    server, scans = networks.servers(lab)[1], []
+    conditions = [["logical_dp_group", "==", ["uuid", row.uuid]] for row in lab.rows(sb.LogicalDPGroup)][1:]
+    expected = [server.fetch("Logical_Flow", [each], ("_uuid", "match"))[0] for each in conditions]
+    call = server.client.call
+    monkeypatch.setattr(server.client, "call", lambda method, params: scans.append(len(params) - 1) or call(method, params))
+    monkeypatch.setattr(servers, "SCANS_AT_ONCE", 1)
+    monkeypatch.setattr(servers, "MANY_GROUPS", many)
+    found = server.fetch("Logical_Flow", conditions, ("_uuid", "match"))
+    assert [sorted(rows, key=str) for rows in found] == [sorted(rows, key=str) for rows in expected]
+    assert len(conditions) > 1 and scans == [1] * (1 if many == 1 else len(conditions))

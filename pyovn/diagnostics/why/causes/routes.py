@@ -110,7 +110,7 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
     receiver, routed = question.receiver(leg), [table for table in leg.tables if table.stage == Stage.LR_IN_IP_ROUTING]
     if found := next(port_faults(question, receiver), None):
         return found
-    where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else port.name
+    where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else port.friendly or port.name
     decided = Row("Logical_Switch_Port", port.name, "addresses")
     may_return = port.kind in PHYSICAL and receiver is not None and question.network.localnets(receiver.datapath)
     what = "the reply" if leg is question.back else "it"
