@@ -221,6 +221,8 @@ def foreseen(session: Session, db: Rows, expectations: str, attempt: int) -> For
         return None
     if attempt > MAX_CHECKS:
         raise CommandError(f"the database has changed during each of {MAX_CHECKS} checks; nothing was committed")
+    if attempt > 1:
+        session.err.write(f"{program.name}: the database has changed meanwhile; checking again\n")
     found = program.foresee(db, options, expectations)
     session.err.write(("" if options.preview else found.text) + (f"{program.name}: {found.refusal}\n" if found.refusal else ""))
     session.status = int(bool(found.refusal))

@@ -21,9 +21,9 @@ if TYPE_CHECKING:
     from pyovn.cli.ctl.grammar import Options
     from pyovn.cli.ctl.rows import Rows
 
-STATUS = ("_version", "up", "status", "is_connected")
-"""Columns that daemons write constantly and that no --check expectation depends on. A concurrent change to them does not make --check
-start again. The same holds for all columns of NB_Global except `options`.
+STATUS = ("_version", "up", "status", "is_connected", "external_ids")
+"""Columns that daemons and cloud systems write constantly and that do not affect packets. A concurrent change to them does not make
+--check start again. The same holds for all columns of NB_Global except `options`.
 """
 
 

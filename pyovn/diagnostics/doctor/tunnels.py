@@ -228,15 +228,32 @@ def wrong_endpoints(node: Node) -> Iterator[Finding]:
 def _broken_tunnels(node: Node) -> Iterator[Finding]:
     # Raise `CannotCheck` unless ovs-vswitchd answers, because `bfd_status` is up to date only while it runs.
     node.system.ask("ovs-vswitchd", "version")
-    for tunnel in tunnels(node):
+    for at, tunnel in enumerate(tunnels(node)):
         if not share_family(_endpoints(node), [remote_of(tunnel)]):
             problem = f"the tunnel to {remote_of(tunnel)} cannot work, because its two ends have different address families"
             fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-encap-ip=IP")
             yield Finding(problem, f"this host's endpoint is {some_of(_endpoints(node))}", f"{fix}  # on the host with the wrong family")
+        elif at < MAX_PEERS and (reason := _missing_route(node, tunnel)):
+            fix = command("ip", "route", "add", remote_of(tunnel), "via", "GATEWAY") + "  # or correct the endpoint's prefix length"
+            yield Finding(f"there is no route to the tunnel peer {remote_of(tunnel)}", reason, fix)
         elif error := only(tunnel["error"]):
             yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, "ovs-ctl restart")
         elif tunnel["bfd_status"].get("state", "up") != "up":
             yield blocked(tunnel, f"BFD is {tunnel['bfd_status']['state']} on {tunnel['name']}")
+
+
+def _missing_route(node: Node, tunnel: Row) -> str:
+    """The kernel's error if neither it nor the switch has a route to a tunnel's other end; otherwise empty."""
+    source = InterfaceOptions.local_ip(tunnel["options"])
+    try:
+        node.system.run("ip", "-j", "route", "get", remote_of(tunnel), *(("from", source) if parse_address(source) else ()))
+    except CannotCheck as error:
+        with suppress(CannotCheck):
+            # The userspace datapath can have routes of its own.
+            node.system.ask("ovs-vswitchd", "ovs/route/lookup", remote_of(tunnel))
+            return ""
+        return str(error) if "Network is unreachable" in str(error) else ""
+    return ""
 
 
 def blocked(tunnel: Row, evidence: str) -> Finding:

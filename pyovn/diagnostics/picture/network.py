@@ -103,7 +103,7 @@ def _switches(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iter
         guests.sort(key=lambda port: natural(port.title))
         wrong = _wrong(row, faults)
         joints = [problem for port in held if port.type in JOINTS for problem in faults.get(port.uuid, ())]
-        yield Element(row.uuid, "switch", name, tuple(networks[row.uuid]), tuple(guests), (*wrong, *joints), rules.of(row))
+        yield Element(row.uuid, "switch", name, tuple(networks[row.uuid]), tuple(guests), (*wrong, *joints), rules.of(row), (row.name,))
 
 
 def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults) -> ShownPort:
@@ -128,7 +128,7 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Itera
         wrong = _wrong(row, faults)
         joints = [problem for port in held for problem in faults.get(port.uuid, ())]
         addresses = *(text for port in held for text in port.networks), *(nats[ref].external_ip for ref in row.nat if ref in nats)
-        yield Element(row.uuid, "router", title(row), tuple(notes), (), (*wrong, *joints), rules.of(row), addresses)
+        yield Element(row.uuid, "router", title(row), tuple(notes), (), (*wrong, *joints), rules.of(row), (row.name, *addresses))
 
 
 def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Problem]:

@@ -68,8 +68,8 @@ class Element(NamedTuple):
     ports: tuple[ShownPort, ...] = ()
     problems: tuple[Problem, ...] = ()
     rules: tuple[RuleSet, ...] = ()
-    addresses: tuple[str, ...] = ()
-    """A router's own and external NAT addresses. They can be searched for, but are too many to draw."""
+    keywords: tuple[str, ...] = ()
+    """Words that can be searched for but are not drawn: the row's own name, and a router's own and external NAT addresses."""
 
 
 class Link(NamedTuple):

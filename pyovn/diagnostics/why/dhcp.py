@@ -71,9 +71,13 @@ def _doubtful_routers(network: ReadNetwork, switch: str, number: int | None) -> 
     for port, row in _clients(network, network.ports(switch) if number is None else filter(None, [network.port_at(number)])):
         routes = dict(reversed(routing_tables(row["options"])[0]))
         router = routes.pop("0.0.0.0/0", "")
-        if fault := _fault_of_router(network, port.datapath, router):
+        fault = _fault_of_router(network, port.datapath, router)
+        fault = fault and f"the router {router}, {fault}"
+        if not router and default_routes(row["options"]):
+            fault = "classless routes without a default route, so most clients ignore the option router"
+        if fault:
             direct = subnets(map(parse_address, (row["cidr"], *routes)), ipv6=False)
-            found.append((network.port_number(port.name), direct, f"DHCP gives {port.name} the router {router}, {fault}"))
+            found.append((network.port_number(port.name), direct, f"DHCP gives {port.name} {fault}"))
     return found
 
 

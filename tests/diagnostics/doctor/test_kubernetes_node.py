@@ -1,10 +1,13 @@
 """`pyovn doctor` on a node of ovn-kubernetes that is an availability zone by itself. The databases are plain rows."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from pyovn.diagnostics.doctor import physical, ports, probes, tunnels
 from pyovn.diagnostics.doctor.listeners import southbound_listeners
 from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.system import CannotCheck
 from tests.diagnostics.doctor.test_listeners import LOCAL, Central, unbound
 
 DEVICE = {"flags": ["UP"], "addr_info": [{"local": "192.0.2.1", "scope": "global"}]}
@@ -93,3 +96,18 @@ def test_underlay_link_that_is_down_is_reported_although_the_databases_are_local
     bridges = {"br-int": [{"name": "far", "type": "geneve", "options": {"remote_ip": "192.0.2.7"}}], "br-phy": [uplink]}
     node = node_with({}, settings={"ovn-encap-ip": "192.0.2.1"}, bridges=bridges, devices={device: DEVICE | {"flags": flags}})
     assert problems(physical.uplinks, node) == expected
+
+
+@pytest.mark.parametrize("has_own_route", [False, True])
+def test_tunnel_peer_without_a_route_is_reported_unless_the_switch_has_one(has_own_route):
+    tunnel = {"type": "geneve", "options": {"remote_ip": "198.51.100.7"}, "error": [], "bfd_status": {}}
+    node = node_with(
+        {"ovs/route/lookup 198.51.100.7": "dev br-phy"} if has_own_route else {},
+        all_chassis=[{"_uuid": "host1", "name": "host1", "ips": {"192.0.2.1"}, "types": {"geneve"}, "other_config": {}}],
+        bridges={"br-int": [tunnel]},
+        settings={"system-id": "host1", "ovn-encap-ip": "192.0.2.1", "ovn-encap-type": "geneve"},
+        devices={"eth0": DEVICE},
+    )
+    node.system.ask = lambda daemon, *words: node.system.read(" ".join(words))
+    node.system.run = Mock(side_effect=CannotCheck("ip: RTNETLINK answers: Network is unreachable"))
+    assert problems(tunnels.endpoint, node) == ([] if has_own_route else ["there is no route to the tunnel peer 198.51.100.7"])

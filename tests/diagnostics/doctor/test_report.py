@@ -40,7 +40,7 @@ class LabSystem:
     def run(self, *words):
         if words[0] == "ovs-ofctl":
             return self.lab.must("node2", " ".join(words))
-        reply = self.replies[" ".join(words)]
+        reply = self.replies[" ".join(words).partition(" from ")[0]]
         if isinstance(reply, Exception):
             raise reply
         return reply.pop(0) if isinstance(reply, list) else reply

@@ -70,3 +70,9 @@ def test_change_of_a_port_is_refused_only_if_it_may_cut_off_the_vm(net, setup, c
     type_in(net, setup)
     outcome = gate(net, "must vm1 vm2", commands)
     assert (outcome.status, "UNCLEAR" in outcome.err) == (status, bool(status)), outcome.err
+
+
+def test_answer_is_unknown_if_classless_routes_lack_the_default_route(net):
+    type_in(net, dhcp(f"""{ROUTED} 'options:classless_static_route="{{169.254.169.254/32,10.0.1.9}}"'"""))
+    routed, direct = (net.sh("node1", f"pyovn why --no-preview vm1 {target}") for target in ("vm2", "vm3"))
+    assert (routed.status, direct.status) == (2, 0) and "without a default route" in routed.out

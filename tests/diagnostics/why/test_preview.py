@@ -256,14 +256,18 @@ def test_nbctl_check_refuses_a_new_external_dependency_only_on_the_path_of_a_mus
     assert outcome.status == bool(said) and said in outcome.err, outcome.err
 
 
-@pytest.mark.parametrize(("meanwhile", "status"), [("acl-add db to-lport 1 tcp drop", 1), ("ls-add other", 0)])
-def test_nbctl_check_runs_again_after_a_concurrent_commit(net, monkeypatch, meanwhile, status):
+@pytest.mark.parametrize(
+    ("meanwhile", "status", "repeats"),
+    [("acl-add db to-lport 1 tcp drop", 1, 1), ("ls-add other", 0, 1), ("set Logical_Switch db external_ids:revision=2", 0, 0)],
+)
+def test_nbctl_check_runs_again_after_a_concurrent_commit(net, monkeypatch, meanwhile, status, repeats):
     type_in(net, "pg-add g vm2 -- acl-add g to-lport 2 tcp allow")
     others, guards = [meanwhile], foresight._unchanged
     monkeypatch.setattr(
         foresight, "_unchanged", lambda tables: (others and net.must("node1", f"ovn-nbctl {others.pop()}")) or guards(tables)
     )
-    assert net.sh("node1", "echo must vm1 vm2 tcp/80 | ovn-nbctl --check=- pg-del g").status == status
+    done = net.sh("node1", "echo must vm1 vm2 tcp/80 | ovn-nbctl --check=- pg-del g")
+    assert (done.status, done.err.count("checking again")) == (status, repeats)
     assert bool(net.must("node1", "ovn-nbctl list Port_Group")) == bool(status) and not others
 
 
