@@ -47,6 +47,8 @@ _RULES = {
 """The stages whose flows come from northbound rules that can contradict each other."""
 _ABOVE_ACLS = 34000
 """Flows from this priority upward are ovn-northd's own."""
+_VIP_REGISTER = slot.REG0 + 4
+"""A switch's load balancer keeps the VIP, or the first part of an IPv6 one, in this register until the end of the pipeline."""
 _ADDED_TO_MATCH = re.compile(r"(?:reg[078](?:\[[\d.]+\])? == \d+|!?ct\.\w+) && ")
 _NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
 
@@ -262,7 +264,7 @@ def _balanced_on_return(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     at, left = slot.IPV6_DST if journey.sent.ipv6 else slot.NW_DST, dict[LogicalPort, list[Step]]()
     for step in (each for each in journey.steps if not each.datapath.is_router):
         inport, outport = _port_at(network, step.fields[INPORT]), _port_at(network, step.fields[OUTPORT])
-        if inport in left and isinstance(step.fields[at], int):
+        if inport in left and step.fields[_VIP_REGISTER] and isinstance(step.fields[at], int):
             boxes = subtract(step.boxes, subtract(step.boxes, (box for each in left[inport] for box in each.boxes)))
             for earlier in left[inport]:
                 boxes = equal(step.fields[at], earlier.fields[at], boxes)[1]
