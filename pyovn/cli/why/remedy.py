@@ -15,6 +15,7 @@ from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.why.preview import MAX_STEPS
 from pyovn.cli.why.text import MAX_NAMES
 from pyovn.core.value import replace
+from pyovn.diagnostics.trace.network import Row
 from pyovn.diagnostics.why.answer import answer
 from pyovn.diagnostics.why.consequences import consequences
 from pyovn.diagnostics.why.difference import TrafficChange
@@ -41,7 +42,16 @@ class _PreviewClient(ReadOnlyClient):
         return [{"uuid": ["uuid", ""]} for _ in params[1:]]
 
 
-def tried(original: Answer, preview: Preview, source: str, destination: str, *, thoroughly: bool = False, on_hosts: bool = True) -> Answer:
+def tried(
+    original: Answer,
+    preview: Preview,
+    source: str,
+    destination: str,
+    *,
+    thoroughly: bool = False,
+    on_hosts: bool = True,
+    interfaces: Sequence[Row] = (),
+) -> Answer:
     """Test the fix (`remedy`) of a negative answer on a copy; the fix must satisfy `is_complete`.
 
     Returns the answer with any further commands that are needed, and with the fix's effect on other traffic. Only ordinary packets
@@ -49,7 +59,7 @@ def tried(original: Answer, preview: Preview, source: str, destination: str, *, 
     """
     # If the traffic already passes in the copy, no fix is needed: the copy's logical flows include changes that the real ovn-northd
     # has not processed yet.
-    if answer(*preview.fetches, source, destination, original.traffic, on_hosts=on_hosts).reached:
+    if answer(*preview.fetches, source, destination, original.traffic, on_hosts=on_hosts, interfaces=interfaces).reached:
         sentence = f"the northbound database allows it, but {NOT_COMPILED}"
         notes = (f"at present, {original.sentence}", *(note for note in original.notes if note != NOT_COMPILED))
         return replace(original, sentence=sentence, row=None, remedy=(), owner=(), notes=notes)

@@ -56,7 +56,9 @@ def about_pair(
         preview = copy()
         from pyovn.cli.why.remedy import tried
 
-        decision = tried(decision, preview, words[0], words[1], thoroughly="preview" in options, on_hosts=question.on_hosts)
+        decision = tried(
+            decision, preview, words[0], words[1], thoroughly="preview" in options, on_hosts=question.on_hosts, interfaces=interfaces
+        )
     decision = amend(decision)
     status = WRONG if not decision.certain else YES if decision.reached else NO
     return status, as_json(decision) if "json" in options else as_text(answer_lines(decision))

@@ -37,6 +37,8 @@ MULTICAST_BIT = 40
 RESIDENT = re.compile(r'(?<!!)is_chassis_resident\("([^"]+)"\)')
 ROUTING = "ip.ttl--"
 """An action that the flows of routes have."""
+DNAT_RANGE = re.compile(r"ct_dnat\w*\([^)]*,")
+"""Matches DNAT to a range of ports."""
 _ZONE_POLICY = re.compile(r"_acl|_qos")
 """Matches the names of the stages for ACLs and QoS. A remote port's pipelines run in its own availability zone, with that zone's rules."""
 _OWN_PORT = {Pipeline.INGRESS: INPORT, Pipeline.EGRESS: OUTPORT}
@@ -59,8 +61,8 @@ class Step(NamedTuple):
 
 @lru_cache(maxsize=KEPT)
 def is_forwarding(actions: str) -> bool:
-    """Whether a flow outputs or routes packets, or chooses among ports."""
-    return any(action in actions for action in ("output;", ROUTING, "fwd_group(", "ct_lb_mark_local("))
+    """Whether a flow outputs or routes packets, or chooses among logical or L4 destination ports."""
+    return any(action in actions for action in ("output;", ROUTING, "fwd_group(", "ct_lb_mark_local(")) or bool(DNAT_RANGE.search(actions))
 
 
 class WalkContext(Value, frozen=True):

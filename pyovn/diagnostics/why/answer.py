@@ -11,6 +11,7 @@ from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, TARGET, Box
 from pyovn.diagnostics.reach.traffic import BadTraffic, parse_traffic
 from pyovn.diagnostics.reach.walk import WalkContext
+from pyovn.diagnostics.trace.network import Row
 from pyovn.diagnostics.why.causes.machines import duplicate_addresses
 from pyovn.diagnostics.why.causes.ordered import causes
 from pyovn.diagnostics.why.causes.owners import owner_of
@@ -27,11 +28,20 @@ from pyovn.diagnostics.why.unverified import unverified_features
 MAX_ADDRESSES = 8
 
 
-def answer(northbound: Fetch, southbound: Fetch, source: str, destination: str, traffic: str = "icmp", *, on_hosts: bool = True) -> Answer:
+def answer(
+    northbound: Fetch,
+    southbound: Fetch,
+    source: str,
+    destination: str,
+    traffic: str = "icmp",
+    *,
+    on_hosts: bool = True,
+    interfaces: Sequence[Row] = (),
+) -> Answer:
     """Whether traffic from `source` reaches `destination`. Each is a port, a VM's name, an address, or `internet`.
 
     The databases are on a server (`pyovn.cli.why.servers.fetch_through`), or in this process (`pyovn.diagnostics.reach.store.fetch_in`).
-    Raises `Unclear` if a name matches no port, or several.
+    `interfaces` are the Interface rows of the local switch. Raises `Unclear` if a name matches no port, or several.
     """
     network, asked = ReadNetwork(northbound, southbound), traffic_of([traffic])
     start = find_end(network, source)
@@ -40,7 +50,7 @@ def answer(northbound: Fetch, southbound: Fetch, source: str, destination: str, 
         raise unknown_name(network, destination if start else source)
     if not is_one_kind(asked):
         raise Unclear(f"{traffic}: a port is required, for example tcp/443")
-    return decide(Question(network, start, as_target(network, destination, goal, [start]), kind_of(asked[0]), on_hosts))
+    return decide(Question(network, start, as_target(network, destination, goal, [start]), kind_of(asked[0]), on_hosts, interfaces))
 
 
 def traffic_of(words: Sequence[str]) -> tuple[Box, ...]:

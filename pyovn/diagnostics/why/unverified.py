@@ -18,7 +18,7 @@ from pyovn.diagnostics.reach.physical import attachments, distributed_addresses
 from pyovn.diagnostics.reach.space import Box, subtract
 from pyovn.diagnostics.reach.ties import decision_of
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, equal, within
-from pyovn.diagnostics.reach.walk import ROUTING, Step
+from pyovn.diagnostics.reach.walk import DNAT_RANGE, ROUTING, Step
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
 from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
 from pyovn.diagnostics.why.duplicates import routers_by_address
@@ -153,6 +153,8 @@ def _actions(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     for action, name in _ACTIONS.items():
         using = (step for step in journey.steps if action in step.actions)
         yield from ((f"the path depends on {name}, which is not analyzed", step.boxes) for step in using)
+    for step in (each for each in journey.steps if journey.is_request and each.datapath.is_router and DNAT_RANGE.search(each.actions)):
+        yield f"a NAT rule of {place(step.datapath)} has an external_port_range, into which it moves the destination port", step.boxes
 
 
 def _learned_routes(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:

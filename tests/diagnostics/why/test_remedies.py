@@ -82,3 +82,10 @@ def test_why_names_the_kubernetes_policy_responsible_for_a_drop(net, kind, name,
     type_in(net, f"--id=@a create ACL direction=to-lport match=ip action=drop {ids} -- add Logical_Switch db acls @a")
     type_in(net, "set Logical_Switch_Port vm2 external_ids:namespace=shop external_ids:pod=true")
     assert asked(net, "--no-preview vm1 shop/vm2")["owner"][0].startswith(f"Kubernetes' {said}")
+
+
+def test_wrong_mac_address_of_a_local_vm_is_not_blamed_on_ovn_northd(net):
+    net.must("node1", "ovs-vsctl set Interface vm1 external_ids:attached-mac=02:00:00:00:01:77")
+    output = net.sh("node1", "pyovn why vm1 vm2").out
+    assert output.startswith("no: vm1 has the MAC address 02:00:00:00:01:02, but its VM has 02:00:00:00:01:77"), output
+    assert "fix:" in output

@@ -133,3 +133,12 @@ def test_no_between_tenants_names_the_floating_ip_that_works(lab):
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
     done = lab.sh("node1", "pyovn why --no-preview a b tcp/80")
     assert done.status == NO and "note:    a reaches b@172.16.0.22" in done.out, done.out
+
+
+def test_port_range_makes_the_answer_unknown_only_for_traffic_to_a_floating_ip(lab):
+    change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
+    lab.must("node1", "echo must internet b tcp/80 > floating.reach")
+    ranged = "set NAT $(ovn-nbctl --bare --columns=_uuid find NAT type=dnat_and_snat) external_port_range=2000-3000"
+    assert lab.sh("node1", f"ovn-nbctl --check=floating.reach {ranged}").status == 1
+    change(lab, ranged)
+    assert (statuses(lab, "internet b tcp/80"), statuses(lab, "b internet tcp/80")) == ({UNKNOWN}, {YES})
