@@ -5,18 +5,18 @@ from __future__ import annotations
 import pytest
 
 from pyovn.diagnostics.why.difference import Comparison
-from tests.diagnostics.why.small_network import in_lab, restore, rows_of
+from tests.diagnostics.why.small_network import in_lab, restore, snapshot_of
 
 
 @pytest.fixture(scope="package")
 def shared():
     made = in_lab()
-    return made, rows_of(made)
+    return made, snapshot_of(made)
 
 
 @pytest.fixture
 def net(shared):
-    """The shared lab. A test's changes to the northbound database are undone afterwards."""
+    """The shared lab. A test's changes to the northbound database and to the hosts' settings are undone afterwards."""
     yield shared[0]
     restore(*shared)
 

@@ -26,7 +26,7 @@ class Mistake(NamedTuple):
     works: str = PING
     """A command that fails with the mistake and succeeds after the remedy; empty if the remedy has a placeholder."""
     undo: str = ""
-    """The commands that undo the changes on hosts, if the remedy does not."""
+    """The commands that undo the changes inside VMs."""
     is_in_flows: bool = True
     """False if the logical flows would pass the packets, and the traffic fails only because of a VM or host; for example, a VM does not
     send them.
@@ -545,7 +545,6 @@ MISTAKES = (
         "node1 cannot reach the tunnel endpoint of node2, which is the loopback address 127.0.0.1",
         "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS  # on node2",
         works="",
-        undo="node2# ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.168.0.2",
         is_in_flows=False,
     ),
     Mistake(
@@ -562,7 +561,6 @@ MISTAKES = (
         "firewall drops geneve",
         "ovs-appctl bfd/show  # on node1",
         works="",
-        undo="node2# ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.168.0.2",
     ),
     Mistake(
         "mapping to a bridge that is not there",
@@ -571,6 +569,5 @@ MISTAKES = (
         "ovs-vsctl add-br br-ext -- add-port br-ext DEVICE  # on node1",
         question="vm1 internet",
         works="",
-        undo="node1# ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:br-ex",
     ),
 )

@@ -34,7 +34,6 @@ RARE_MISTAKES = (
         "lsp-set-addresses vm1 '02:00:00:00:01:77 10.0.1.2'",
         "vm1 has the MAC address 02:00:00:00:01:77, but its VM has 02:00:00:00:01:02",
         "ovn-nbctl lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2'",
-        undo="node1# ovs-vsctl remove Interface vm1 external_ids attached-mac",
         is_in_flows=False,
     ),
     Mistake(

@@ -10,7 +10,7 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 from pyovn.lab import Network
 from pyovn.lab.cloud import Cloud
@@ -38,7 +38,14 @@ lsp-add web vm3 -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.1.3'
 """
 
 VMS = (("node1", "vm1", 1, 2), ("node2", "vm2", 2, 2), ("node2", "vm3", 1, 3))
-Snapshot = dict[tuple[str, str], dict[str, Any]]
+Rows = dict[tuple[str, str], dict[str, Any]]
+HOST_SETTINGS = {"Open_vSwitch": "external_ids", "Bridge": "datapath_type", "Interface": "external_ids"}
+"""The column that tests change in each table of a host's database."""
+
+
+class Snapshot(NamedTuple):
+    northbound: Rows
+    hosts: dict[str, Rows]
 
 
 def in_lab() -> Network:
@@ -86,14 +93,16 @@ def type_in(net: Cloud, lines: str) -> None:
         net.must(node, f"ip netns exec {name} ip neigh flush dev {name}")
 
 
-def _transact(net: Cloud, operations: list[dict[str, Any]]) -> list[Any]:
-    request = shlex.quote(json.dumps([nb.SCHEMA, *operations]))
-    results = json.loads(net.must("node1", f"ovsdb-client transact unix:/var/run/ovn/ovnnb_db.sock {request}"))
+def _transact(net: Cloud, operations: list[dict[str, Any]], host: str | None = None) -> list[Any]:
+    """Run a transaction on the northbound database, or on a host's database."""
+    schema, socket = ("Open_vSwitch", "openvswitch/db.sock") if host else (nb.SCHEMA, "ovn/ovnnb_db.sock")
+    request = shlex.quote(json.dumps([schema, *operations]))
+    results = json.loads(net.must(host or "node1", f"ovsdb-client transact unix:/var/run/{socket} {request}"))
     assert not any("error" in result for result in results), results
     return results
 
 
-def rows_of(net: Cloud) -> Snapshot:
+def rows_of(net: Cloud) -> Rows:
     """A snapshot of the northbound database, without the counters and status columns that daemons write."""
     results = _transact(net, [{"op": "select", "table": table, "where": []} for table in tables_of(nb)])
     return {
@@ -103,14 +112,28 @@ def rows_of(net: Cloud) -> Snapshot:
     }
 
 
+def _settings_of(net: Cloud, host: str) -> Rows:
+    selects = [{"op": "select", "table": table, "where": [], "columns": ["_uuid", column]} for table, column in HOST_SETTINGS.items()]
+    results = zip(HOST_SETTINGS, _transact(net, selects, host))
+    return {(table, row.pop("_uuid")[1]): row for table, result in results for row in result["rows"]}
+
+
+def snapshot_of(net: Cloud) -> Snapshot:
+    return Snapshot(rows_of(net), {host: _settings_of(net, host) for host in net.hosts()})
+
+
 def restore(net: Cloud, before: Snapshot) -> None:
-    """Restore the northbound database to a snapshot, and delete learned MAC addresses."""
-    _transact(net, list(_differences(rows_of(net), before)))
+    """Restore the northbound database and the hosts' settings, and delete learned MAC addresses. Tests delete the ports that they add."""
+    for host, settings in before.hosts.items():
+        now = _settings_of(net, host)
+        kept = now.keys() & settings.keys()
+        _transact(net, list(_differences({key: now[key] for key in kept}, {key: settings[key] for key in kept})), host)
+    _transact(net, list(_differences(rows_of(net), before.northbound)))
     net.must("node1", "ovn-sbctl --all destroy FDB -- --all destroy MAC_Binding")
     settle(net)
 
 
-def _differences(now: Snapshot, before: Snapshot) -> Iterator[dict[str, Any]]:
+def _differences(now: Rows, before: Rows) -> Iterator[dict[str, Any]]:
     for table, uuid in now | before:
         there, wanted, where = now.get((table, uuid)), before.get((table, uuid)), [["_uuid", "==", ["uuid", uuid]]]
         if wanted is None:

@@ -146,11 +146,9 @@ def test_check_refuses_an_acl_that_drops_dhcp_requests(net, line):
 def test_check_refuses_a_floating_ip_on_a_host_without_the_physical_network(net):
     floating, key = "lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2 vm2 02:00:00:00:03:09", "ovn-bridge-mappings"
     type_in(net, f"node2# ovs-vsctl remove Open_vSwitch . external_ids {key}")
-    try:
-        refused = gate(net, "must vm2 internet", floating)
-    finally:
-        type_in(net, f"node2# ovs-vsctl set Open_vSwitch . external_ids:{key}=physnet1:br-ex")
+    refused = gate(net, "must vm2 internet", floating)
     assert refused.status == 1 and "node2 maps no bridge" in refused.err
+    type_in(net, f"node2# ovs-vsctl set Open_vSwitch . external_ids:{key}=physnet1:br-ex")
     assert gate(net, "must vm2 internet", floating).status == 0
 
 

@@ -121,9 +121,6 @@ def test_verdict_for_an_untracked_reply_is_unknown_on_the_userspace_datapath(net
     type_in(net, "acl-add db to-lport 1 tcp allow-related -- acl-add db from-lport 1 tcp allow-stateless")
     outcome = net.sh("node1", "pyovn why vm1 vm2 tcp/80")
     assert outcome.status == 1 and "as invalid from the second packet on" in outcome.out
-    try:
-        type_in(net, "node2# ovs-vsctl set Bridge br-int datapath_type=netdev")
-        outcome = net.sh("node1", "pyovn why vm1 vm2 tcp/80")
-        assert outcome.status == 2 and "userspace datapath" in outcome.out
-    finally:
-        type_in(net, "node2# ovs-vsctl set Bridge br-int datapath_type='\"\"'")
+    type_in(net, "node2# ovs-vsctl set Bridge br-int datapath_type=netdev")
+    outcome = net.sh("node1", "pyovn why vm1 vm2 tcp/80")
+    assert outcome.status == 2 and "userspace datapath" in outcome.out

@@ -13,7 +13,7 @@ from pyovn.lab.cloud import Cloud
 from pyovn.lab.real.real_network import RealNetwork
 from tests.diagnostics.why.mistakes import MISTAKES, Mistake
 from tests.diagnostics.why.rare_mistakes import RARE_MISTAKES
-from tests.diagnostics.why.small_network import build, restore, rows_of, type_in
+from tests.diagnostics.why.small_network import build, restore, snapshot_of, type_in
 
 ALL_MISTAKES = MISTAKES + RARE_MISTAKES
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f-]{27}")
@@ -64,7 +64,7 @@ def main(names: list[str]) -> int:
     net, failures = RealNetwork(uses_own=os.environ.get("PYOVN_DAEMONS") != "path"), 0
     topology_file.build(topology_file.read("hosts = 2"), net)
     build(net)
-    before = rows_of(net)
+    before = snapshot_of(net)
     for mistake in (each for each in ALL_MISTAKES if each.name in names or not names):
         try:
             type_in(net, mistake.commands)
