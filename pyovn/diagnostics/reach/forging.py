@@ -352,4 +352,4 @@ def _listeners(network: ReadNetwork, switch: str, watched: frozenset[str]) -> li
     macs = {own.mac for _, own in network.routers(switch)}
     macs |= {mac_in(port.addresses) for port in network.ports(switch) if port.name in watched and port.kind not in PAIRED}
     routers = {port.datapath for port, _ in network.routers(switch)}
-    return sorted(macs | {outer.mac for router in routers for _, outer in distributed_addresses(network, router)})
+    return sorted(macs | {each.outer.mac for router in routers for each in distributed_addresses(network, router)})

@@ -204,7 +204,7 @@ def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequ
         resolution = Resolution(walk.context, _asker(walk.context, packets.copy(left), peer, own, gateway), target, gateway)
         parts, left = [*parts, *resolution.packets(packets)], resolution.left
         # For a VM with a distributed floating IP, the router sends the request from the VM's chassis, with that IP as its source.
-        for inner, floating in distributed_addresses(network, port.datapath) if left and gateway > NO_HOST else ():
+        for inner, floating, _ in distributed_addresses(network, port.datapath) if left and gateway > NO_HOST else ():
             boxes, others = equal(packets.source, inner.ip, left) if inner.ipv6 == packets.ipv6 == ipv6 else ([], left)
             if boxes:
                 resolution = Resolution(walk.context, _asker(walk.context, packets.copy(boxes), peer, floating, ANY_HOST), target)

@@ -175,22 +175,37 @@ def vm_addresses(network: ReadNetwork, ipv6: bool) -> Sequence[Range]:
 
 
 @remembered
-def floating_macs(network: ReadNetwork) -> Sequence[Range]:
-    """The MAC addresses of distributed floating IPs."""
+def external_macs(network: ReadNetwork) -> list[int]:
+    """The MAC address of each distributed floating IP."""
     rows = network.northbound.where("NAT", "type", "dnat_and_snat", columns="external_mac")
-    return merge((mac, mac) for mac in {mac_in((text,)) for row in rows for text in as_list(row["external_mac"])} - {UNKNOWN_MAC})
+    return [mac for row in rows for text in as_list(row["external_mac"]) if (mac := mac_in((text,))) != UNKNOWN_MAC]
 
 
 @remembered
-def distributed_addresses(network: ReadNetwork, router: str) -> list[tuple[PortAddress, PortAddress]]:
-    """The logical and the external address of each distributed floating IP of a router. The external one has its MAC address."""
+def _floating_macs(network: ReadNetwork) -> Sequence[Range]:
+    return merge((mac, mac) for mac in external_macs(network))
+
+
+class FloatingIp(NamedTuple):
+    """A distributed floating IP."""
+
+    inner: PortAddress
+    outer: PortAddress
+    """The external address, with the `external_mac`."""
+    port: str
+    """The name of the port whose host translates the packets."""
+
+
+@remembered
+def distributed_addresses(network: ReadNetwork, router: str) -> list[FloatingIp]:
+    """The distributed floating IPs of a router."""
     owner = network.datapath(router).northbound
     routers = network.northbound.where("Logical_Router", "_uuid", owner, columns="nat") if owner else []
     found = []
     for row in network.northbound.among("NAT", "_uuid", [uuid for each in routers for uuid in as_list(each["nat"])]):
         inner = parse_address(row["logical_ip"])
         outer = addresses_in(tuple(f"{mac} {row['external_ip']}" for mac in as_list(row["external_mac"])))
-        found += [(inner, outer[0])] if inner and outer and as_list(row["logical_port"]) else []
+        found += [FloatingIp(inner, outer[0], port) for port in as_list(row["logical_port"])] if inner and outer else []
     return found
 
 
@@ -218,7 +233,7 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
     if is_request:
         for_routers = [] if not outside or _is_external_next_hop(network, asked, ipv6=packets.ipv6) else outside
     else:
-        for_routers, outside = within(mac, floating_macs(network), outside) if outside and mac != UNKNOWN_MAC else ([], outside)
+        for_routers, outside = within(mac, _floating_macs(network), outside) if outside and mac != UNKNOWN_MAC else ([], outside)
     for switch in (each for each in switches if each.has_routers and for_routers):
         entering[switch.localnet] = entering.get(switch.localnet, []) + for_routers
     # Also follow the remaining frames to the receiver's switch, because the receiver may have addresses that are in no database.

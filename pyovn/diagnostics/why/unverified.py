@@ -9,19 +9,19 @@ import re
 from collections.abc import Iterator
 from typing import TypeAlias
 
-from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, parse_address, text_of
+from pyovn.diagnostics.reach.addresses import PortAddress, parse_address, text_of
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
-from pyovn.diagnostics.reach.outside import physical_ports, subnets
-from pyovn.diagnostics.reach.physical import attachments, distributed_addresses
+from pyovn.diagnostics.reach.outside import subnets
+from pyovn.diagnostics.reach.physical import distributed_addresses
 from pyovn.diagnostics.reach.space import Box, subtract
 from pyovn.diagnostics.reach.ties import decision_of
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, equal, within
 from pyovn.diagnostics.reach.walk import DNAT_RANGE, ROUTING, Step
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
+from pyovn.diagnostics.why.contested import contested_addresses
 from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
-from pyovn.diagnostics.why.duplicates import routers_by_address
 from pyovn.diagnostics.why.entry import balanced
 from pyovn.diagnostics.why.next_hops import all_remote_ports, ports_on_route
 from pyovn.diagnostics.why.stages import ACL_EVAL, stage_named
@@ -59,7 +59,7 @@ def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doub
         (_committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, _past_other_zones) if journey.is_request else ()
     )
     of_hosts = _replaced_macs, _unreplaced_macs, _not_interconnected
-    of_addresses = _arp_proxies, _contested_addresses
+    of_addresses = _arp_proxies, contested_addresses
     for find in (_ports, *of_addresses, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _ties, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
@@ -108,34 +108,6 @@ def _subport_with_same_tag(network: ReadNetwork, port: LogicalPort) -> str:
     rows = network.southbound.where("Port_Binding", columns="logical_port parent_port tag")
     twins = (row["logical_port"] for row in rows if all(as_list(row[key]) == as_list(own[key]) for key in ("parent_port", "tag")))
     return min(set(twins) - {port.name}, default="")
-
-
-def _contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
-    """Report the packets on a physical network for an address that both a VM and a router have. Both answer ARP for it."""
-    ipv6 = journey.sent.ipv6
-    for step in (each for each in journey.steps if not each.datapath.is_router):
-        segments = map(network.segment, network.localnets(step.datapath.uuid))
-        for address, sentence in (each for segment in segments for each in _contested_on(network, segment)):
-            if address.ipv6 == ipv6:
-                yield sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address.ip, step.boxes)[0]
-
-
-@remembered
-def _contested_on(network: ReadNetwork, segment: tuple[str, int]) -> list[tuple[PortAddress, str]]:
-    """The addresses of running VMs on a physical network that a router there has as a NAT address or VIP, each with a sentence. An
-    unbound port does not count, because clouds reserve a VIP with such a port.
-    """
-    if not any(each.has_vms for each in attachments(network, segment)):
-        return []
-    switches = [switch for switch, ports in physical_ports(network).items() if segment in map(network.segment, ports)]
-    vms = [(port, own) for each in switches for port in network.ports(each, "") if port.chassis for own in addresses_in(port.addresses)]
-    found = []
-    for vm, address in (each for each in vms if str(each[1]) in routers_by_address(network)):
-        sides = (side for each in switches for side, own in network.routers(each) if own.covers(address) and own.ip != address.ip)
-        for router in (network.datapath(side.datapath) for side in sides):
-            if router.northbound in routers_by_address(network)[str(address)]:
-                found.append((address, f"{vm.name} and router {called(router)} both have the address {address} on a physical network"))
-    return found
 
 
 def _arp_proxies(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
@@ -219,7 +191,7 @@ def _committing_routers(network: ReadNetwork, journey: Journey) -> Iterator[Doub
         router, sent = step.datapath, journey.sent
         rows = network.northbound.among("Logical_Router", "_uuid", [router.northbound], columns="options") if router.northbound else []
         if any(RouterOptions.ct_commit_all(row["options"]) for row in rows):
-            inner = subnets((each for each, _ in distributed_addresses(network, router.uuid)), ipv6=sent.ipv6)
+            inner = subnets((each.inner for each in distributed_addresses(network, router.uuid)), ipv6=sent.ipv6)
             sentence = f"router {called(router)} has ct-commit-all and a distributed floating IP, a combination that is not analyzed"
             yield sentence, within(sent.destination, inner.ranges(), step.boxes)[0]
 
@@ -232,7 +204,7 @@ def _bridged_hairpin(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     for step, port in _router_ports(network, journey, OUTPORT):
         if port.kind == "chassisredirect" and PortOptions.redirect_type(port.options) == "bridged":
             router, sent = called(step.datapath), journey.sent
-            outer = subnets((each for _, each in distributed_addresses(network, step.datapath.uuid)), ipv6=sent.ipv6)
+            outer = subnets((each.outer for each in distributed_addresses(network, step.datapath.uuid)), ipv6=sent.ipv6)
             sentence = f"router {router} has redirect-type=bridged, and traffic to its own distributed floating IPs is not analyzed"
             yield sentence, within(sent.destination, outer.ranges(), step.boxes)[0]
 

@@ -18,7 +18,7 @@ from pyovn.northd.router.routes import ROUTES_TO, is_group, routes_to
 from pyovn.northd.router.routing_daemon import daemon, protocols
 from pyovn.northd.router.static_routes import configured_route
 from pyovn.northd.vips import parse_endpoint
-from pyovn.query import Engine
+from pyovn.query import Engine, index
 from pyovn.schemas.nb import (
     BFD,
     NAT,
@@ -233,9 +233,32 @@ def translation(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem("NAT", name, fact, nbctl("set", "NAT", ref, "logical_port=PORT"))
 
 
+def _external_mac(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], tuple[str, str]]]:
+    facts = nat(db, ref)
+    switch = topology.switch_of(db, facts.port.peer) if facts and facts.mac and facts.port and facts.port.peer else None
+    if facts and facts.mac and facts.logical_port and switch:
+        yield (switch, facts.mac), (facts.external.address, facts.logical_port)
+
+
+_BY_EXTERNAL_MAC = index((NAT, _external_mac))
+"""The address and the logical port of each distributed floating IP, by (switch UUID, MAC address)."""
+
+
+def shared_mac(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports a distributed floating IP whose `external_mac` another VM's floating IP on the same switch has too."""
+    row = db.get(NAT, ref)
+    for key, own in _external_mac(db, ref):
+        others = [other for other in _BY_EXTERNAL_MAC(db, key) if other[1] != own[1] and other < own]
+        if row and others:
+            fact = (
+                f"external_mac {key[1]} is already used by the floating IP {min(others)[0]}; either VM's host may get its frames"
+            )
+            yield Problem("NAT", f"{row.type} {row.external_ip} {row.logical_ip}", fact, nbctl("set", "NAT", ref, "external_mac=MAC"))
+
+
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalRouterPolicy, policy), (LogicalRouterStaticRoute, route), (ROUTES_TO, discarding), (BFD, session),
     (StaticMACBinding, static_mac), (DHCPRelay, relay), (LogicalSwitch, relaying_switch), (Copp, control_plane),
-    (LogicalRouter, router), (LogicalRouterPort, port), (LogicalRouterPort, interface), (NAT, translation),
+    (LogicalRouter, router), (LogicalRouterPort, port), (LogicalRouterPort, interface), (NAT, translation), (NAT, shared_mac),
 )  # fmt: skip
 """The checks of this module, each with the table or collection whose items it checks."""

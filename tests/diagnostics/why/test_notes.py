@@ -47,6 +47,18 @@ def test_why_notes_a_host_that_has_not_applied_the_latest_changes(net):
     assert "node2 has not applied the latest changes; is ovn-controller running there?" in output
 
 
+def test_drop_on_a_host_that_is_behind_is_unknown(net):
+    type_in(net, "acl-add web from-lport 1 udp drop")
+    net.stop("node2", "ovn-controller")
+    net.sh("node1", "ovn-nbctl --wait=hv --timeout=2 acl-add db to-lport 1 icmp drop")
+    ping, behind, current = (
+        net.sh("node1", line) for line in ("ip netns exec vm1 ping -c 2 -W 1 10.0.2.2", "pyovn why vm1 vm2", "pyovn why vm1 vm2 udp/53")
+    )
+    net.start("node2", "ovn-controller")
+    assert (ping.status, behind.status, current.status) == (0, 2, 1), behind.out
+    assert behind.out.startswith("unknown: ACL to-lport 1") and "node2 has not applied the latest changes" in behind.out
+
+
 def test_port_without_an_ip_address_gets_a_note(net):
     type_in(net, "lsp-set-addresses vm3 02:00:00:00:01:03")
     assert "so 10.0.1.254 is assumed; give its address as vm3@ADDRESS" in net.must("node1", "pyovn why vm2 vm3")

@@ -69,6 +69,55 @@ def test_harmless_sharing_is_committed(net, commands):
     assert net.must("node1", "pyovn why vm1 vm2").startswith("yes") and net.must("node1", "ip netns exec vm1 ping -c 2 -W 1 10.0.2.2")
 
 
+FLOATING_MAC, GATEWAY_MAC = "02:00:00:00:03:21", "02:00:00:00:03:01"
+FLOATING_IP = f"lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.2 vm1 {FLOATING_MAC}"
+SECOND_SWITCH = "ls-add second -- lsp-add-localnet-port second second-physical physnet1"
+
+
+def gateway(mac, switch):
+    return (
+        f"lr-add r2 -- lrp-add r2 r2-outside {mac} 172.16.0.9/24 -- lsp-add-router-port {switch} to-r2 r2-outside -- "
+        "lrp-set-gateway-chassis r2-outside node2"
+    )
+
+
+CONTESTED = {
+    "two floating IPs": (f"lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.2.2 vm2 {FLOATING_MAC}", "internet vm1", "172.16.0.22"),
+    "floating IP and gateway": (gateway(FLOATING_MAC, "outside"), "vm1 internet", "router r2"),
+    "own gateway": (f"lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.2.2 vm2 {GATEWAY_MAC}", "vm3 internet", "router r1"),
+    "gateways on two switches": (f"{SECOND_SWITCH} -- {gateway(GATEWAY_MAC, 'second')}", "vm3 internet", "router r2"),
+}
+
+
+@pytest.mark.parametrize(("commands", "pair", "owner"), CONTESTED.values(), ids=CONTESTED)
+def test_mac_address_with_two_owners_on_a_physical_network_is_refused(net, commands, pair, owner):
+    type_in(net, FLOATING_IP)
+    refused = gate(net, f"must {pair}", commands)
+    assert refused.status == 1 and owner in refused.err and "both have the MAC address" in refused.err, refused.err
+    type_in(net, commands)
+    assert (net.sh("node1", f"pyovn why --no-preview {pair}").status, net.sh("node1", "pyovn why vm1 vm2").status) == (2, 0)
+
+
+UNCONTESTED = {
+    "same VM": f"lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.9 vm1 {FLOATING_MAC}",
+    "VM's own address": "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.2.2 vm2 02:00:00:00:02:02",
+    "another VLAN": f"{SECOND_SWITCH} -- set {PORT} second-physical tag_request=7 -- {gateway(FLOATING_MAC, 'second')}",
+}
+
+
+@pytest.mark.parametrize("commands", UNCONTESTED.values(), ids=UNCONTESTED)
+def test_mac_address_that_only_one_host_uses_on_a_physical_network_is_committed(net, commands):
+    type_in(net, FLOATING_IP)
+    outcome = gate(net, "must vm1,vm2 internet", commands)
+    assert outcome.status == 0, outcome.err
+    assert "external_mac" not in net.sh("node1", "ovn-nbctl problems").out
+
+
+def test_problems_lists_an_external_mac_of_two_vms(net):
+    type_in(net, f"{FLOATING_IP} -- {CONTESTED['two floating IPs'][0]}")
+    assert f"external_mac {FLOATING_MAC} is already used by the floating IP 172.16.0.21" in net.sh("node1", "ovn-nbctl problems").out
+
+
 def test_migrating_port_is_no_duplicate_of_itself():
     net = in_lab()
     type_in(net, "lsp-set-options vm2 requested-chassis=node2,node1")

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.core.value import replace
+from pyovn.diagnostics.reach.hosts import behind
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.diagnostics.why.causes.balancing import bypassed, hairpin, is_mistranslated, wrong_reply_source
 from pyovn.diagnostics.why.causes.dropped import dropped
@@ -21,6 +23,7 @@ from pyovn.diagnostics.why.causes.outside import (
 )
 from pyovn.diagnostics.why.causes.permissions import arp_blocked
 from pyovn.diagnostics.why.endpoints import INTERNET
+from pyovn.diagnostics.why.packet_trace import Leg
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
 from pyovn.diagnostics.why.words import nbctl
@@ -49,7 +52,7 @@ def causes(question: Question) -> Iterator[Cause]:
             yield from port_faults(question, question.goal.port or question.receiver(there)) if is_undelivered or is_unanswered else ()
             yield from arp_blocked(question, there) if is_unanswered or there.resolved else ()
             yield from untranslated(question, there)
-            yield dropped(question, there)
+            yield _dropped(question, there)
         elif back is None:
             yield from wrong_reply_source(question, there)
         elif there.seen_source == there.seen_destination:
@@ -66,9 +69,16 @@ def causes(question: Question) -> Iterator[Cause]:
         is_translated = is_mistranslated(question)
         if back.arrived or is_translated or (is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)):
             yield from wrong_reply_source(question, back)
-        yield from () if back.arrived else [dropped(question, back)]
+        yield from () if back.arrived else [_dropped(question, back)]
     if question.later is not None and not question.later.arrived:
-        yield dropped(question, question.later)
+        yield _dropped(question, question.later)
+
+
+def _dropped(question: Question, leg: Leg) -> Cause:
+    """The cause of a drop. It is not certain on a host that is behind, because that host may still have older flows."""
+    cause = dropped(question, leg)
+    is_outdated = question.on_hosts and bool(leg.tables) and leg.tables[-1].host in behind(question.network)
+    return replace(cause, certain=False) if is_outdated else cause
 
 
 def no_common_path(question: Question) -> Iterator[Cause]:
