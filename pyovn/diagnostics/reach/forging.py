@@ -223,7 +223,7 @@ class Attack:
         max_steps: int = MAX_STEPS,
     ) -> None:  # fmt: skip
         self.network, self.spoofers, self.watch = network, spoofers, watch
-        network.memory.walks.add(network.memory.current)
+        network.memory.note_walk()
         self._party = Party(network, SENDER, {element: each.member for element, each in spoofers.items()})
         nobody = Party(network, TARGET, {0: PartyMember(None, PortAddress(0, watch.ipv6, 0))})
         watched = {name: addresses.ranges() for name, addresses in watch.ports.items()}

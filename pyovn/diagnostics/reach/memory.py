@@ -38,6 +38,11 @@ class ResultCache:
             self._readers.setdefault(key, set()).add(self.current)
             self._read.setdefault(self.current, set()).add(key)
 
+    def note_walk(self) -> None:
+        """Record that the result being computed follows packets through logical flows."""
+        if self.current is not None:
+            self.walks.add(self.current)
+
     def on_behalf(self, key: Hashable, function: Callable[..., Any], *arguments: Any) -> Any:
         """Call a function, and record its reads as dependencies of the result with this key."""
         outer, self.current = self.current, key if self.watching else None

@@ -11,7 +11,7 @@ from pyovn.diagnostics.reach.output import owned
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.physical import distributed_addresses
 from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.reach.space import Box, divide, subtract, tidy
+from pyovn.diagnostics.reach.space import Box, divide, intersect, subtract, tidy
 from pyovn.diagnostics.reach.values import (
     HOST,
     INPORT,
@@ -59,7 +59,7 @@ class Resolution:
         self._take_replies((), is_watched=False)
         for received, assumed in self._owners(self.walk.delivered) if self.left or context.watched else ():
             is_watched = context.network.port_number.names[number_at(received.fields[OUTPORT], 0)] in (context.watched or ())
-            received.boxes = received.boxes if is_watched and not assumed else subtract(received.boxes, subtract(received.boxes, self.left))
+            received.boxes = received.boxes if is_watched and not assumed else intersect(received.boxes, self.left)
             if received.boxes:
                 self.walk = SetWalk(context.turned(), [self._reply(received)], self._is_answered)
                 self._take_replies(assumed, is_watched=is_watched)

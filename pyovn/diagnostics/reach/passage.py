@@ -26,7 +26,7 @@ class Passage:
 
     def __init__(self, context: WalkContext, traffic: Sequence[Box]) -> None:
         self.context = context
-        context.network.memory.walks.add(context.network.memory.current)
+        context.network.memory.note_walk()
         self.arrives: list[Box] = []
         self.answered: list[Box] = []
         """The packets that arrive and whose replies return."""

@@ -135,9 +135,19 @@ def subtract(boxes: list[Box], others: Iterable[Box]) -> list[Box]:
     return boxes
 
 
+def intersect(boxes: list[Box], others: Iterable[Box]) -> list[Box]:
+    """The packets of the first set that are also in the second."""
+    return subtract(boxes, subtract(boxes, others))
+
+
 def is_to_itself(box: Box) -> bool:
     """Whether all packets of a `Box` go from one endpoint to that same endpoint."""
     return bool(box[SENDER] == box[TARGET] and box[SENDER].bit_count() == 1)
+
+
+def to_others(boxes: Iterable[Box]) -> list[Box]:
+    """The boxes without those that only have packets from an endpoint to itself."""
+    return [box for box in boxes if not is_to_itself(box)]
 
 
 def holds(boxes: Iterable[Box], point: Sequence[int]) -> bool:

@@ -10,7 +10,7 @@ from typing import TypeVar
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, subnets
-from pyovn.diagnostics.reach.space import SENDER, TARGET, divide, is_to_itself, members, spread, subtract
+from pyovn.diagnostics.reach.space import SENDER, TARGET, divide, intersect, members, spread, to_others
 from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.dhcp import without_lease
 from pyovn.diagnostics.why.duplicates import routers_by_address
@@ -120,7 +120,7 @@ class Assumptions:
         """The reasons why traffic that passes now would be lost on the hosts as they are, for example at an unbound port."""
         for part in (each for each in parts_of(self._after, traffic.expected, on_hosts=True) if each.missing):
             passing = [box for each in parts_of(self._before, traffic.expected, on_hosts=True) for box in each.reliable]
-            if lost := [box for box in subtract(part.missing, subtract(part.missing, passing)) if not is_to_itself(box)]:
+            if lost := to_others(intersect(part.missing, passing)):
                 example = explained(self._after, part, min(lost), on_hosts=True)
                 reason = example.notes[0] if example.reached and example.notes else example.sentence
                 yield f"it would fail on the hosts as they are now: {reason}"
@@ -160,7 +160,7 @@ def _passing_part(network: ReadNetwork, expected: Expectation) -> Expectation:
     parts = parts_of(network, expected)
     reached = spread((box for part in parts for box in part.reliable), TARGET)
     missing = [(part, *divide(part.missing, TARGET, reached)) for part in parts]
-    missing = [(part, [box for box in some if not is_to_itself(box)], others) for part, some, others in missing]
+    missing = [(part, to_others(some), others) for part, some, others in missing]
     senders = {part.senders[each].key for part, boxes, _ in missing for each in members(spread(boxes, SENDER))}
     targets = {part.targets[each].key for part, _, boxes in missing for each in members(spread(boxes, TARGET))}
     return expected._replace(left_out=(frozenset(senders), frozenset(targets))) if senders or targets else expected
@@ -191,7 +191,7 @@ def _families(traffic: _Traffic) -> Iterator[str]:
     for ipv6 in (False, True):
         single = [box for part in traffic.after for box in part.without_node_ports(part.only_by(ipv6=ipv6))]
         earlier = [box for part in traffic.before for each in part.passages if each.context.sender.ipv6 != ipv6 for box in each.answered]
-        if not all(map(is_to_itself, subtract(single, subtract(single, earlier)))):
+        if to_others(intersect(single, earlier)):
             yield f"it would pass only by IPv{6 if ipv6 else 4}"
 
 

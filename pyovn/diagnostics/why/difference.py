@@ -10,6 +10,7 @@ from pyovn.core.value import Value
 from pyovn.diagnostics.reach import forging
 from pyovn.diagnostics.reach.conjuncts import conjuncts
 from pyovn.diagnostics.reach.links import links
+from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import PHYSICAL, TRANSLATED, ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports
 from pyovn.diagnostics.reach.ranges import Undecidable
@@ -229,6 +230,7 @@ class Comparison:
                 yield from (TrafficChange(kind, ipv6, line) for line in lines(network, [exposed], lambda part: part.boxes))
 
 
+@remembered
 def _virtual_ends(network: ReadNetwork) -> EndSet:
     """The VIPs and NAT addresses."""
     return frozenset(End(each, each, None, (each,)) for each in (*balanced(network), *external_addresses(network)))

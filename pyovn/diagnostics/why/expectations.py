@@ -14,7 +14,7 @@ from pyovn.diagnostics.reach.hosts import behind, is_compiled
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.ranges import Undecidable
-from pyovn.diagnostics.reach.space import Box, is_to_itself, subtract
+from pyovn.diagnostics.reach.space import Box, subtract, to_others
 from pyovn.diagnostics.why.answer import traffic_of
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
@@ -181,8 +181,7 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
     doubts = {part: unexamined(network, part) if expected.must else [] for part in parts}
     doubts = {part: found + undecided(network, part, needs_reply=expected.must) for part, found in doubts.items()}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
-    wrong = {part: subtract(part.missing, unknown[part]) if expected.must else part.arrives for part in parts}
-    wrong = {part: [box for box in boxes if not is_to_itself(box)] for part, boxes in wrong.items()}
+    wrong = {part: to_others(subtract(part.missing, unknown[part]) if expected.must else part.arrives) for part in parts}
     failing = [part for part in parts if wrong[part]]
     if failing:
         example = explained(network, failing[0], min(wrong[failing[0]]), on_hosts=on_hosts)

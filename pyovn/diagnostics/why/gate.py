@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator, Sequence
 
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.ranges import Undecidable
-from pyovn.diagnostics.reach.space import Box, is_to_itself, subtract
+from pyovn.diagnostics.reach.space import Box, intersect, subtract, to_others
 from pyovn.diagnostics.why.assumptions import Assumptions, ends_of, parts_of
 from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.expectations import OK, UNCLEAR, CheckResult, Expectation, check, groups_of
@@ -61,8 +61,8 @@ class Gate:
             doubts, known = (_doubted(network, expected) for network in sides)
             newly_doubted = (box for sentence, boxes in doubts.items() for box in subtract(boxes, known.get(sentence, [])))
             unknown, hoped = (_undecided(network, expected) for network in sides)
-            ruled_out = subtract(subtract(hoped, subtract(hoped, new)), unknown)
-            return not all(map(is_to_itself, [*subtract([*new, *newly_doubted], old), *ruled_out]))
+            ruled_out = subtract(intersect(hoped, new), unknown)
+            return bool(to_others([*subtract([*new, *newly_doubted], old), *ruled_out]))
         terms = ExposureTerms(expected.traffic, self._well_behaved)
         try:
             some, others = (list(arrivals(each, ends[0], ends[1], terms)) if (ends := ends_of(each, expected)) else [] for each in sides)

@@ -9,7 +9,7 @@ from typing import Protocol, TypeVar
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.reach.network import NO_HOST, ReadNetwork
-from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, members, subtract
+from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, members, subtract, to_others
 from pyovn.diagnostics.reach.traffic import ALL, describe
 from pyovn.diagnostics.why.answer import explain
 from pyovn.diagnostics.why.endpoints import End
@@ -86,7 +86,7 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
     passes = lines(network, parts, lambda part: subtract(part.reliable, unknown[part]))
     sometimes = lines(network, parts, lambda part: subtract(part.answered, [*part.reliable, *unknown[part]]) if part.at_risk else [])
     blocked = {part: subtract(part.asked, {(*box[:PROTOCOL], -1, -1, -1) for box in (*part.arrives, *unknown[part])}) for part in parts}
-    first = next(((part, box) for part in parts for box in blocked[part] if not is_to_itself(box)), None)
+    first = next(((part, box) for part in parts for box in to_others(blocked[part])), None)
     ends = _ends(parts).values() if terms.on_hosts else ()
     unbound = {end.port.friendly or end.port.name for end in ends if end.port and network.host_of(end.port) == NO_HOST}
     doubt, reached = next((answer for part in parts for _, answer in doubts[part]), None), bool(passes or sometimes)

@@ -14,7 +14,18 @@ from pyovn.diagnostics.reach.output import owned
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party, PartyMember
 from pyovn.diagnostics.reach.passage import Passage
-from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, SOURCE_PORT, TARGET, Box, divide, is_to_itself, subtract, tidy
+from pyovn.diagnostics.reach.space import (
+    PROTOCOL,
+    SENDER,
+    SOURCE_PORT,
+    TARGET,
+    Box,
+    divide,
+    intersect,
+    subtract,
+    tidy,
+    to_others,
+)
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NO_PORT, as_traffic
 from pyovn.diagnostics.reach.values import OUTPORT, cases, equal
 from pyovn.diagnostics.reach.walk import Visits, WalkContext
@@ -112,7 +123,7 @@ class Reachability:
         own, others = ([each for each in self.passages if each.context.sender.ipv6 == family] for family in (ipv6, not ipv6))
         tried = {(each.context.sender.everybody, each.context.receiver.everybody) for each in others}
         boxes = [box for each in own for box in each.answered] if tried else []
-        return _real(subtract(subtract(boxes, subtract(boxes, tried)), (box for each in others for box in each.answered)))
+        return _real(subtract(intersect(boxes, tried), (box for each in others for box in each.answered)))
 
     def assumed(self) -> set[tuple[str, str]]:
         """The addresses that are assumed to exist, each with the port that leads to it: next hops, and targets behind VMs or in
@@ -202,7 +213,7 @@ class Reachability:
 
 
 def _real(boxes: list[Box]) -> list[Box]:
-    return [box for box in tidy(boxes) if not is_to_itself(box)]
+    return to_others(tidy(boxes))
 
 
 def survey(network: ReadNetwork, senders: EndGroup, targets: EndGroup, terms: SurveyTerms) -> list[Reachability]:

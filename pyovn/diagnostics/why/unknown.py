@@ -10,7 +10,7 @@ from pyovn.diagnostics.reach.exchange import Stray
 from pyovn.diagnostics.reach.network import OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.output import owned
 from pyovn.diagnostics.reach.passage import Passage
-from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, is_to_itself, members, subtract, tidy
+from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, intersect, members, subtract, tidy, to_others
 from pyovn.diagnostics.reach.traffic import as_traffic
 from pyovn.diagnostics.reach.values import OUTPORT, cases
 from pyovn.diagnostics.why.answer import explain
@@ -36,7 +36,7 @@ def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = T
         shared = (boxes for journey in passage.journeys for _, boxes in for_host(network, journey))
         # A host is not the VM that has the same address as a VIP, so only targets without a port count.
         for boxes in (*returning, *(divide(boxes, TARGET, passage.context.receiver.portless)[0] for boxes in shared)):
-            boxes = [box for box in subtract(as_traffic(boxes), part.answered) if not is_to_itself(box)]
+            boxes = to_others(subtract(as_traffic(boxes), part.answered))
             answer = _explained(network, part, passage, min(boxes), needs_reply=needs_reply) if boxes else None
             if answer and not answer.certain:
                 results.append((boxes, answer))
@@ -62,7 +62,7 @@ def doubts_of(network: ReadNetwork, part: Reachability) -> dict[str, list[tuple[
     found: dict[str, list[tuple[Passage, list[Box]]]] = {}
     for passage in part.passages:
         for sentence, boxes in _doubts(network, passage):
-            if real := [box for box in as_traffic(boxes) if not is_to_itself(box)]:
+            if real := to_others(as_traffic(boxes)):
                 found.setdefault(sentence, []).append((passage, real))
     return found
 
@@ -73,7 +73,7 @@ def _doubts(network: ReadNetwork, passage: Passage) -> Iterator[Doubt]:
         yield from unverified_features(network, journey)
     for arrival in passage.arrivals:
         for sentence, boxes in snat_without_gateway(network, passage.context.sender.ip, arrival):
-            yield sentence, subtract(as_traffic(boxes), subtract(as_traffic(boxes), passage.answered))
+            yield sentence, intersect(as_traffic(boxes), passage.answered)
 
 
 def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:

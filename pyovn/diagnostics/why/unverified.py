@@ -15,7 +15,7 @@ from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.physical import distributed_addresses
-from pyovn.diagnostics.reach.space import Box, subtract
+from pyovn.diagnostics.reach.space import Box, intersect, subtract
 from pyovn.diagnostics.reach.ties import decision_of
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, equal, within
 from pyovn.diagnostics.reach.walk import DNAT_RANGE, ROUTING, Step
@@ -239,7 +239,7 @@ def _balanced_on_return(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     for step in (each for each in journey.steps if not each.datapath.is_router):
         inport, outport = _port_at(network, step.fields[INPORT]), _port_at(network, step.fields[OUTPORT])
         if inport in left and step.fields[_VIP_REGISTER] and isinstance(step.fields[at], int):
-            boxes = subtract(step.boxes, subtract(step.boxes, (box for each in left[inport] for box in each.boxes)))
+            boxes = intersect(step.boxes, (box for each in left[inport] for box in each.boxes))
             for earlier in left[inport]:
                 boxes = equal(step.fields[at], earlier.fields[at], boxes)[1]
             fact = f"a load balancer of {place(step.datapath)} translates packets that another host has sent through {inport.name}"
@@ -260,7 +260,7 @@ def _replaced_macs(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
             continue
         later = ((each, _port_at(network, each.fields[INPORT])) for each in journey.steps[at + 1 :])
         entering = [box for each, port in later if port and port.kind == "localnet" for box in each.boxes]
-        for host, boxes in cases(step.fields[HOST], subtract(step.boxes, subtract(step.boxes, entering))) if entering else ():
+        for host, boxes in cases(step.fields[HOST], intersect(step.boxes, entering)) if entering else ():
             chassis, name = network.chassis(host), PortOptions.network_name(outport.options)
             if chassis and _has_own_mac(chassis, name):
                 fact = f"the host of {inport.name} has ovn-chassis-mac-mappings for {name}"
@@ -288,7 +288,7 @@ def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     ends = ((step, _port_at(network, step.fields[at])) for step in steps for at in (INPORT, OUTPORT))
     crossing = [box for step, port in ends if port and port.kind == "remote" for box in step.boxes]
     for step in steps if crossing else ():
-        for host, boxes in cases(step.fields[HOST], subtract(step.boxes, subtract(step.boxes, crossing))):
+        for host, boxes in cases(step.fields[HOST], intersect(step.boxes, crossing)):
             if (chassis := network.chassis(host)) and not any(flag(chassis["other_config"]) for flag in _BETWEEN_ZONES):
                 fact = f"{chassis['name']} lacks external_ids:ovn-is-interconn=true"
                 yield f"{fact}, without which upstream's ovn-controller makes no tunnels to other availability zones", boxes

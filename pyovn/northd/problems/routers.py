@@ -250,9 +250,7 @@ def shared_mac(db: Engine, ref: str) -> Iterator[Problem]:
     for key, own in _external_mac(db, ref):
         others = [other for other in _BY_EXTERNAL_MAC(db, key) if other[1] != own[1] and other < own]
         if row and others:
-            fact = (
-                f"external_mac {key[1]} is already used by the floating IP {min(others)[0]}; either VM's host may get its frames"
-            )
+            fact = f"external_mac {key[1]} is already used by the floating IP {min(others)[0]}; either VM's host may get its frames"
             yield Problem("NAT", f"{row.type} {row.external_ip} {row.logical_ip}", fact, nbctl("set", "NAT", ref, "external_mac=MAC"))
 
 
