@@ -15,9 +15,10 @@ from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports
-from pyovn.diagnostics.reach.physical import attachments, distributed_addresses, external_macs, has_gateway
+from pyovn.diagnostics.reach.physical import FloatingIp, attachments, distributed_addresses, external_macs, has_gateway
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import equal
+from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.duplicates import routers_by_address
 from pyovn.diagnostics.why.words import called
 from pyovn.packet import slot
@@ -94,9 +95,14 @@ def _owners(network: ReadNetwork, segment: Segment) -> Iterator[tuple[int, _Owne
         for port in (each for each in network.ports(switch, "") if each.chassis):
             yield from ((mac, _Owner(port.name, port.name, switch)) for mac in macs_in(port.addresses))
         for port in filter(has_gateway, dict.fromkeys(port for port, _ in network.routers(switch))):
-            router, place = network.datapath(port.datapath), PortOptions.l3gateway_chassis(port.options) or port.name
-            yield mac_in(port.addresses), _Owner(f"router {called(router)}", place, switch)
-            gateways = [each for each in network.ports(router.uuid) if has_gateway(each)]
-            for each in distributed_addresses(network, router.uuid) if port.kind != "l3gateway" else ():
-                if len(gateways) == 1 or any(own.covers(each.outer) for own in addresses_in(port.addresses)):
-                    yield each.outer.mac, _Owner(f"the floating IP {each.outer}", each.port)
+            place = PortOptions.l3gateway_chassis(port.options) or port.name
+            yield mac_in(port.addresses), _Owner(f"router {called(network.datapath(port.datapath))}", place, switch)
+            yield from ((each.outer.mac, _Owner(f"the floating IP {each.outer}", each.port)) for each in _floating_ips(network, port))
+
+
+def _floating_ips(network: ReadNetwork, gateway: LogicalPort) -> list[FloatingIp]:
+    """The distributed floating IPs that are on the network of a router's gateway port. A gateway router has none."""
+    found = distributed_addresses(network, gateway.datapath) if gateway.kind != "l3gateway" else []
+    if found and sum(map(has_gateway, network.ports(gateway.datapath))) > 1:
+        return [each for each in found if any(own.covers(each.outer) for own in addresses_in(gateway.addresses))]
+    return found
