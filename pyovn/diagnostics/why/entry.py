@@ -178,19 +178,24 @@ def floating(network: ReadNetwork, end: End) -> list[str]:
 
     Tenants can use the same private address, so ignore the NAT rules of a router that has the VM's subnet on another logical switch.
     """
-    addresses = []
-    for address in end.addresses if end.port else ():
-        for external in (plain_address(row["external_ip"]) for row in _inward_rules(network).get(address, ())):
-            routers = external_addresses(network).get(external, ())
-            addresses += [external] if any(_may_mean(network, router, end, address) for router in routers) else []
-    return sorted(addresses)
+    if end.port is None:
+        return []
+    found = (_external_by_switch(network, address) for address in end.addresses)
+    return sorted(external for each in found for external in {*each.get(end.port.datapath, ()), *each.get("", ())})
 
 
-def _may_mean(network: ReadNetwork, router: str, end: End, address: str) -> bool:
-    asked, switches = parse_address(address), links(network).get(router, set())
-    if end.port is None or asked is None or end.port.datapath in switches:
-        return True
-    return not any(port.datapath == router and own.covers(asked) for switch in switches for port, own in network.routers(switch))
+@remembered
+def _external_by_switch(network: ReadNetwork, address: str) -> dict[str, list[str]]:
+    """The external NAT addresses of a logical address, by the switches on which a VM with that address has them; "" for all switches."""
+    found: dict[str, list[str]] = {}
+    asked = parse_address(address)
+    for external in (plain_address(row["external_ip"]) for row in _inward_rules(network).get(address, ())):
+        for router in external_addresses(network).get(external, ()):
+            switches = links(network).get(router, set())
+            own = (own for switch in switches for port, own in network.routers(switch) if port.datapath == router)
+            for switch in switches if asked and any(each.covers(asked) for each in own) else [""]:
+                found.setdefault(switch, []).append(external)
+    return found
 
 
 def seen_from_outside(network: ReadNetwork, goal: End) -> End:

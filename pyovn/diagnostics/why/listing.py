@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import accumulate
 from operator import or_
@@ -199,13 +200,14 @@ def _keys(ends: Iterable[End]) -> tuple[str, ...]:
 
 
 def _briefly(network: ReadNetwork, ends: list[End]) -> tuple[str, ...]:
-    switches: list[str] = []
+    switches = Counter[str]()
     names: list[str] = []
     for datapath, some in grouped(ends).items():
         whole = machines_on(network, datapath) if datapath and len(some) > 2 else frozenset()
         others = in_order(end.name for end in whole - some)
         is_whole = len(whole) > max(2, 4 * len(others)) and len(others) <= 3 and not {end.name for end in some}.intersection(others)
         exception = f" (but {', '.join(others)})" if others else ""
-        switches += [f"switch {called(network.datapath(datapath))}{exception}"] if is_whole else []
+        switches.update([f"{called(network.datapath(datapath))}{exception}"] if is_whole else [])
         names += (end.name for end in (some - whole if is_whole else some))
-    return (*in_order(switches), *in_order(names))
+    by_name = (f"switch {name}" if switches[name] == 1 else f"{switches[name]:,} switches named {name}" for name in in_order(switches))
+    return (*by_name, *in_order(names))

@@ -120,3 +120,12 @@ def test_names_are_shell_quoted_in_the_suggested_fix(net):
         assert "\\x1b[2J" in outcome.out + outcome.err and (outcome.out + outcome.err).replace("\n", "").isprintable()
     (remedy,) = json.loads(net.sh("node1", "pyovn why --json vm1 10.0.2.4").out)["remedy"]
     assert shlex.split(remedy) == ["ovn-nbctl", "lsp-set-enabled", name, "enabled"]
+
+
+def test_switches_with_the_same_name_are_counted(net):
+    for n in (3, 4):
+        commands = [f"""ls-add s{n} -- set Logical_Switch s{n} 'external_ids:"neutron:network_name"=private'"""]
+        commands += [f"lrp-add r1 r1-s{n} 02:00:00:00:1{n}:01 10.0.{n}.1/24 -- lsp-add-router-port s{n} s{n}-r1 r1-s{n}"]
+        commands += [f"lsp-add s{n} p{n}{vm} -- lsp-set-addresses p{n}{vm} '02:00:00:00:1{n}:0{vm} 10.0.{n}.{vm}'" for vm in "234"]
+        type_in(net, " -- ".join(commands))
+    assert "2 switches named private  → vm2" in net.must("node1", "pyovn why --no-hosts --from s3,s4 --to vm2 icmp")
