@@ -91,5 +91,7 @@ def _lines(results: list[Result], *, has_probed: bool) -> Iterator[str]:
     yield from (f"not checked: {', '.join(checks)}: {reason}" for reason, checks in reasons.items())
     if passed := [result.check for result in results if not result.findings and not result.not_checked]:
         yield f"passed: {', '.join(passed)}"
-    summary = counted(len(findings), "fault") if findings else "No fault"
-    yield f"{summary} found." + ("" if has_probed else " No packets were sent; --probe also tests tunnels, path MTUs and next hops.")
+    summary = f"{counted(len(findings), 'fault') if findings else 'No fault'} found."
+    if reasons and not findings:
+        summary = f"Incomplete: {counted(sum(map(len, reasons.values())), 'check')} could not run or finish, and may hide a fault."
+    yield summary + ("" if has_probed else " No packets were sent; --probe also tests tunnels, path MTUs and next hops.")

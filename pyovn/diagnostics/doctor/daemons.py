@@ -12,9 +12,9 @@ from datetime import datetime
 from functools import partial
 
 from pyovn.core.tls_settings import EXPIRY_WARNING_S
-from pyovn.diagnostics.doctor.node import NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
+from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer
-from pyovn.diagnostics.why.words import command, counted, some_of
+from pyovn.diagnostics.why.words import command, counted, some_of, vsctl
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 
@@ -77,7 +77,16 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
 
 
 def controller(node: Node) -> Iterator[Finding]:
-    """Check `ovn-controller` and its southbound connection."""
+    """Check `ovn-controller`, and its connections to the southbound database and the integration bridge."""
+    yield from _daemon_faults(node)
+    if node.locks_out_controller:
+        bridge = node.integration_bridge
+        evidence = f"its protocols are {','.join(node.protocols[bridge])}, and ovn-controller needs {CONTROLLER_PROTOCOL}"
+        fix = vsctl("add", "Bridge", bridge, "protocols", CONTROLLER_PROTOCOL)
+        yield Finding(f"ovn-controller cannot connect to {bridge}, which refuses its OpenFlow version", evidence, fix)
+
+
+def _daemon_faults(node: Node) -> Iterator[Finding]:
     try:
         status = node.settled(lambda: node.system.ask("ovn-controller", "connection-status").strip(), "connected".__eq__, RECONNECTION_S)
     except CannotCheck as error:
@@ -99,7 +108,7 @@ def controller(node: Node) -> Iterator[Finding]:
         yield Finding("ovn-controller cannot register this host as a chassis", reason, "ovn-ctl join  # with the corrected settings")
     else:
         yield from _refused_rows(node, "ovn-controller")
-        yield from _late_hosts(node, [HostIds.system_id(node.settings)])
+        yield from () if node.locks_out_controller else _late_hosts(node, [HostIds.system_id(node.settings)])
 
 
 def _older_cluster(node: Node, daemon: str, short: str, problem: str) -> Finding | None:
@@ -176,14 +185,24 @@ def _is_paused(node: Node) -> bool:
 
 
 def all_controllers(node: Node) -> Iterator[Finding]:
-    """Check that every other host has reported the current `nb_cfg`."""
+    """Check that every other host has reported the current `nb_cfg`. The reason for a delay shows only on that host."""
     own = HostIds.system_id(node.settings) if node.is_host else ""
-    return _late_hosts(node, [row["name"] for row in node.all_chassis if row["name"] != own and "is-remote" not in row["other_config"]])
+    others = [row["name"] for row in node.all_chassis if row["name"] != own and "is-remote" not in row["other_config"]]
+    return _late_hosts(node, others, "pyovn doctor")
 
 
-def _late_hosts(node: Node, names: list[str]) -> Iterator[Finding]:
-    def progress() -> dict[str, int]:
-        return {row["name"]: row["nb_cfg"] for row in node.rows(SOUTHBOUND, "Chassis_Private", "name nb_cfg") if row["name"] in names}
+def _progress(node: Node, names: list[str]) -> dict[str, int]:
+    return {row["name"]: row["nb_cfg"] for row in node.rows(SOUTHBOUND, "Chassis_Private", "name nb_cfg") if row["name"] in names}
+
+
+def are_all_behind(node: Node, names: list[str]) -> bool:
+    """Whether these hosts report their progress, and none of them has applied the latest changes."""
+    reports = any(GlobalOptions.enable_chassis_nb_cfg_update(top["options"]) for top in node.rows(SOUTHBOUND, "SB_Global", "options"))
+    return reports and bool(_missed_number(node, SOUTHBOUND, lambda: max(_progress(node, names).values(), default=math.inf)))
+
+
+def _late_hosts(node: Node, names: list[str], fix: str = "ovn-ctl restart_controller") -> Iterator[Finding]:
+    progress = partial(_progress, node, names)
 
     def ahead() -> list[str]:
         # Read the hosts' `nb_cfg` values first, because `nb_cfg` may rise between the two reads.
@@ -194,17 +213,17 @@ def _late_hosts(node: Node, names: list[str]) -> Iterator[Finding]:
         if not GlobalOptions.enable_chassis_nb_cfg_update(top["options"]):
             raise CannotCheck("hosts do not report their progress, because enable_chassis_nb_cfg_update is false")
         if wanted := _missed_number(node, SOUTHBOUND, lambda: min(progress().values(), default=math.inf)):
-            yield _not_applied([name for name, reached in progress().items() if reached < wanted], f"below {wanted}")
+            yield _not_applied([name for name, reached in progress().items() if reached < wanted], f"below {wanted}", fix)
         elif ahead():
             node.system.sleep(SETTLING_S)
             if late := ahead():
-                yield _not_applied(late, "above SB_Global.nb_cfg, which has been lowered, for example by a restore")
+                yield _not_applied(late, "above SB_Global.nb_cfg, which has been lowered, for example by a restore", fix)
 
 
-def _not_applied(names: list[str], comparison: str) -> Finding:
+def _not_applied(names: list[str], comparison: str, fix: str) -> Finding:
     hosts = some_of(sorted(names))
     problem = f"ovn-controller on {hosts} has not applied the latest changes"
-    return Finding(problem, f"its Chassis_Private.nb_cfg is {comparison}", f"ovn-ctl restart_controller  # on {hosts}")
+    return Finding(problem, f"its Chassis_Private.nb_cfg is {comparison}", f"{fix}  # on {hosts}")
 
 
 def central_daemons(node: Node) -> Iterator[Finding]:

@@ -1,4 +1,4 @@
-"""Checks that other hosts can reach the central node's southbound database.
+"""Checks that other hosts can reach the central node's southbound database, or a relay of it.
 
 A new southbound database has neither listeners nor chassis. So the check also looks for hosts in the data that a restore brings back:
 the northbound database and the hosts' CA.
@@ -9,10 +9,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from ipaddress import ip_address
 
-from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.daemons import are_all_behind
+from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster
+from pyovn.diagnostics.doctor.sockets import Listener, ip_versions, is_foreign, listeners_of
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.trace.network import Row
 from pyovn.diagnostics.why.words import command, some_of
@@ -27,9 +28,16 @@ def southbound_listeners(node: Node) -> Iterator[Finding]:
     """Check that the southbound database listens on the network if there are other hosts, and that at least one of them is registered."""
     if (status := node.settled_clusters.get(SOUTHBOUND)) and conflicting_cluster(node, SOUTHBOUND, status):
         raise CannotCheck("hosts must not connect to this server while it forms a second cluster")
-    targets, local = list(_network_targets(node)), _local_names(node)
+    listeners, local = listeners_of(node, SERVERS[SOUTHBOUND]), _local_names(node)
     others = sorted(row["name"] for row in node.all_chassis if row["name"] not in local and "is-remote" not in row["other_config"])
+    closed = [each for each in listeners if each.failure]
+    # Only one member of a cluster can have an address that they share.
+    targets = [each.target for each in listeners if not each.failure or (status and is_foreign(node, each.address))]
+    with suppress(CannotCheck):
+        targets += [each.target for each in listeners_of(node, RELAY) if not each.failure] if node.has_relay else []
     if others and targets:
+        # A closed listener may be meant for another server, so it counts only if the hosts seem to need it.
+        yield from _closed("southbound database", closed) if closed and are_all_behind(node, others) else ()
         return
     evidence = f"other hosts are registered: {some_of(others)}" if others else _evidence_of_hosts(node, local)
     if not evidence and not local and node.bindings("type", [""]):
@@ -37,27 +45,23 @@ def southbound_listeners(node: Node) -> Iterator[Finding]:
     if evidence and targets:
         evidence = f"{evidence}; the database listens at {some_of(targets)}"
         yield Finding("no other host is registered in the southbound database", evidence, "pyovn doctor  # on one of those hosts")
+    elif evidence and closed:
+        yield from _closed("southbound database", closed)
     elif evidence:
-        evidence += "; this machine has only IPv6 addresses" if _ip_versions(node) == {6} else ""
+        evidence += "; this machine has only IPv6 addresses" if ip_versions(node) == {6} else ""
         yield Finding("the southbound database does not listen on the network, so other hosts cannot connect", evidence, _fix(node))
 
 
-def _network_targets(node: Node) -> Iterator[str]:
-    """The server's working remotes that other machines can use, from the table Connection and from its command line."""
-    rows = node.rows(SOUTHBOUND, "Connection", "target status")
-    working = [row["target"] for row in rows if "bound_port" in row["status"] or "last_error" not in row["status"]]
-    for target in (*working, *node.system.ask("ovnsb_db", "ovsdb-server/list-remotes").split()):
-        method, _, end = target.partition(":")
-        address = end.partition(":")[2].strip("[]")
-        # A listener without an address accepts only IPv4. One at `::` accepts both versions.
-        if method in ("ptcp", "pssl") and not is_loopback(address) and (":" in address or _ip_versions(node) != {6}):
-            yield target
+def relay_listeners(node: Node) -> Iterator[Finding]:
+    """Check that a relay with listeners on the network has opened one, unless the local host uses it through its Unix socket."""
+    listeners = listeners_of(node, RELAY)
+    if all(each.failure for each in listeners) and not (node.is_host and f"/{RELAY}.sock" in HostIds.ovn_remote(node.settings)):
+        yield from _closed("relay", listeners)
 
 
-def _ip_versions(node: Node) -> set[int]:
-    """The IP versions of the machine's addresses, apart from loopback and link-local ones."""
-    addresses = (ip_address(info["local"]) for device in node.devices.values() for info in device["addr_info"])
-    return {address.version for address in addresses if not address.is_loopback and not address.is_link_local}
+def _closed(server: str, listeners: list[Listener]) -> Iterator[Finding]:
+    for each in listeners:
+        yield Finding(f"the {server} does not listen at {each.target}, so hosts cannot connect there", each.failure, each.fix)
 
 
 def _local_names(node: Node) -> set[str]:
@@ -99,7 +103,7 @@ def _certified_names(node: Node) -> set[str]:
 
 def _fix(node: Node) -> str:
     files = [f"{node.ovn_directory}/{name}.pem" for name in ("central-privkey", "central-cert", "pki/switchca/cacert")]
-    end = "PORT:[::]" if 6 in _ip_versions(node) else "PORT"
+    end = "PORT:[::]" if 6 in ip_versions(node) else "PORT"
     if not all(map(node.system.exists, files)):
         return f"{command('ovn-sbctl', 'set-connection', f'ptcp:{end}')}{_PORT_NOTE}; for TLS, use set-ssl and pssl:{end}"
     return command("ovn-sbctl", "set-ssl", *files, "--", "set-connection", "role=ovn-controller", f"pssl:{end}") + _PORT_NOTE

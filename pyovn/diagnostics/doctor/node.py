@@ -10,7 +10,7 @@ from functools import cached_property
 from typing import Any, TypeVar
 
 from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
-from pyovn.diagnostics.doctor.system import CannotCheck, System
+from pyovn.diagnostics.doctor.system import CannotCheck, Device, System
 from pyovn.diagnostics.reach.rows import Fetch, only
 from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, parse_cluster_status
@@ -23,6 +23,7 @@ SERVERS, RELAY = {NORTHBOUND: "ovnnb_db", SOUTHBOUND: "ovnsb_db"}, "ovnsb_relay_
 RECOVERY_S, RECOVERY_STEP_S = 10, 0.5
 """How long an election, or a restart of a server and the reconnection to it, may take before it is reported."""
 RECENT_S, RECENT_LINES = 60, 200
+CONTROLLER_PROTOCOL = "OpenFlow15"
 _State = TypeVar("_State")
 TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert"}
 """Maps each TLS command-line option to its column in the SSL table."""
@@ -64,6 +65,8 @@ class Node:
         self._switch_database_file = f"{ovs_paths(env).dbdir}/conf.db"
         self._connections: dict[tuple[str, str], Fetch | CannotCheck] = {}
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
+        self._outputs: dict[tuple[str, ...], str | CannotCheck] = {}
+        self._other_ends: dict[str, Device | None] = {}
 
     @cached_property
     def has_switch(self) -> bool:
@@ -216,6 +219,17 @@ class Node:
             return ""
         return "\n".join(line for line in lines if _time_of(line) > self.system.now() - RECENT_S)
 
+    def output(self, *words: str) -> str:
+        """Like `System.run`, but the program runs only once for these arguments."""
+        if words not in self._outputs:
+            try:
+                self._outputs[words] = self.system.run(*words)
+            except CannotCheck as error:
+                self._outputs[words] = error
+        if isinstance(output := self._outputs[words], CannotCheck):
+            raise output
+        return output
+
     # Access to the three databases
 
     def remote(self, database: str) -> str:
@@ -292,6 +306,24 @@ class Node:
         return HostIds.ovn_bridge(self.settings) or "br-int"
 
     @cached_property
+    def protocols(self) -> dict[str, list[str]]:
+        """The OpenFlow versions to which each bridge is restricted; empty if it is not."""
+        return {row["name"]: sorted(as_list(row["protocols"])) for row in self.rows(SWITCH, "Bridge", "name protocols")}
+
+    def speaks(self, bridge: str, version: str) -> bool:
+        """Whether a bridge accepts connections with an OpenFlow version."""
+        return version in (self.protocols.get(bridge) or [version])
+
+    @property
+    def locks_out_controller(self) -> bool:
+        """Whether the integration bridge refuses the only OpenFlow version that `ovn-controller` speaks."""
+        return not self.speaks(self.integration_bridge, CONTROLLER_PROTOCOL)
+
+    def ofctl(self, bridge: str) -> tuple[str, ...]:
+        """The beginning of an `ovs-ofctl` command that the bridge accepts."""
+        return ("ovs-ofctl",) if self.speaks(bridge, "OpenFlow10") else ("ovs-ofctl", "-O", self.protocols[bridge][-1])
+
+    @cached_property
     def plugged(self) -> dict[str, Row]:
         """The interfaces of the integration bridge, keyed by `iface-id`."""
         interfaces = self.bridges.get(self.integration_bridge, ())
@@ -301,6 +333,15 @@ class Node:
     def devices(self) -> dict[str, Row]:
         """The kernel's network devices, as `ip -j address` describes them."""
         return {row["ifname"]: row for row in json.loads(self.system.run("ip", "-j", "address"))}
+
+    def other_end(self, device: str) -> Device | None:
+        """The other end of a veth pair; None for other devices, and if it cannot be read."""
+        if device not in self._other_ends:
+            self._other_ends[device] = None
+            with suppress(CannotCheck):
+                if self.devices.get(device, {}).keys() & {"link", "link_netnsid"}:
+                    self._other_ends[device] = self.system.other_end(device)
+        return self._other_ends[device]
 
     # Cached rows of the southbound database
 

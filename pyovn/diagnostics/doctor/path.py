@@ -12,7 +12,18 @@ from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.why.result import Answer
 
-CHECKS = ("switch", "ovn-controller", "identity", "tunnels", "uplinks", "flows", "VM devices", "conntrack", "MAC bindings")
+CHECKS = (
+    "switch",
+    "ovn-controller",
+    "identity",
+    "tunnels",
+    "uplinks",
+    "flows",
+    "OpenFlow ports",
+    "VM devices",
+    "conntrack",
+    "MAC bindings",
+)
 """The doctor checks that `pyovn why` runs. It skips the other checks, because it sees their faults in the databases anyway."""
 HIDDEN_CAUSES = ("switch", "ovn-controller", "identity", "MAC bindings")
 """The checks whose faults can be the real cause when `pyovn why` answers *no*."""

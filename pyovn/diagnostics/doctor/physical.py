@@ -126,23 +126,29 @@ def _down(node: Node, problem: str, device: str, error: str | None = None) -> Fi
 
 def _down_underlay(node: Node) -> Iterator[Finding]:
     """The finding if the device with a tunnel endpoint is down, or is a bridge whose uplinks are."""
+    for name, address in underlay_addresses(node):
+        flags = node.devices[name]["flags"]
+        if "UP" not in flags or ("NO-CARRIER" in flags and name not in node.bridges):
+            yield _down(node, f"the device of the tunnel endpoint {address} is down", name)
+        elif name in node.bridges and name not in mapped_bridges(node).values():
+            yield from _down_uplinks(node, name)
+
+
+def underlay_addresses(node: Node) -> Iterator[tuple[str, str]]:
+    """Each device that has a tunnel endpoint, with that address, if there are tunnels."""
     endpoints = set(map(parse_address, HostIds.ovn_encap_ip(node.settings).replace(" ", "").split(",")))
     for name, device in node.devices.items() if tunnels(node) else ():
-        for address in (info["local"] for info in device["addr_info"] if parse_address(info["local"]) in endpoints):
-            if "UP" not in device["flags"] or ("NO-CARRIER" in device["flags"] and name not in node.bridges):
-                yield _down(node, f"the device of the tunnel endpoint {address} is down", name)
-            elif name in node.bridges and name not in mapped_bridges(node).values():
-                yield from _down_uplinks(node, name)
+        yield from ((name, info["local"]) for info in device["addr_info"] if parse_address(info["local"]) in endpoints)
 
 
 def flows(node: Node) -> Iterator[Finding]:
     """Check that the integration bridge and the provider bridges have OpenFlow flows."""
     node.system.ask("ovs-vswitchd", "version")
     for bridge in sorted({node.integration_bridge, *mapped_bridges(node).values()} & node.bridges.keys()):
-        output = node.system.run("ovs-ofctl", "-O", "OpenFlow10,OpenFlow13,OpenFlow15", "dump-aggregate", bridge, "table=0")
+        output = node.system.run(*node.ofctl(bridge), "dump-aggregate", bridge, "table=0")
         is_provider = bridge != node.integration_bridge
-        if "flow_count=0" in output.split() and (is_provider or node.plugged):
-            add_flow = command("ovs-ofctl", "add-flow", bridge, "priority=0,actions=NORMAL") + "  # unless a controller manages it"
+        if "flow_count=0" in output.split() and (is_provider or (node.plugged and not node.locks_out_controller)):
+            add_flow = command(*node.ofctl(bridge), "add-flow", bridge, "priority=0,actions=NORMAL") + "  # unless a controller manages it"
             fix = add_flow if is_provider else "ovn-ctl restart_controller"
             yield Finding(f"the bridge {bridge} has no flows, so it drops all packets", "its table 0 is empty", fix)
         elif "flow_count=1" in output.split() and is_provider:

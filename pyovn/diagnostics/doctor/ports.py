@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
-from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.system import Finding
+from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.reach.addresses import addresses_in, macs_in
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list
-from pyovn.diagnostics.why.words import atom, command, nearest, set_port, some_of, vsctl
+from pyovn.diagnostics.why.words import atom, command, nbctl, nearest, set_port, some_of, vsctl
+from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
 
 def devices(node: Node) -> Iterator[Finding]:
-    """Check that the device of each VM exists, is up, and is on the integration bridge."""
+    """Check that the device of each VM exists, is up, is on the integration bridge, and has its port's MAC address."""
     for port, row in node.plugged.items():
         name = row["name"]
         if error := only(row["error"]):
@@ -45,6 +47,41 @@ def devices(node: Node) -> Iterator[Finding]:
             )
             fix = vsctl("del-port", row["name"], "--", *plug)
             yield Finding(f"the device {row['name']} of {port} is not on {node.integration_bridge}", f"it is on {bridge}", fix, port)
+    yield from _wrong_macs(node)
+
+
+def _wrong_macs(node: Node) -> Iterator[Finding]:
+    """Findings for VMs whose MAC address is in neither the `addresses` nor the `port_security` of their port."""
+    for row in node.rows(SOUTHBOUND, "Port_Binding", "logical_port type mac port_security", "logical_port", node.plugged):
+        port, entries, security = row["logical_port"], tuple(as_list(row["mac"])), as_list(row["port_security"])
+        # An entry without a MAC address, such as `unknown` or `dynamic`, may stand for any.
+        if row["type"] or not entries or not all(macs_in((entry,)) for entry in entries) or only(node.plugged[port]["error"]):
+            continue
+        mac, evidence = _mac_of_vm(node, node.plugged[port], entries)
+        if mac and mac not in (*macs_in(entries), *(parse_mac(word) for entry in security for word in entry.split())):
+            old, new = macs_in(entries)[0], format_mac(mac)
+            also = ("--", "lsp-set-port-security", port, *_with_mac(security, old, new)) if security else ()
+            fix = nbctl("lsp-set-addresses", port, *_with_mac(entries, old, new), *also) + f"  # or give the VM {format_mac(old)}"
+            yield Finding(f"{port} has the MAC address {format_mac(old)}, but its VM has {new}", evidence, fix, port)
+
+
+def _mac_of_vm(node: Node, interface: Row, entries: tuple[str, ...]) -> tuple[int | None, str]:
+    """The MAC address of an interface's VM, if known, and the evidence for it. `entries` are the addresses of its port.
+
+    A device counts as the VM's own only if it has one of those addresses. Otherwise it may just lead to the VM, as a tap device or the
+    port of a bridge does.
+    """
+    name, ips = interface["name"], set(map(str, addresses_in(entries)))
+    if (end := node.other_end(name)) and (end.mac in macs_in(entries) or ips & end.ips):
+        return end.mac, f"the other end of the veth pair {name} has that address"
+    device = node.devices.get(name, {}) if interface["type"] == "internal" else {}
+    if any(info["local"] in ips for info in device.get("addr_info", ())):
+        return parse_mac(device.get("address", "")), f"the internal port {name} has that address"
+    return parse_mac(InterfaceIds.attached_mac(interface["external_ids"])), f"that is the attached-mac of {name}"
+
+
+def _with_mac(entries: Iterable[str], old: int, new: str) -> list[str]:
+    return [" ".join(new if parse_mac(word) == old else word for word in entry.split()) for entry in entries]
 
 
 def _is_down(node: Node, interface: Row) -> bool:
@@ -112,6 +149,8 @@ def _unbound(node: Node, row: Row, interface: Row) -> Finding | None:
         return Finding(f"{port} may not be bound to this host", evidence, set_port(port, "options:requested-chassis", ours["name"]))
     if holder:
         return Finding(f"{port} is bound to another host", f"{holder} has it, too", vsctl("del-port", device) + "  # on the wrong host")
+    if node.locks_out_controller:
+        raise CannotCheck(f"ovn-controller binds no port while it cannot connect to {node.integration_bridge}")
     return Finding(f"{port} is not bound", f"{device} names it, but its port binding has no chassis", "ovn-ctl restart_controller")
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Iterator
 from contextlib import suppress
@@ -9,7 +10,17 @@ from contextlib import suppress
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, stale, uplinks_of, wire_vlan
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
-from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, UDP_PORTS, blocked, largest_vm, overhead, remote_of, tunnels, underlay_device
+from pyovn.diagnostics.doctor.tunnels import (
+    MAX_PEERS,
+    UDP_PORTS,
+    blocked,
+    largest_vm,
+    overhead,
+    remote_of,
+    route_of,
+    tunnels,
+    underlay_device,
+)
 from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list
@@ -32,7 +43,10 @@ def tunnel_traffic(node: Node) -> Iterator[Finding]:
     A tunnel endpoint answers nothing by itself, so the probe is a ping from a local VM to its router, injected into the tunnel. The
     other host's instance of the router answers, and the VM receives one unsolicited echo reply.
     """
-    wanted = [tunnel for tunnel in _to_probe(node) if not tunnel["bfd_status"] and not only(tunnel["error"])]
+    # BFD is a probe of its own, but its state is up to date only while ovs-vswitchd runs.
+    node.system.ask("ovs-vswitchd", "version")
+    broken = [tunnel for tunnel in _to_probe(node) if only(tunnel["error"]) or tunnel["bfd_status"].get("state", "up") != "up"]
+    wanted = [tunnel for tunnel in tunnels(node) if not tunnel["bfd_status"] and tunnel not in broken]
     pings = dict(_pings(node, wanted)) if wanted else {}
     silent = [tunnel for tunnel in wanted if tunnel["name"] in pings][:MAX_PEERS]
     unprobed = [remote_of(tunnel) for tunnel in wanted if tunnel not in silent]
@@ -49,10 +63,15 @@ def tunnel_traffic(node: Node) -> Iterator[Finding]:
         raise CannotCheck(
             f"{some_of(unprobed)}: a probe needs a routed switch with VMs on both hosts, and at most {MAX_PEERS} hosts get one"
         )
+    if broken:
+        raise CannotCheck(f"{some_of([remote_of(tunnel) for tunnel in broken])}: a tunnel that is down is not probed")
 
 
 def _to_probe(node: Node) -> list[Row]:
-    """The tunnels to other hosts. Raises `CannotCheck` if one interface serves all of them."""
+    """The tunnels to other hosts. Raises `CannotCheck` if one interface serves all of them, or if they may be missing or outdated because
+    the host is not known to be registered.
+    """
+    _ = node.chassis
     found = tunnels(node)
     if not found and any(row["type"] in UDP_PORTS and remote_of(row) == "flow" for row in node.bridges.get(node.integration_bridge, ())):
         raise CannotCheck("flow-based tunnels are not probed")
@@ -107,13 +126,31 @@ def path_mtus(node: Node) -> Iterator[Finding]:
         peer, size = remote_of(tunnel), min(vm[1] + overhead(tunnel), underlay_device(node, tunnel)["mtu"])
         if _answers_ping(node, peer, size):
             continue
-        if not _answers_ping(node, peer, 100):
+        if _answers_ping(node, peer, 100):
+            problem = f"the path to {peer} drops packets of {size} bytes, which the tunnel needs"
+            yield Finding(
+                problem, "a small ping is answered, and one of that size is not", f"ip link set DEVICE mtu {size}  # on every hop"
+            )
+        elif finding := _absent_neighbor(node, tunnel):
+            yield finding
+        else:
             unanswered.append(peer)
-            continue
-        problem = f"the path to {peer} drops packets of {size} bytes, which the tunnel needs"
-        yield Finding(problem, "a small ping is answered, and one of that size is not", f"ip link set DEVICE mtu {size}  # on every hop")
     if unanswered:
         raise CannotCheck(f"no reply to pings from {some_of(unanswered)}")
+
+
+def _absent_neighbor(node: Node, tunnel: Row) -> Finding | None:
+    """The finding if a peer on the local link has just been pinged, and did not even answer ARP or ND. A firewall may drop only pings."""
+    peer, route = remote_of(tunnel), route_of(node, tunnel)
+    if route.keys() & {"gateway", "via"}:
+        return None
+    neighbors = json.loads(node.system.run("ip", "-j", "neighbor", "show", "to", peer, "dev", route["dev"]))
+    if all({"FAILED", "INCOMPLETE"}.isdisjoint(row.get("state", ())) for row in neighbors):
+        return None
+    host = next((row["name"] for row in node.all_chassis if peer in row["ips"]), "that host")
+    evidence = f"{'neighbor solicitations' if ':' in peer else 'ARP requests'} for it on {route['dev']} get no reply"
+    fix = f"pyovn doctor  # on {host}; if it is healthy, compare its ovn-encap-ip with this address, and check the link between the hosts"
+    return Finding(f"the tunnel peer {peer} is absent: its host is down, is cut off, or has another address", evidence, fix)
 
 
 def _answers_ping(node: Node, address: str, size: int) -> bool:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from pyovn.diagnostics.doctor import daemons, datapath, listeners, optional, physical, ports, probes, redundancy, tunnels
+from pyovn.diagnostics.doctor import daemons, datapath, listeners, optional, physical, port_config, ports, probes, redundancy, tunnels
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 
@@ -21,6 +21,7 @@ HOST: dict[str, Check] = {
     "bridge mappings": physical.mappings,
     "uplinks": physical.uplinks,
     "flows": physical.flows,
+    "OpenFlow ports": port_config.dropping_ports,
     "MTUs": tunnels.mtus,
     "VM devices": ports.devices,
     "port bindings": ports.bindings,
@@ -33,6 +34,7 @@ CENTRAL: dict[str, Check] = {
     "gateways": tunnels.gateways,
 }
 SOUTHBOUND_SERVER: dict[str, Check] = {"southbound listeners": listeners.southbound_listeners}
+RELAY: dict[str, Check] = {"relay listeners": listeners.relay_listeners}
 CLUSTER_MEMBER: dict[str, Check] = {"cluster": redundancy.clusters}
 BACKUP_OR_RELAY: dict[str, Check] = {"replication": redundancy.replication}
 IPSEC_HOST: dict[str, Check] = {"IPsec": optional.ipsec}
@@ -57,7 +59,8 @@ def examine(node: Node, *, probe: bool) -> list[Result]:
     database, nor a cluster member, backup server, relay or `ovn-ic`.
     """
     checks = (CLUSTER_MEMBER if node.settled_clusters else {}) | (BACKUP_OR_RELAY if node.has_relay or redundancy.copies(node) else {})
-    checks |= (CENTRAL if node.is_central else {}) | (SOUTHBOUND_SERVER if node.has_southbound_server else {})
+    checks |= (SOUTHBOUND_SERVER if node.has_southbound_server else {}) | (RELAY if node.has_relay else {})
+    checks |= CENTRAL if node.is_central else {}
     checks |= (HOST if node.is_host else {}) | (IPSEC_HOST if node.is_host and node.has_ipsec_monitor else {})
     checks |= INTERCONNECTION if node.has_interconnection_daemon else {}
     if node.is_central or node.is_host:

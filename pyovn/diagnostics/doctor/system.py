@@ -25,6 +25,14 @@ class Finding(NamedTuple):
     """The logical port, if the fault concerns only one port."""
 
 
+class Device(NamedTuple):
+    """A network device, which may be in another network namespace."""
+
+    mtu: int
+    mac: int
+    ips: frozenset[str]
+
+
 class System(Protocol):
     """Access to the machine. Every method raises `CannotCheck` if it fails or times out."""
 
@@ -52,8 +60,8 @@ class System(Protocol):
     def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
         """Send an ARP probe or a neighbor solicitation from a device; returns the MAC address that answers, or an empty string."""
 
-    def peer_mtu(self, device: str) -> int:
-        """The MTU of the other end of a veth pair, in whichever network namespace it is."""
+    def other_end(self, device: str) -> Device:
+        """The other end of a veth pair, in whichever network namespace it is."""
 
     def now(self) -> float:
         """The current Unix time, in seconds."""

@@ -244,9 +244,8 @@ def _broken_tunnels(node: Node) -> Iterator[Finding]:
 
 def _missing_route(node: Node, tunnel: Row) -> str:
     """The kernel's error if neither it nor the switch has a route to a tunnel's other end; otherwise empty."""
-    source = InterfaceOptions.local_ip(tunnel["options"])
     try:
-        node.system.run("ip", "-j", "route", "get", remote_of(tunnel), *(("from", source) if parse_address(source) else ()))
+        route_of(node, tunnel)
     except CannotCheck as error:
         with suppress(CannotCheck):
             # The userspace datapath can have routes of its own.
@@ -282,10 +281,18 @@ def overhead(tunnel: Row) -> int:
     return OVERHEAD[tunnel["type"]] + MORE_FOR_IPV6 * (ip_address(remote_of(tunnel)).version == 6)
 
 
+def route_of(node: Node, tunnel: Row) -> Row:
+    """The kernel's route for a tunnel's packets, as `ip -j route get` describes it."""
+    source = InterfaceOptions.local_ip(tunnel["options"])
+    routes: list[Row] = json.loads(
+        node.output("ip", "-j", "route", "get", remote_of(tunnel), *(("from", source) if parse_address(source) else ()))
+    )
+    return routes[0]
+
+
 def underlay_device(node: Node, tunnel: Row) -> Row:
     """The device by which a tunnel's packets leave."""
-    (route, *_) = json.loads(node.system.run("ip", "-j", "route", "get", remote_of(tunnel)))
-    return node.devices[route["dev"]]
+    return node.devices[route_of(node, tunnel)["dev"]]
 
 
 def largest_vm(node: Node) -> tuple[str, int] | None:
@@ -306,9 +313,8 @@ def _device_mtu(node: Node, interface: Row) -> tuple[int, bool]:
     pair carries only the packets that fit both of its ends.
     """
     mtu: int = only(interface["mtu"]) or 0
-    with suppress(CannotCheck):
-        if links := node.devices.get(interface["name"], {}).keys() & {"link", "link_netnsid"}:
-            return min(mtu, node.system.peer_mtu(interface["name"])), "link_netnsid" in links
+    if end := node.other_end(interface["name"]):
+        return min(mtu, end.mtu), "link_netnsid" in node.devices[interface["name"]]
     return mtu, False
 
 

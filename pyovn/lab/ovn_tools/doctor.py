@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from pyovn.cli import doctor as command_line
 from pyovn.cli.client import Target, Unreachable
 from pyovn.cli.why.servers import fetch_through
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.doctor.system import CannotCheck, Device
 from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
@@ -56,7 +56,7 @@ class NodeSystem:
     def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
         raise CannotCheck("a simulated host cannot send ARP probes")
 
-    def peer_mtu(self, device: str) -> int:
+    def other_end(self, device: str) -> Device:
         raise CannotCheck("a simulated host cannot read the other end of a veth pair")
 
     def now(self) -> float:

@@ -17,7 +17,7 @@ from typing import TypeVar
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.why.servers import fetch_through
 from pyovn.core.paths import paths_of
-from pyovn.diagnostics.doctor.system import CannotCheck, NoAnswer
+from pyovn.diagnostics.doctor.system import CannotCheck, Device, NoAnswer
 from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.packet import arp, ethernet, icmp6, ipv6
 from pyovn.packet.address import format_mac, link_local
@@ -138,17 +138,19 @@ class LocalSystem:
         except OSError as error:
             raise CannotCheck(f"cannot send on {device}: {error.strerror}") from None
 
-    def peer_mtu(self, device: str) -> int:
+    def other_end(self, device: str) -> Device:
         # Imported here, because `pyovn why` must start quickly and seldom needs this module.
         from pyovn.runtime.linux import links
         from pyovn.runtime.linux.netlink import Netlink, attribute
 
         try:
-            with closing(Netlink()) as netlink:
+            with closing(Netlink(is_strict=True)) as netlink:
                 near = links.get(netlink, links.by_name(device))
                 namespace = near.attributes.get(links.IFLA_LINK_NETNSID, b"")
                 where = namespace and attribute(links.IFLA_TARGET_NETNSID, namespace)
-                return links.get(netlink, links.by_index(near.number(links.IFLA_LINK)) + where).number(links.IFLA_MTU)
+                far = links.get(netlink, links.by_index(near.number(links.IFLA_LINK)) + where)
+                ips = frozenset(str(ip_address(packed)) for packed in links.addresses(netlink, far.ifindex, namespace))
+                return Device(far.number(links.IFLA_MTU), int.from_bytes(far.attributes.get(links.IFLA_ADDRESS, b"")), ips)
         except (OSError, KeyError):
             raise CannotCheck(f"cannot read the other end of {device}") from None
 

@@ -4,16 +4,18 @@ from __future__ import annotations
 
 import os
 import struct
+from _socket import AF_INET, AF_INET6
 from typing import NamedTuple
 
-from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
+from pyovn.runtime.linux.netlink import DUMP, Netlink, attribute, attributes
 
 RTM_NEWLINK, RTM_DELLINK, RTM_GETLINK = 16, 17, 18
 IFLA_ADDRESS, IFLA_IFNAME, IFLA_MTU, IFLA_LINK, IFLA_MASTER, IFLA_LINKINFO = 1, 3, 4, 5, 10, 18
 IFLA_IFALIAS, IFLA_STATS64, IFLA_CARRIER, IFLA_LINK_NETNSID, IFLA_TARGET_NETNSID, IFLA_NEW_IFINDEX = 20, 23, 33, 37, 46, 49
 IFLA_INFO_KIND, IFLA_INFO_DATA = 1, 2
 IFF_UP, IFF_RUNNING = 0x1, 0x40
-_IFINFOMSG = struct.Struct("=BxHiII")
+_IFINFOMSG, _IFADDRMSG = struct.Struct("=BxHiII"), struct.Struct("=4xI")
+_RTM_GETADDR, _IFA_ADDRESS, _IFA_LOCAL, _IFA_TARGET_NETNSID = 22, 1, 2, 10
 
 
 class Link(NamedTuple):
@@ -59,3 +61,12 @@ def get(netlink: Netlink, request: bytes) -> Link:
     """Query one device with a request from `by_index` or `by_name`; raises `OSError` if it does not exist."""
     (reply,) = netlink.request(RTM_GETLINK, request)
     return parse(reply.body)
+
+
+def addresses(netlink: Netlink, ifindex: int, namespace: bytes = b"") -> list[bytes]:
+    """The packed IP addresses of a device, through a strict socket. `namespace` is an IFLA_LINK_NETNSID, or empty for the socket's own."""
+    request = _IFADDRMSG.pack(0) + (namespace and attribute(_IFA_TARGET_NETNSID, namespace))
+    bodies = (reply.body for reply in netlink.request(_RTM_GETADDR, request, DUMP))
+    own = (body for body in bodies if body[0] in (AF_INET, AF_INET6) and _IFADDRMSG.unpack_from(body) == (ifindex,))
+    found = (dict(attributes(body[_IFADDRMSG.size :])) for body in own)
+    return [each.get(_IFA_LOCAL) or each[_IFA_ADDRESS] for each in found]

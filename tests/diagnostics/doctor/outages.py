@@ -82,6 +82,19 @@ OUTAGES = {
     ),
     "uplink": Outage("node1", "ovs-vsctl del-port br-ex eth1", "br-ex has no uplink", "ovs-vsctl add-port br-ex eth1"),
     "VM device": Outage("node2", "ip link set tap4 down", "the device tap4 of vm4 is down"),
+    "MAC address": Outage(
+        "node2",
+        "ip netns add vm4 && ip link set guest4 netns vm4 && ip -n vm4 link set guest4 address 02:00:00:00:01:77 up && "
+        "ip -n vm4 address add 10.0.1.4/24 dev guest4",
+        "but its VM has 02:00:00:00:01:77",
+        "ip -n vm4 link set guest4 address 02:00:00:00:01:04",
+    ),
+    "closed listener": Outage(
+        "node1",
+        "ovn-sbctl set-connection ptcp:6642:192.168.0.77",
+        "does not listen at ptcp:6642:192.168.0.77",
+        "ovn-sbctl set-connection ptcp:6642",
+    ),
     "switch killed": Outage("node2", "kill -9 $(cat $OVS_RUNDIR/ovs-vswitchd.pid)", "ovs-vswitchd does not answer", ""),
 }
 

@@ -4,14 +4,17 @@ import json
 
 import pytest
 
-from pyovn.diagnostics.doctor.listeners import southbound_listeners
+from pyovn.diagnostics.doctor.listeners import relay_listeners, southbound_listeners
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.report import examine
 from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 
 CA = "/etc/ovn/pki/switchca"
 INVITED = {f"{CA}/index.txt": "V\t361225083811Z\t\tDE8A\tunknown\t/O=Open vSwitch/OU=Open vSwitch certifier/CN=host2\n"}
-NO_LISTENER, NO_HOST = "does not listen on the network", "no other host is registered"
+NO_LISTENER, NO_HOST, CLOSED = "does not listen on the network", "no other host is registered", "does not listen at"
+FROM_TABLE = "db:OVN_Southbound,SB_Global,connections"
+BEHIND = {"SB_Global": [{"nb_cfg": 2, "options": {}}], "Chassis_Private": [{"name": "host2", "nb_cfg": 1}]}
 
 
 def chassis(name, address, **other_config):
@@ -20,7 +23,18 @@ def chassis(name, address, **other_config):
 
 
 def listener(target, **status):
-    return {"Connection": [{"target": target, "status": status}]}
+    return {"Connection": [{"_uuid": "row", "target": target, "status": status}]}
+
+
+def listening(*own, others=()):
+    """The output of `ss` if the southbound server and another program have listening sockets at these addresses."""
+    sockets = [(end, 7) for end in own] + [(end, 77) for end in others]
+    lines = [f'tcp LISTEN 0 10 {end} 0.0.0.0:* users:(("python 3",pid={pid},fd=9))' for end, pid in sockets]
+    return {"ss -Hlnptx": "\n".join(['u_str LISTEN 0 64 /run/ovn/ovnsb_db.ctl 65 * 0 users:(("python 3",pid=7,fd=4))', *lines])}
+
+
+def remotes(*targets):
+    return {"ovsdb-server/list-remotes": "".join(f"{target}\n" for target in ("punix:/run/ovn/ovnsb_db.sock", *targets))}
 
 
 def unbound(kind="", **options):
@@ -40,7 +54,7 @@ class Central:
 
     def __init__(self, state):
         address = [{"ifname": "eth0", "addr_info": [{"local": "192.0.2.1"}]}]
-        self.state = {"ip -j address": json.dumps(address), "ovsdb-server/list-remotes": "punix:/run/ovn/ovnsb_db.sock\n"} | state
+        self.state = {"ip -j address": json.dumps(address)} | remotes(FROM_TABLE) | state
 
     def database(self, name, remote, tls):
         return lambda table, conditions, columns: [self._rows(table, each) for each in conditions]
@@ -70,13 +84,39 @@ class Central:
     def now(self):
         return 0
 
+    def sleep(self, seconds):
+        pass
+
 
 LOCAL, REMOTE = chassis("host1", "192.0.2.1"), chassis("host2", "192.0.2.2")
 ONLY_IPV6 = {"ip -j address": json.dumps([{"ifname": "eth0", "addr_info": [{"local": "127.0.0.1"}, {"local": "2001:db8::1"}]}])}
 CASES = {
     "remote chassis": (REMOTE, NO_LISTENER),
     "loopback listener": (REMOTE | listener("ptcp:6642:127.0.0.1"), NO_LISTENER),
-    "listener that cannot bind": (REMOTE | listener("pssl:6652:192.0.2.9", last_error="Cannot assign requested address"), NO_LISTENER),
+    "listener that cannot bind": (REMOTE | listener("pssl:6652:192.0.2.9", last_error="Cannot assign requested address"), CLOSED),
+    "listener that fails without an error in its status": (REMOTE | listener("ptcp:6642:192.0.2.9") | listening(), CLOSED),
+    "listener whose address was removed later": (
+        REMOTE | listener("ptcp:6642:192.0.2.9", bound_port="6642") | listening("192.0.2.9:6642"),
+        CLOSED,
+    ),
+    "port of another program": (REMOTE | listener("ptcp:6642") | listening("192.0.2.1:6644", others=["0.0.0.0:6642"]), CLOSED),
+    "table that the server does not read": (REMOTE | listener("ptcp:6642") | remotes(), CLOSED),
+    "closed listener on the command line": (REMOTE | remotes("pssl:6642") | listening(), CLOSED),
+    "closed listener beside an open one": (REMOTE | listener("pssl:6652") | remotes(FROM_TABLE, "ptcp:6642") | listening("*:6642"), ""),
+    "closed listener that the hosts need": (
+        REMOTE | BEHIND | listener("pssl:6652") | remotes(FROM_TABLE, "ptcp:6642") | listening("*:6642"),
+        CLOSED,
+    ),
+    "two listeners for one port": (
+        REMOTE | BEHIND | listener("ptcp:6642") | remotes(FROM_TABLE, "ptcp:6642:192.0.2.1") | listening("192.0.2.1:6642"),
+        "",
+    ),
+    "open listener with a stale status": (REMOTE | listener("ptcp:6642", last_error="in use") | listening("0.0.0.0%vrf1:6642"), ""),
+    "default port": (REMOTE | listener("ptcp::[::]") | listening("[::]:6640"), ""),
+    "port that the kernel chooses": (REMOTE | listener("ptcp:0") | listening("0.0.0.0:40000"), ""),
+    "server in another namespace": (REMOTE | listener("ptcp:6642:198.51.100.1") | {"ss -Hlnptx": ""}, ""),
+    "server that connects to its host": (REMOTE | listener("tcp:192.0.2.2:6642", state="ACTIVE") | listening(), ""),
+    "tcp instead of ptcp": (REMOTE | listener("tcp:192.0.2.1:6642", state="BACKOFF") | listening(), NO_LISTENER),
     "invited host": (LOCAL | INVITED, NO_LISTENER),
     "host that was invited again": (LOCAL | INVITED | {f"{CA}/cacert.pem.revoked": "host2 5 DE8A\n"}, NO_LISTENER),
     "requested chassis": (LOCAL | unbound(requested_chassis="host1,host2"), NO_LISTENER),
@@ -109,3 +149,51 @@ def test_southbound_database_that_hosts_cannot_reach_is_reported(name):
 def test_suggested_listener_accepts_the_ip_versions_of_the_machine(addresses, target):
     (finding,) = southbound_listeners(Node(Central(REMOTE | addresses), {}, {}))
     assert finding.fix.startswith(f"ovn-sbctl set-connection {target}  #")
+
+
+@pytest.mark.parametrize(
+    ("state", "fix"),
+    [
+        (listener("ptcp:6642:192.0.2.9"), """ovn-sbctl set Connection row 'target="ptcp:6642:192.0.2.1"'"""),
+        (listener("ptcp:6642") | remotes(), f"ovs-appctl -t /var/run/ovn/ovnsb_db.ctl ovsdb-server/add-remote {FROM_TABLE}"),
+        (listener("ptcp:6642") | listening(others=["*:6642"]), "ss -ltnp sport = :6642"),
+        (listener("pssl:6642"), "ovn-ctl restart_sb_ovsdb"),
+        (remotes("ptcp:6642:192.0.2.9"), "ovn-ctl restart_sb_ovsdb --db-sb-addr=192.0.2.1"),
+    ],
+)
+def test_fix_for_a_closed_listener_depends_on_the_cause(state, fix):
+    (finding,) = southbound_listeners(Node(Central(REMOTE | listening() | state), {}, {}))
+    assert finding.fix.partition("  #")[0] == fix
+
+
+@pytest.mark.parametrize("hosts", [{}, BEHIND])
+def test_cluster_member_may_lack_the_shared_address_of_its_listener_while_hosts_keep_up(hosts):
+    node = Node(Central(REMOTE | hosts | listener("ptcp:6642:192.0.2.9") | listening()), {}, {})
+    node.settled_clusters = {"OVN_Southbound": parse_cluster_status("Address: tcp:192.0.2.1:6644\nStatus: cluster member\n")}
+    assert len(list(southbound_listeners(node))) == bool(hosts)
+
+
+def relay(state, own_remotes):
+    """A node with a relay that has the sockets of `listening` and reads the table Connection. The source has `own_remotes`."""
+    system = Central(REMOTE | state | {"ss -Hlnptx": state["ss -Hlnptx"].replace("ovnsb_db", "ovnsb_relay_db")})
+    system.ask = lambda daemon, command: (own_remotes if daemon == "ovnsb_db" else system.state)[command]
+    node = Node(system, {}, {})
+    vars(node).update(has_relay=True, settled_clusters={})
+    return node
+
+
+def test_relay_on_the_same_machine_may_listen_instead_of_the_server():
+    assert list(southbound_listeners(relay(listener("ptcp:6642") | listening("*:6642"), remotes()))) == []
+
+
+@pytest.mark.parametrize(
+    ("state", "fixes"),
+    [
+        ({}, ["""ovn-sbctl set Connection row 'target="ptcp:6642"'"""]),
+        (remotes(), []),
+        (remotes(FROM_TABLE, "ptcp:6652") | listening("*:6652"), []),
+    ],
+)
+def test_relay_is_reported_if_it_can_open_none_of_its_listeners(state, fixes):
+    node = relay(listener("ptcp:6642:192.0.2.9", bound_port="6642") | listening() | state, {})
+    assert [finding.fix.partition("  #")[0] for finding in relay_listeners(node)] == fixes

@@ -12,7 +12,7 @@ from pyovn.diagnostics.doctor import redundancy
 from pyovn.diagnostics.doctor.daemons import SETTLING_S, central_daemons, certificates, local_northd
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.probes import next_hops, path_mtus, tunnel_traffic
-from pyovn.diagnostics.doctor.system import CannotCheck, NoAnswer
+from pyovn.diagnostics.doctor.system import CannotCheck, Device, NoAnswer
 from pyovn.diagnostics.doctor.tunnels import blocked
 from pyovn.ovsdb.client.cluster_status import parse_cluster_status
 from tests.diagnostics.why.small_network import in_lab
@@ -65,8 +65,9 @@ class LabSystem:
     def exists(self, path):
         return path.endswith("/db.sock") or path in self.files
 
-    def peer_mtu(self, device):
-        return int(self.run("peer of", device))
+    def other_end(self, device):
+        end = self.run("peer of", device)
+        return end if isinstance(end, Device) else Device(int(end), 0, frozenset())
 
     def now(self):
         return NEW_YEAR
@@ -172,6 +173,11 @@ FAULTS = {
         "vm3 has no iface-id",
         "ovs-vsctl set Interface vm3 external_ids:iface-id=vm3",
     ),
+    "OpenFlow versions": (
+        "ovs-vsctl set Bridge br-int protocols=OpenFlow10,OpenFlow13",
+        "ovn-controller cannot connect to br-int",
+        "ovs-vsctl add Bridge br-int protocols OpenFlow15",
+    ),
     "two devices": (f"{PLUG}vm3 type=internal", "have the iface-id vm3", "ovs-vsctl del-port DEVICE  # the one that the VM does not use"),
     "device of a deleted VM": (f"{PLUG}gone || true", "cannot be used", "ovs-vsctl del-port spare  # if its VM is gone"),
 }
@@ -184,9 +190,11 @@ def test_doctor_reports_exactly_the_injected_fault_and_its_suggested_fix_works(s
     lab.wait(1)
     found = [fault for check in json.loads(run(system, "--json")[1])["checks"] for fault in check["faults"]]
     lab.must("node2", fix.replace("DEVICE", "spare"))
-    lab.wait(1)
+    lab.wait(10)
+    status = run(system)[0]
+    lab.must("node2", "ovs-vsctl clear Bridge br-int protocols")
     assert [(problem in fault["problem"], fault["fix"]) for fault in found] == [(True, fix)], found
-    assert run(system)[0] == 0
+    assert status == 0
 
 
 @pytest.mark.parametrize(("text", "is_fault"), [("", True), ("-----BEGIN CERTIFICATE-----\nMII", True), (CannotCheck("denied"), False)])

@@ -1,0 +1,138 @@
+"""Finds out which listeners of a local southbound server or relay are open.
+
+Upstream's server reports no error in a listener's `status`, and does not update that column in a cluster. Its list of remotes includes
+those that have failed. So the kernel's list of sockets decides, if it shows the server.
+"""
+
+from __future__ import annotations
+
+import re
+from contextlib import suppress
+from ipaddress import ip_address
+from typing import NamedTuple
+
+from pyovn.diagnostics.doctor.node import RELAY, SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.trace.network import Row
+from pyovn.diagnostics.why.words import atom, command, some_of
+from pyovn.packet.address_list import is_loopback
+
+FROM_TABLE = f"db:{SOUTHBOUND},SB_Global,connections"
+_DEFAULT_PORT = "6640"
+_ANY_ADDRESS = ("", "*", "0.0.0.0", "::")
+
+
+class Listener(NamedTuple):
+    """A remote by which other machines are meant to reach a server."""
+
+    target: str
+    row: str = ""
+    """The UUID of its Connection row; empty if it is from the command line."""
+    is_requested: bool = True
+    """False for a row that the server does not read."""
+    failure: str = ""
+    """The reason why it is closed; empty if it is open, or if that cannot be told."""
+    fix: str = ""
+
+    @property
+    def port(self) -> str:
+        return self.target.split(":")[1] or _DEFAULT_PORT
+
+    @property
+    def address(self) -> str:
+        return "".join(self.target.split(":", 2)[2:]).strip("[]")
+
+
+class _Socket(NamedTuple):
+    address: str
+    port: str
+    is_own: bool
+
+
+def own_addresses(node: Node) -> list[str]:
+    """The machine's addresses, apart from loopback and link-local ones."""
+    addresses = (ip_address(info["local"]) for device in node.devices.values() for info in device["addr_info"])
+    return sorted({str(address) for address in addresses if not address.is_loopback and not address.is_link_local})
+
+
+def ip_versions(node: Node) -> set[int]:
+    return {ip_address(address).version for address in own_addresses(node)}
+
+
+def is_foreign(node: Node, address: str) -> bool:
+    """Whether a listener's address is an IP address that this machine does not have."""
+    parsed = None if address in _ANY_ADDRESS else parse_address(address.removeprefix("::ffff:"))
+    return parsed is not None and all(
+        parse_address(info["local"]) != parsed for each in node.devices.values() for info in each["addr_info"]
+    )
+
+
+def listeners_of(node: Node, server: str) -> list[Listener]:
+    """A server's listeners on the network, from the table Connection and from its command line, and its established connections."""
+    remotes = node.system.ask(server, "ovsdb-server/list-remotes").split()
+    reads_table = any(remote.startswith(f"db:{SOUTHBOUND},") for remote in remotes)
+    read = node.relay_rows if server == RELAY else node.rows
+    rows = read(SOUTHBOUND, "Connection", "target status") if reads_table or server != RELAY else []
+    # A relay's rows have the status of its source.
+    wanted = [(Listener(row["target"], row["_uuid"], reads_table), {} if server == RELAY else row["status"]) for row in rows]
+    found = []
+    for listener, status in (*wanted, *((Listener(remote), {}) for remote in remotes)):
+        if listener.target.startswith(("tcp:", "ssl:")) and status.get("state") in ("ACTIVE", "IDLE"):
+            found.append(listener)
+        # A listener without an address accepts only IPv4. One at `::` accepts both versions.
+        elif listener.target.startswith(("ptcp:", "pssl:")) and (":" in listener.address or ip_versions(node) != {6}):
+            found += [] if is_loopback(listener.address) else [_examined(node, server, listener, status)]
+    return found
+
+
+def _sockets(node: Node, server: str) -> list[_Socket] | None:
+    """The machine's listening TCP sockets. None if the server's are not among them, as when it runs in a container."""
+    with suppress(CannotCheck):
+        lines = [(line.split(), set(re.findall(r"\bpid=(\d+)", line))) for line in node.output("ss", "-Hlnptx").splitlines()]
+        # Ignore a leading /var, because /var/run is a link to /run.
+        control = node.control_socket(server).removeprefix("/var")
+        if own := {pid for words, pids in lines if "".join(words[4:5]).removeprefix("/var") == control for pid in pids}:
+            ends = ((words[4].rpartition(":"), pids) for words, pids in lines if words[:1] == ["tcp"])
+            return [_Socket(address.partition("%")[0].strip("[]"), port, bool(own & pids)) for (address, _, port), pids in ends]
+    return None
+
+
+def _examined(node: Node, server: str, listener: Listener, status: Row) -> Listener:
+    """The listener, with its failure and fix if it is closed. It counts as open if another one of the server has its port."""
+    sockets = _sockets(node, server) if listener.port != "0" else None
+    on_port = [each for each in sockets or () if each.port == listener.port]
+    if any(each.is_own and not is_loopback(each.address) and not is_foreign(node, each.address) for each in on_port):
+        return listener
+    if not listener.is_requested:
+        fix = command("ovs-appctl", "-t", node.control_socket(server), "ovsdb-server/add-remote", FROM_TABLE)
+        failure = "the server has no remote that makes it read the table Connection"
+        return listener._replace(failure=failure, fix=f"{fix}  # and add --remote={FROM_TABLE} to its options")
+    error = "" if "bound_port" in status else status.get("last_error", "")
+    if sockets is None and not error:
+        return listener
+    if is_foreign(node, listener.address):
+        failure = f"this machine does not have that address; it has {some_of(own_addresses(node)) or 'none'}"
+        return listener._replace(failure=failure, fix=_readdressing(node, server, listener))
+    if any(not each.is_own for each in on_port):
+        return listener._replace(failure="another program has that port", fix=f"ss -ltnp sport = :{listener.port}  # and stop that program")
+    fix = f"ovn-ctl restart_sb_{'relay_' * (server == RELAY)}ovsdb  # with its options, after you have fixed the cause"
+    return listener._replace(failure=error or "the server has no such socket, and its log has the reason", fix=fix)
+
+
+def _readdressing(node: Node, server: str, listener: Listener) -> str:
+    """The command that moves a listener to an address of this machine."""
+    is_ipv6 = ":" in listener.address
+    own = [address for address in own_addresses(node) if (":" in address) == is_ipv6]
+    address = own[0] if len(own) == 1 else "IP"
+    address, note = f"[{address}]" if is_ipv6 else address, f"give this machine {listener.address}"
+    if not listener.row:
+        kind = "relay_" * (server == RELAY)
+        option = "" if kind else f"--db-sb-addr={address}"
+        return f"{command('ovn-ctl', f'restart_sb_{kind}ovsdb', *option.split())}  # with its other options and its own address; or {note}"
+    if server == RELAY or SOUTHBOUND in node.settled_clusters:
+        address, note = "[::]" * is_ipv6, "other servers use the same row, so it should have no address"
+    else:
+        note = f"and correct the hosts' ovn-remote; or {note}"
+    target = f"{listener.target.partition(':')[0]}:{listener.port}:{address}".rstrip(":")
+    return f"{command('ovn-sbctl', 'set', 'Connection', listener.row, f'target={atom(target)}')}  # {note}"

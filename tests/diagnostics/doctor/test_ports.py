@@ -1,0 +1,142 @@
+"""`pyovn doctor` on a simulated host whose ports are bound, but carry nothing, and with probes that cannot run."""
+
+import json
+
+import pytest
+
+from pyovn.diagnostics.doctor import ports
+from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.probes import path_mtus
+from pyovn.diagnostics.doctor.report import result_of
+from pyovn.diagnostics.doctor.system import CannotCheck, Device
+from pyovn.packet.address import parse_mac
+from tests.diagnostics.doctor.test_kubernetes_node import node_with
+from tests.diagnostics.doctor.test_report import DEVICES, LabSystem, run
+from tests.diagnostics.why.small_network import in_lab
+
+RIGHT, WRONG, IP = "02:00:00:00:01:03", "02:00:00:00:01:77", "10.0.1.3"
+
+
+@pytest.fixture(scope="module")
+def lab():
+    return in_lab()
+
+
+def faults(lab):
+    return [fault for check in json.loads(run(LabSystem(lab), "--json")[1])["checks"] for fault in check["faults"]]
+
+
+@pytest.mark.parametrize(
+    ("bridge", "prefix", "flag", "is_fault"),
+    [
+        ("br-int", "vm3", "forward", True),
+        ("br-int", "vm3", "receive", True),
+        ("br-int", "ovn-", "forward", True),
+        ("br-ex", "eth1", "receive", True),
+        ("br-ex", "eth1", "flood", False),
+        ("br-int", "br-int", "forward", False),
+    ],
+)
+def test_openflow_port_that_drops_its_packets_is_reported(lab, bridge, prefix, flag, is_fault):
+    name = next(name for name in (*lab.must("node2", f"ovs-vsctl list-ifaces {bridge}").split(), bridge) if name.startswith(prefix))
+    lab.must("node2", f"ovs-ofctl mod-port {bridge} {name} no-{flag}")
+    try:
+        found = faults(lab)
+        assert [name in fault["problem"] and f"no-{flag}" in fault["evidence"] for fault in found] == [True] * is_fault
+        assert [fault["port"] for fault in found] == [name * (name == "vm3")] * is_fault
+        lab.must("node2", "".join(fault["fix"] for fault in found) or "true")
+        assert run(LabSystem(lab))[0] == 0
+    finally:
+        lab.must("node2", f"ovs-ofctl mod-port {bridge} {name} {flag}")
+
+
+def test_blocked_uplink_is_no_fault_beside_a_working_one(lab):
+    lab.must("node2", "ovs-vsctl add-port br-ex spare -- set Interface spare type=patch options:peer=other")
+    try:
+        lab.must("node2", "ovs-vsctl add-br br-x -- add-port br-x other -- set Interface other type=patch options:peer=spare")
+        lab.must("node2", "ovs-ofctl mod-port br-ex spare no-forward")
+        assert faults(lab) == []
+    finally:
+        lab.must("node2", "ovs-vsctl del-port spare -- --if-exists del-br br-x")
+
+
+def inside(mac, *ips):
+    return Device(1400, parse_mac(mac), frozenset(ips))
+
+
+MACS = {
+    "attached-mac": ({"attached": WRONG}, True),
+    "attached-mac in capitals": ({"attached": "02:00:00:00:01:AB", "mac": "02:00:00:00:01:ab"}, False),
+    "invalid attached-mac": ({"attached": "none"}, False),
+    "tap device with an address of its own": ({"attached": RIGHT}, False),
+    "container": ({"end": inside(WRONG, IP)}, True),
+    "container with a right attached-mac": ({"attached": RIGHT, "end": inside(WRONG, IP)}, True),
+    "container with an outdated attached-mac": ({"attached": WRONG, "end": inside(RIGHT)}, False),
+    "bridge or nested VM behind the veth pair": ({"end": inside(WRONG, "fe80::1")}, False),
+    "internal port": ({"own": WRONG}, True),
+    "healthy internal port": ({"own": RIGHT}, False),
+    "second address": ({"attached": WRONG, "mac": [f"{RIGHT} {IP}", WRONG]}, False),
+    "allowed address pair": ({"attached": WRONG, "port_security": [f"{RIGHT} {IP}", f"{WRONG} 10.0.1.9"]}, False),
+    "unknown": ({"attached": WRONG, "mac": [f"{RIGHT} {IP}", "unknown"]}, False),
+    "dynamic": ({"attached": WRONG, "mac": "dynamic"}, False),
+    "no addresses": ({"attached": WRONG, "mac": []}, False),
+    "localport": ({"attached": WRONG, "type": "localport"}, False),
+}
+
+
+@pytest.mark.parametrize("name", MACS)
+def test_mac_address_is_a_fault_only_if_the_switch_cannot_deliver_to_it(name):
+    case, is_fault = MACS[name]
+    binding = {"logical_port": "vm", "type": "", "mac": f"{RIGHT} {IP}", "port_security": []} | case
+    ids = {"iface-id": "vm", "attached-mac": case.get("attached", "")}
+    interface = {"name": "dev", "type": "internal" * ("own" in case), "error": [], "link_state": "up", "external_ids": ids}
+    device = {"flags": ["UP"], "address": case.get("own", "fe:00:00:00:01:03"), "addr_info": [{"local": IP}] * ("own" in case)}
+    devices = {"dev": device | ({"link_netnsid": 0} if "end" in case else {})}
+    node = node_with({"Port_Binding": [binding]}, bridges={"br-int": [interface]}, settings={}, devices=devices)
+    node.system.other_end = lambda device: case["end"]
+    assert [each.problem for each in ports.devices(node)] == [f"vm has the MAC address {RIGHT}, but its VM has {WRONG}"] * is_fault
+
+
+def test_fix_for_a_wrong_mac_address_also_changes_the_port_security():
+    lab = in_lab()
+    lab.must("node1", f"ovn-nbctl --wait=hv lsp-set-addresses vm3 '{WRONG} {IP}' -- lsp-set-port-security vm3 '{WRONG} {IP}'")
+    lab.must("node2", f"""ovs-vsctl set Interface vm3 'external_ids:attached-mac="{RIGHT}"'""")
+    (fault,) = faults(lab)
+    lab.must("node1", fault["fix"])
+    lab.wait(1)
+    assert faults(lab) == [] and lab.must("node1", "ovn-nbctl lsp-get-port-security vm3") == f"{RIGHT} {IP}\n"
+
+
+def test_wrong_openflow_versions_are_not_blamed_on_ovn_controller():
+    lab = in_lab()
+    lab.must("node2", "ovs-ofctl del-flows br-int && ovs-vsctl set Bridge br-int protocols=OpenFlow13")
+    lab.must("node2", "ovn-appctl -t ovn-controller debug/pause")
+    lab.must("node1", "ovn-nbctl --wait=sb lsp-add web new")
+    lab.must("node2", "ovs-vsctl add-port br-int new -- set Interface new type=internal external_ids:iface-id=new")
+    text = run(LabSystem(lab))[1]
+    assert "ovn-controller cannot connect to br-int" in text and "restart_controller" not in text, text
+
+
+def test_probes_do_not_pass_without_the_southbound_database(lab):
+    status, text = run(LabSystem(lab), "--probe", "--sb=unix:/ovnsb_db.sock")
+    assert status == 2 and "tunnel probes, path MTUs, next hops: unix:" in text, text
+    assert "No fault found" not in text and text.splitlines()[-1].startswith("Incomplete: "), text
+
+
+@pytest.mark.parametrize(
+    ("route", "state", "is_fault"),
+    [({}, "FAILED", True), ({}, "INCOMPLETE", True), ({}, "REACHABLE", False), ({"gateway": "192.168.0.9"}, "FAILED", False)],
+)
+def test_peer_that_ignores_pings_is_a_fault_only_if_it_does_not_answer_arp_either(lab, route, state, is_fault):
+    system = LabSystem(lab)
+    system.replies["ip -j route get 192.168.0.1"] = json.dumps([{"dev": "ens3"} | route])
+    system.replies["ip -j neighbor show to 192.168.0.1 dev ens3"] = json.dumps([{"state": [state]}])
+    system.replies |= {f"ping -n -c 1 -W 0.5 -M do -s {size} 192.168.0.1": CannotCheck("ping: it failed") for size in (1530, 72)}
+    result = result_of("path MTUs", path_mtus, Node(system, {}, {}))
+    assert (len(result.findings), bool(result.not_checked)) == (is_fault, not is_fault)
+
+
+def test_route_to_each_peer_is_looked_up_once(lab):
+    system = LabSystem(lab)
+    system.replies |= {"ip -j address": json.dumps(DEVICES), "ip -j route get 192.168.0.1": ['[{"dev": "ens3"}]'] * 2}
+    assert run(system)[0] == 0 and len(system.replies["ip -j route get 192.168.0.1"]) == 1
