@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.reach.addresses import addresses_in, macs_in
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list
-from pyovn.diagnostics.why.words import atom, command, nbctl, nearest, set_port, some_of, vsctl
+from pyovn.diagnostics.why.vm_mac import mac_mismatch
+from pyovn.diagnostics.why.words import atom, command, nearest, set_port, some_of, vsctl
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
@@ -53,16 +54,12 @@ def devices(node: Node) -> Iterator[Finding]:
 def _wrong_macs(node: Node) -> Iterator[Finding]:
     """Findings for VMs whose MAC address is in neither the `addresses` nor the `port_security` of their port."""
     for row in node.rows(SOUTHBOUND, "Port_Binding", "logical_port type mac port_security", "logical_port", node.plugged):
-        port, entries, security = row["logical_port"], tuple(as_list(row["mac"])), as_list(row["port_security"])
-        # An entry without a MAC address, such as `unknown` or `dynamic`, may stand for any.
-        if row["type"] or not entries or not all(macs_in((entry,)) for entry in entries) or only(node.plugged[port]["error"]):
+        port, entries = row["logical_port"], tuple(as_list(row["mac"]))
+        if row["type"] or only(node.plugged[port]["error"]):
             continue
         mac, evidence = _mac_of_vm(node, node.plugged[port], entries)
-        if mac and mac not in (*macs_in(entries), *(parse_mac(word) for entry in security for word in entry.split())):
-            old, new = macs_in(entries)[0], format_mac(mac)
-            also = ("--", "lsp-set-port-security", port, *_with_mac(security, old, new)) if security else ()
-            fix = nbctl("lsp-set-addresses", port, *_with_mac(entries, old, new), *also) + f"  # or give the VM {format_mac(old)}"
-            yield Finding(f"{port} has the MAC address {format_mac(old)}, but its VM has {new}", evidence, fix, port)
+        if found := mac_mismatch(port, entries, as_list(row["port_security"]), mac):
+            yield Finding(found[0], evidence, f"{found[1]}  # or give the VM {format_mac(macs_in(entries)[0])}", port)
 
 
 def _mac_of_vm(node: Node, interface: Row, entries: tuple[str, ...]) -> tuple[int | None, str]:
@@ -78,10 +75,6 @@ def _mac_of_vm(node: Node, interface: Row, entries: tuple[str, ...]) -> tuple[in
     if any(info["local"] in ips for info in device.get("addr_info", ())):
         return parse_mac(device.get("address", "")), f"the internal port {name} has that address"
     return parse_mac(InterfaceIds.attached_mac(interface["external_ids"])), f"that is the attached-mac of {name}"
-
-
-def _with_mac(entries: Iterable[str], old: int, new: str) -> list[str]:
-    return [" ".join(new if parse_mac(word) == old else word for word in entry.split()) for entry in entries]
 
 
 def _is_down(node: Node, interface: Row) -> bool:

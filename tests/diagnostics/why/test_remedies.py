@@ -89,3 +89,13 @@ def test_wrong_mac_address_of_a_local_vm_is_not_blamed_on_ovn_northd(net):
     output = net.sh("node1", "pyovn why vm1 vm2").out
     assert output.startswith("no: vm1 has the MAC address 02:00:00:00:01:02, but its VM has 02:00:00:00:01:77"), output
     assert "fix:" in output
+
+
+def test_fix_for_a_wrong_mac_address_also_changes_port_security(net):
+    type_in(net, "lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.2'")
+    net.must("node1", "ovs-vsctl set Interface vm1 external_ids:attached-mac=02:00:00:00:01:77")
+    [fix] = asked(net, "vm1 vm2")["remedy"]
+    assert fix.endswith("-- lsp-set-port-security vm1 '02:00:00:00:01:77 10.0.1.2'")
+    net.must("node1", fix)
+    type_in(net, "")
+    assert asked(net, "vm1 vm2")["reached"]

@@ -15,9 +15,10 @@ from pyovn.diagnostics.why.duplicates import duplicates_on
 from pyovn.diagnostics.why.endpoints import ips_of
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
+from pyovn.diagnostics.why.vm_mac import mac_mismatch
 from pyovn.diagnostics.why.words import atom, called, nbctl, nearest, on_host, set_port, some_of, vsctl
 from pyovn.packet.address import format_mac, parse_mac
-from pyovn.packet.address_list import parse_address_lists, split_words
+from pyovn.packet.address_list import parse_address_lists
 from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
 
@@ -75,13 +76,9 @@ def missing_tag(question: Question, port: LogicalPort, row: Columns) -> Iterator
 
 def wrong_mac(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
     """The cause if the `attached-mac` of the local interface differs from the port's MAC address."""
-    macs = {mac_in((each,)) for each in port.addresses}
     for ids in (each["external_ids"] for each in question.interfaces if InterfaceIds.iface_id(each["external_ids"]) == port.name):
-        mac = parse_mac(ids.get("attached-mac", ""))
-        if mac and macs and mac not in macs and "unknown" not in port.addresses:
-            configured, *ips = split_words(port.addresses[0]) or [""]
-            remedy = nbctl("lsp-set-addresses", port.name, " ".join([format_mac(mac), *ips]), *port.addresses[1:])
-            yield Cause(f"{port.name} has the MAC address {configured}, but its VM has {format_mac(mac)}", _of(row, "addresses"), (remedy,))
+        if found := mac_mismatch(port.name, port.addresses, port.security, parse_mac(InterfaceIds.attached_mac(ids))):
+            yield Cause(found[0], _of(row, "addresses"), (found[1],))
 
 
 def unbound(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
