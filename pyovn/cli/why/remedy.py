@@ -66,7 +66,9 @@ def tried(
     commands, after, output = list[str](), original, StringIO()
     while not after.reached and is_complete(after.remedy) and after.remedy[0] not in commands and len(commands) < MAX_COMMANDS:
         commands.append(after.remedy[0])
-        if nbctl.run(shlex.split(commands[-1])[1:], {}, out=output, err=output, connect=lambda target: _PreviewClient(preview)):
+        if nbctl.run(
+            shlex.split(commands[-1], comments=True)[1:], {}, out=output, err=output, connect=lambda target: _PreviewClient(preview)
+        ):
             return replace(
                 original, remedy=tuple(commands), effect=f"a copy of the database rejects the fix: {output.getvalue().splitlines()[-1]}"
             )

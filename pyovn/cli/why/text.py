@@ -88,6 +88,7 @@ def table_lines(answer: TrafficTable, *, everything: bool, packets: bool) -> Ite
     yield from traffic_lines(kinds, "" if everything else "--all", packets=packets)
     if answer.on_no_host:
         yield from ("", f"not bound to a host: {some_of(answer.on_no_host)}; --no-hosts shows what would pass")
+    yield from (line for note in answer.notes for line in ("", f"the table may not hold yet: {note}"))
     if answer.example is not None:
         yield ""
         yield from example_lines(answer.example)

@@ -60,7 +60,8 @@ def relay_listeners(node: Node) -> Iterator[Finding]:
 
 
 def _closed(server: str, listeners: list[Listener]) -> Iterator[Finding]:
-    for each in listeners:
+    """One finding for each port, because the fixes for several listeners on a port would conflict."""
+    for each in {listener.port: listener for listener in reversed(listeners)}.values():
         yield Finding(f"the {server} does not listen at {each.target}, so hosts cannot connect there", each.failure, each.fix)
 
 

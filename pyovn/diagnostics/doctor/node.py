@@ -332,7 +332,17 @@ class Node:
     @cached_property
     def devices(self) -> dict[str, Row]:
         """The kernel's network devices, as `ip -j address` describes them."""
+        if self._is_outside_switch_namespace:
+            raise CannotCheck("ovs-vswitchd runs in another network namespace; run pyovn doctor there")
         return {row["ifname"]: row for row in json.loads(self.system.run("ip", "-j", "address"))}
+
+    @cached_property
+    def _is_outside_switch_namespace(self) -> bool:
+        """Whether ovs-vswitchd answers, although the kernel lists its control socket in another network namespace."""
+        with suppress(CannotCheck):
+            if self.has_switch and "ovs-vswitchd." not in self.system.read("/proc/net/unix"):
+                return bool(self.system.ask("ovs-vswitchd", "version"))
+        return False
 
     def other_end(self, device: str) -> Device | None:
         """The other end of a veth pair; None for other devices, and if it cannot be read."""

@@ -99,11 +99,17 @@ def _sockets(node: Node, server: str) -> list[_Socket] | None:
 
 
 def _examined(node: Node, server: str, listener: Listener, status: Row) -> Listener:
-    """The listener, with its failure and fix if it is closed. It counts as open if another one of the server has its port."""
+    """The listener, with its failure and fix if it is closed. It counts as open if another one of the server has its port, unless
+    that accepts only IPv4 and this one is for IPv6.
+    """
     sockets = _sockets(node, server) if listener.port != "0" else None
     on_port = [each for each in sockets or () if each.port == listener.port]
-    if any(each.is_own and not is_loopback(each.address) and not is_foreign(node, each.address) for each in on_port):
+    own = [each for each in on_port if each.is_own and not is_loopback(each.address) and not is_foreign(node, each.address)]
+    if any(":" not in listener.address or "." not in each.address for each in own):
         return listener
+    if own and listener.address == "::":
+        fix = "ovn-sbctl remove SB_Global . connections UUID  # of the IPv4 listener; one at [::] accepts IPv4 too"
+        return listener._replace(failure="the server's IPv4 listener has that port", fix=fix)
     if not listener.is_requested:
         fix = command("ovs-appctl", "-t", node.control_socket(server), "ovsdb-server/add-remote", FROM_TABLE)
         failure = "the server has no remote that makes it read the table Connection"
@@ -131,7 +137,7 @@ def _readdressing(node: Node, server: str, listener: Listener) -> str:
         option = "" if kind else f"--db-sb-addr={address}"
         return f"{command('ovn-ctl', f'restart_sb_{kind}ovsdb', *option.split())}  # with its other options and its own address; or {note}"
     if server == RELAY or SOUTHBOUND in node.settled_clusters:
-        address, note = "[::]" * is_ipv6, "other servers use the same row, so it should have no address"
+        address, note = "[::]" * is_ipv6, "other servers use the same row, so it should have no address, and be the only row with this port"
     else:
         note = f"and correct the hosts' ovn-remote; or {note}"
     target = f"{listener.target.partition(':')[0]}:{listener.port}:{address}".rstrip(":")

@@ -31,6 +31,7 @@ class Device(NamedTuple):
     mtu: int
     mac: int
     ips: frozenset[str]
+    """Its IP addresses. A port of a bridge or bond has none, because it cannot use them."""
 
 
 class System(Protocol):

@@ -16,6 +16,7 @@ from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports
 from pyovn.diagnostics.reach.physical import FloatingIp, attachments, distributed_addresses, external_macs, has_gateway
+from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import equal
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -93,11 +94,27 @@ def _owners(network: ReadNetwork, segment: Segment) -> Iterator[tuple[int, _Owne
     """The running VMs, the gateways and the distributed floating IPs on a physical network, each with its MAC address."""
     for switch in _switches_on(network, segment):
         for port in (each for each in network.ports(switch, "") if each.chassis):
-            yield from ((mac, _Owner(port.name, port.name, switch)) for mac in macs_in(port.addresses))
-        for port in filter(has_gateway, dict.fromkeys(port for port, _ in network.routers(switch))):
+            yield from ((mac, _Owner(port.name, _outermost(network, port.name), switch)) for mac in macs_in(port.addresses))
+        for port in (each for each in dict.fromkeys(port for port, _ in network.routers(switch)) if _is_live_gateway(network, each)):
             place = PortOptions.l3gateway_chassis(port.options) or port.name
             yield mac_in(port.addresses), _Owner(f"router {called(network.datapath(port.datapath))}", place, switch)
-            yield from ((each.outer.mac, _Owner(f"the floating IP {each.outer}", each.port)) for each in _floating_ips(network, port))
+            floating = _floating_ips(network, port)
+            yield from ((each.outer.mac, _Owner(f"the floating IP {each.outer}", _outermost(network, each.port))) for each in floating)
+
+
+def _is_live_gateway(network: ReadNetwork, port: LogicalPort) -> bool:
+    """Whether a router port is a gateway that is enabled, and not assigned to a host that is missing among the registered ones."""
+    if not has_gateway(port):
+        return False
+    row, chassis = network.northbound.named("Logical_Router_Port", port.name), PortOptions.l3gateway_chassis(port.options)
+    hosts = [each["name"] for each in network.southbound.where("Chassis", columns="name")] if chassis else []
+    return (row is None or only(row["enabled"]) is not False) and (not hosts or chassis in hosts)
+
+
+def _outermost(network: ReadNetwork, port: str) -> str:
+    """The parent of a subport, which is on the same host; any other port itself."""
+    row = network.southbound.one("Port_Binding", "logical_port", port)
+    return (only(row["parent_port"]) if row else "") or port
 
 
 def _floating_ips(network: ReadNetwork, gateway: LogicalPort) -> list[FloatingIp]:

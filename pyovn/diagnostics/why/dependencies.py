@@ -56,7 +56,7 @@ NEEDS = {
     (PORT, "dhcpv4_options"): "its VM gets a different DHCP reply, or none, when its lease expires",
     (PORT, "dhcpv6_options"): "its VM gets a different DHCPv6 reply, or none, when its lease expires",
     (PORT, "name"): "its VM's interface must have the iface-id {new} instead of {old}",
-    (PORT, "options:network_name"): "hosts need a bridge to the physical network {new}, which must reach the same neighbors as {old}",
+    (PORT, "options:network_name"): "hosts need a bridge to the physical network {new}, and it must reach the switch's neighbors",
     (PORT, "options:requested-chassis"): "its VM must run on {new}",
     (PORT, "parent_name"): "its VM must run in {new}",
     (PORT, "tag"): "the devices behind it must use the VLAN tag {new} instead of {old}",

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from itertools import accumulate
 from operator import or_
 from typing import Protocol, TypeVar
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.reach.hosts import behind, is_compiled
 from pyovn.diagnostics.reach.network import NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, members, subtract, to_others
 from pyovn.diagnostics.reach.traffic import ALL, describe
@@ -16,6 +17,7 @@ from pyovn.diagnostics.why.answer import explain
 from pyovn.diagnostics.why.endpoints import End
 from pyovn.diagnostics.why.entry import aliases
 from pyovn.diagnostics.why.groups import find_groups, grouped, machines_on
+from pyovn.diagnostics.why.notes import NOT_COMPILED, not_following
 from pyovn.diagnostics.why.question import PacketKind, Question, kind_of
 from pyovn.diagnostics.why.result import Answer
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
@@ -77,6 +79,8 @@ class TrafficTable(Value, frozen=True):
     only_ipv4: tuple[TrafficLine, ...] = ()
     only_ipv6: tuple[TrafficLine, ...] = ()
     """Traffic that passes in only one address family, although both endpoints have both."""
+    notes: tuple[str, ...] = ()
+    """Warnings about daemons that have not applied the latest changes, so that the table may not hold yet."""
 
 
 def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyTerms) -> TrafficTable:
@@ -99,8 +103,19 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
         source, destination, describe(terms.traffic), reached, passes, sometimes,
         lines(network, parts, lambda part: subtract(part.one_way, unknown[part])), lines(network, parts, blocked.__getitem__),
         example, tuple(in_order(unbound)), lines(network, parts, unknown.__getitem__), reached or example is None or example.certain,
-        *single_families(network, parts),
+        *single_families(network, parts), tuple(_outdated(network, ends)),
     )  # fmt: skip
+
+
+def _outdated(network: ReadNetwork, ends: Collection[End]) -> Iterator[str]:
+    """Warnings if ovn-northd or a host of these endpoints is behind. An endpoint without a port may use any host."""
+    if ends and not is_compiled(network):
+        yield NOT_COMPILED
+    late = behind(network) if ends else frozenset()
+    if all(end.port for end in ends):
+        late &= {network.host_of(end.port) for end in ends if end.port}
+    if late:
+        yield not_following(network, late)
 
 
 def single_families(network: ReadNetwork, parts: Sequence[Reachability]) -> tuple[tuple[TrafficLine, ...], tuple[TrafficLine, ...]]:

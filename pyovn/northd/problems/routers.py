@@ -237,11 +237,13 @@ def _external_mac(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], tuple
     facts = nat(db, ref)
     switch = topology.switch_of(db, facts.port.peer) if facts and facts.mac and facts.port and facts.port.peer else None
     if facts and facts.mac and facts.logical_port and switch:
-        yield (switch, facts.mac), (facts.external.address, facts.logical_port)
+        ports = (db.get(LogicalSwitchPort, each) for each in db.find(LogicalSwitchPort, "name", facts.logical_port))
+        parent = next((port.parent_name for port in ports if port), None)
+        yield (switch, facts.mac), (facts.external.address, parent or facts.logical_port)
 
 
 _BY_EXTERNAL_MAC = index((NAT, _external_mac))
-"""The address and the logical port of each distributed floating IP, by (switch UUID, MAC address)."""
+"""The address and the logical port (or its parent) of each distributed floating IP, by (switch UUID, MAC address)."""
 
 
 def shared_mac(db: Engine, ref: str) -> Iterator[Problem]:

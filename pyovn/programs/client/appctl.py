@@ -51,7 +51,7 @@ def socket_of(name: str, target: str, env: Mapping[str, str]) -> str:
     rundir = (ovn_paths(env) if name == "ovn-appctl" else ovs_paths(env)).rundir
     pidfile = f"{rundir}/{target}.pid"
     try:
-        return f"{rundir}/{target}.{read_pidfile(pidfile)}.ctl"
+        return f"{rundir}/{target}.{read_pidfile(pidfile, in_any_namespace=True)}.ctl"
     except DaemonError as error:
         raise AppctlError(f'cannot read pidfile "{pidfile}" ({error})') from None
 

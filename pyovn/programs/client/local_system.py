@@ -25,6 +25,7 @@ from pyovn.packet.flow import ETH_ARP, ETH_IPV6
 from pyovn.packet.malformed import Malformed
 from pyovn.programs.client import blocking, ctl
 from pyovn.programs.client.appctl import AppctlError, socket_of
+from pyovn.runtime.process.pidfile import holder_of
 
 _Result = TypeVar("_Result")
 _FAILURES = (OSError, AppctlError, CommandError, Unreachable, blocking.ConnectError)
@@ -94,7 +95,7 @@ class LocalSystem:
         return self._bounded(daemon, call)
 
     def command_line(self, daemon: str) -> Sequence[str]:
-        pid = self.read(f"{paths_of(f'{daemon[:3]}-', os.environ).rundir}/{daemon}.pid").strip()
+        pid = holder_of(f"{paths_of(f'{daemon[:3]}-', os.environ).rundir}/{daemon}.pid")
         return self.read(f"/proc/{pid}/cmdline").split("\0")
 
     def run(self, *words: str) -> str:
@@ -149,7 +150,8 @@ class LocalSystem:
                 namespace = near.attributes.get(links.IFLA_LINK_NETNSID, b"")
                 where = namespace and attribute(links.IFLA_TARGET_NETNSID, namespace)
                 far = links.get(netlink, links.by_index(near.number(links.IFLA_LINK)) + where)
-                ips = frozenset(str(ip_address(packed)) for packed in links.addresses(netlink, far.ifindex, namespace))
+                own = [] if links.IFLA_MASTER in far.attributes else links.addresses(netlink, far.ifindex, namespace)
+                ips = frozenset(str(ip_address(packed)) for packed in own)
                 return Device(far.number(links.IFLA_MTU), int.from_bytes(far.attributes.get(links.IFLA_ADDRESS, b"")), ips)
         except (OSError, KeyError):
             raise CannotCheck(f"cannot read the other end of {device}") from None

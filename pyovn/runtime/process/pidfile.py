@@ -26,12 +26,15 @@ def make_pidfile(name: str) -> int:
     return fd
 
 
-def read_pidfile(name: str) -> int:
-    """The id of the process that has locked the pid file `name`; raises `DaemonError` with the reason if there is none."""
+def read_pidfile(name: str, *, in_any_namespace: bool = False) -> int:
+    """The id in the pid file `name`; raises `DaemonError` with the reason if no process has locked the file.
+
+    With `in_any_namespace`, the process may be invisible here, as from a container. Its id is then only good for naming its files.
+    """
     try:
         with open(name) as file:
-            text = file.read()
-            if _holder(file.fileno()) == 0:
+            text, holder = file.read(), _holder(file.fileno())
+            if holder is None or (holder == 0 and not in_any_namespace):
                 raise DaemonError("No such process")
     except OSError as error:
         raise DaemonError(error.strerror or str(error)) from None
@@ -40,19 +43,23 @@ def read_pidfile(name: str) -> int:
     return int(text)
 
 
-def check_free(name: str) -> None:
-    """`DaemonError` if a process has locked the pid file."""
+def holder_of(name: str) -> int:
+    """The id that the process which has locked a pid file has in this pid namespace; 0 if there is none."""
     try:
         with open(name) as file:
-            holder = _holder(file.fileno())
+            return _holder(file.fileno()) or 0
     except OSError:
-        return
-    if holder:
+        return 0
+
+
+def check_free(name: str) -> None:
+    """`DaemonError` if a process has locked the pid file."""
+    if holder := holder_of(name):
         raise DaemonError(f"{name}: already running as pid {holder}, aborting")
 
 
-def _holder(fd: int) -> int:
-    """The process that has locked the file, 0 if none has."""
+def _holder(fd: int) -> int | None:
+    """The process that has locked the file: None if none has, and 0 if it is outside this pid namespace."""
     query = struct.pack(_FLOCK, fcntl.F_WRLCK, os.SEEK_SET, 0, 0, 0)
     kind, _, _, _, pid = struct.unpack(_FLOCK, fcntl.fcntl(fd, fcntl.F_GETLK, query))
-    return 0 if kind == fcntl.F_UNLCK else int(pid)
+    return None if kind == fcntl.F_UNLCK else int(pid)

@@ -87,7 +87,7 @@ OUTAGES = {
         "ip netns add vm4 && ip link set guest4 netns vm4 && ip -n vm4 link set guest4 address 02:00:00:00:01:77 up && "
         "ip -n vm4 address add 10.0.1.4/24 dev guest4",
         "but its VM has 02:00:00:00:01:77",
-        "ip -n vm4 link set guest4 address 02:00:00:00:01:04",
+        "ip -n vm4 link add br0 address 02:00:00:00:01:04 up type bridge && ip -n vm4 link set guest4 master br0",
     ),
     "closed listener": Outage(
         "node1",
@@ -114,6 +114,13 @@ def faults(net, host, option, wanted):
 
 def assert_healthy(net, host, option=""):
     faults(net, host, option, lambda found, status: not found and not status)
+
+
+def assert_nothing_is_blamed_from_containers(net):
+    """A container sees no daemons' processes. With a network namespace of its own, it cannot check the host's devices."""
+    for namespaces, status in (("--pid --fork --mount-proc", 0), ("--net", 2)):
+        outcome = net.sh("node1", f"unshare {namespaces} {DOCTOR}")
+        assert outcome.status == status and ("another network namespace" in outcome.out) == bool(status), outcome
 
 
 def set_mtu(net):
@@ -144,6 +151,7 @@ def main(names):
         net.must(host, f"{set_mtu(net)}9000")
     for host in net.hosts():
         assert_healthy(net, host, "--probe")
+    assert_nothing_is_blamed_from_containers(net)
     for name in names or OUTAGES:
         try:
             cause(net, OUTAGES[name])

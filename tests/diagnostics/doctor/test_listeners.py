@@ -111,6 +111,15 @@ CASES = {
         REMOTE | BEHIND | listener("ptcp:6642") | remotes(FROM_TABLE, "ptcp:6642:192.0.2.1") | listening("192.0.2.1:6642"),
         "",
     ),
+    "IPv6 listener behind an IPv4 one": (
+        REMOTE | BEHIND | listener("ptcp:6642:[::]") | remotes(FROM_TABLE, "ptcp:6642") | listening("0.0.0.0:6642"),
+        CLOSED,
+    ),
+    "IPv4 listener behind an IPv6 one": (
+        REMOTE | BEHIND | listener("ptcp:6642:[::]") | remotes(FROM_TABLE, "ptcp:6642") | listening("*:6642"),
+        "",
+    ),
+    "two closed listeners for one port": (REMOTE | remotes("ptcp:6642:192.0.2.8", "ptcp:6642:192.0.2.9") | listening(), CLOSED),
     "open listener with a stale status": (REMOTE | listener("ptcp:6642", last_error="in use") | listening("0.0.0.0%vrf1:6642"), ""),
     "default port": (REMOTE | listener("ptcp::[::]") | listening("[::]:6640"), ""),
     "port that the kernel chooses": (REMOTE | listener("ptcp:0") | listening("0.0.0.0:40000"), ""),

@@ -30,6 +30,7 @@ class LabSystem:
     def __init__(self, lab):
         self.lab, self.arguments, self.files = lab, [], []
         self.replies = {"ip -j address": json.dumps(DEVICES), "ip -j route get 192.168.0.1": '[{"dev": "ens3"}]'}
+        self.replies["text of /proc/net/unix"] = "0: 00000002 00000000 00010000 0001 01 65 /run/openvswitch/ovs-vswitchd.7.ctl"
 
     def database(self, name, remote, tls):
         if "ovnsb_db.sock" in remote:

@@ -180,8 +180,9 @@ RARE_MISTAKES = (
     Mistake(
         "backend on no host",
         f"{BALANCER} -- lsp-set-options vm2 requested-chassis=node9",
-        "vm2 may only be on host node9, which does not exist; the hosts are node1, node2",
-        "ovn-nbctl remove Logical_Switch_Port vm2 options requested-chassis",
+        "vm2 may only be on host node9, which does not exist, or whose ovn-controller has been stopped; the hosts are node1, node2",
+        "ovn-nbctl remove Logical_Switch_Port vm2 options requested-chassis  # only if the name is wrong; otherwise run "
+        "ovn-ctl start_controller there",
         **BALANCED,
     ),
     Mistake(

@@ -6,7 +6,7 @@ from pyovn.diagnostics.why.answer import explain
 from pyovn.diagnostics.why.endpoints import INTERNET, find_end
 from pyovn.diagnostics.why.question import PacketKind, Question
 from tests.diagnostics.reach.networks import read
-from tests.diagnostics.why.small_network import type_in
+from tests.diagnostics.why.small_network import in_lab, type_in
 
 
 def with_tunnel(net, **columns):
@@ -54,9 +54,32 @@ def test_drop_on_a_host_that_is_behind_is_unknown(net):
     ping, behind, current = (
         net.sh("node1", line) for line in ("ip netns exec vm1 ping -c 2 -W 1 10.0.2.2", "pyovn why vm1 vm2", "pyovn why vm1 vm2 udp/53")
     )
+    tables = [net.sh("node1", f"pyovn why --from vm1 --to {target} icmp").out for target in ("any", "vm2,vm3")]
     net.start("node2", "ovn-controller")
+    assert all("the table may not hold yet: node2 has not applied" in table for table in tables), tables
     assert (ping.status, behind.status, current.status) == (0, 2, 1), behind.out
     assert behind.out.startswith("unknown: ACL to-lport 1") and "node2 has not applied the latest changes" in behind.out
+
+
+def test_packet_that_leaves_through_a_host_that_is_behind_is_not_doubted(net):
+    type_in(net, "lr-route-add r1 10.0.2.2/32 172.16.0.254")
+    expected = net.sh("node1", "pyovn why --no-preview vm1 vm2")
+    net.stop("node1", "ovn-controller")
+    net.sh("node1", "ovn-nbctl --wait=hv --timeout=2 sync")
+    outcome = net.sh("node1", "pyovn why --no-preview vm1 vm2")
+    net.start("node1", "ovn-controller")
+    assert (outcome.status, expected.status) == (1, 1), outcome.out
+
+
+def test_host_whose_controller_has_exited_may_still_forward_without_tunnels():
+    net = in_lab()
+    type_in(net, "lsp-set-options vm2 requested-chassis=node2 -- lsp-set-options vm3 requested-chassis=node2")
+    net.must("node2", "ovn-appctl -t ovn-controller exit")
+    for (source, host), status in {("vm3", "node2"): 2, ("vm1", "node1"): 1}.items():
+        outcome, ping = net.sh("node1", f"pyovn why {source} vm2"), net.sh(host, f"ip netns exec {source} ping -c 2 -W 1 10.0.2.2")
+        assert (outcome.status, ping.status == 0) == (status, status == 2), outcome.out
+        assert "or whose ovn-controller has been stopped" in outcome.out and "ovn-ctl start_controller" in outcome.out
+        assert "rejects the fix" not in outcome.out
 
 
 def test_port_without_an_ip_address_gets_a_note(net):

@@ -101,16 +101,25 @@ def test_mac_address_with_two_owners_on_a_physical_network_is_refused(net, comma
 UNCONTESTED = {
     "same VM": f"lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.9 vm1 {FLOATING_MAC}",
     "VM's own address": "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.2.2 vm2 02:00:00:00:02:02",
+    "subport": f"lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.2.9 inner {FLOATING_MAC}",
+    "disabled gateway": f"{SECOND_SWITCH} -- {gateway(FLOATING_MAC, 'second')} -- lrp-set-enabled r2-outside disabled",
     "another VLAN": f"{SECOND_SWITCH} -- set {PORT} second-physical tag_request=7 -- {gateway(FLOATING_MAC, 'second')}",
 }
 
 
 @pytest.mark.parametrize("commands", UNCONTESTED.values(), ids=UNCONTESTED)
 def test_mac_address_that_only_one_host_uses_on_a_physical_network_is_committed(net, commands):
-    type_in(net, FLOATING_IP)
+    type_in(net, f"{FLOATING_IP} -- lsp-add db inner vm1 5 -- lsp-set-addresses inner '02:00:00:00:02:09 10.0.2.9'")
     outcome = gate(net, "must vm1,vm2 internet", commands)
     assert outcome.status == 0, outcome.err
     assert "external_mac" not in net.sh("node1", "ovn-nbctl problems").out
+
+
+@pytest.mark.parametrize(("chassis", "status"), [("node2", 2), ("removed", 0)])
+def test_gateway_router_contests_a_mac_address_only_on_a_registered_host(net, chassis, status):
+    router = f"{SECOND_ROUTER.format(f'{GATEWAY_MAC} 172.16.0.9/24')} -- set Logical_Router r2 options:chassis={chassis}"
+    type_in(net, f"{SECOND_SWITCH} -- {router.replace('outside NEW', 'second to-r2')}")
+    assert net.sh("node1", "pyovn why vm1 internet").status == status
 
 
 def test_problems_lists_an_external_mac_of_two_vms(net):

@@ -107,12 +107,23 @@ def unbound(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cau
     wanted = REQUESTED(row["options"])
     remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED)
     if wanted and hosts.isdisjoint(wanted.split(",")):
-        fact = f"{port.name} may only be on host {wanted}, which does not exist; the hosts are {some_of(sorted(hosts - {''}))}"
-        yield Cause(fact, _of(row, "options"), (remedy,))
+        fact = f"{port.name} may only be on host {wanted}, which does not exist, or whose ovn-controller has been stopped"
+        fix = f"{remedy}  # only if the name is wrong; otherwise run ovn-ctl start_controller there"
+        yield Cause(f"{fact}; the hosts are {some_of(sorted(hosts - {''}))}", _of(row, "options"), (fix,), _needs_tunnel(question))
     elif wanted and _is_plugged_on_another_host(question, port, wanted.split(",")):
         yield Cause(f"{port.name} may only be on host {wanted}, but its interface is on this host", _of(row, "options"), (remedy,))
     else:
         yield _unplugged(question, port, row)
+
+
+def _needs_tunnel(question: Question) -> bool:
+    """Whether a VM on an unregistered host could exchange the packets only through a tunnel. Such a host may have kept its flows, but
+    the others have removed their tunnels to it.
+    """
+    switches = {table.datapath.uuid for leg in question.legs for table in leg.tables if not table.datapath.is_router}
+    return any(end.port and end.port.chassis for end in (question.start, question.goal)) and not any(
+        map(question.network.localnets, switches)
+    )
 
 
 def _is_plugged_on_another_host(question: Question, port: LogicalPort, wanted: list[str]) -> bool:

@@ -77,7 +77,7 @@ def causes(question: Question) -> Iterator[Cause]:
 def _dropped(question: Question, leg: Leg) -> Cause:
     """The cause of a drop. It is not certain on a host that is behind, because that host may still have older flows."""
     cause = dropped(question, leg)
-    is_outdated = question.on_hosts and bool(leg.tables) and leg.tables[-1].host in behind(question.network)
+    is_outdated = question.on_hosts and bool(leg.tables) and not leg.departed and leg.tables[-1].host in behind(question.network)
     return replace(cause, certain=False) if is_outdated else cause
 
 
