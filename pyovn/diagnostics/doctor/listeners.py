@@ -13,7 +13,7 @@ from contextlib import suppress
 from pyovn.diagnostics.doctor.daemons import are_all_behind
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster
-from pyovn.diagnostics.doctor.sockets import Listener, ip_versions, is_foreign, listeners_of
+from pyovn.diagnostics.doctor.sockets import Listener, ip_versions, is_foreign, listeners_of, loopback_sessions
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.trace.network import Row
 from pyovn.diagnostics.why.words import command, some_of
@@ -35,7 +35,7 @@ def southbound_listeners(node: Node) -> Iterator[Finding]:
     targets = [each.target for each in listeners if not each.failure or (status and is_foreign(node, each.address))]
     with suppress(CannotCheck):
         targets += [each.target for each in listeners_of(node, RELAY) if not each.failure] if node.has_relay else []
-    if others and targets:
+    if others and (targets or _is_behind_proxy(node, others)):
         # A closed listener may be meant for another server, so it counts only if the hosts seem to need it.
         yield from _closed("southbound database", closed) if closed and are_all_behind(node, others) else ()
         return
@@ -50,6 +50,12 @@ def southbound_listeners(node: Node) -> Iterator[Finding]:
     elif evidence:
         evidence += "; this machine has only IPv6 addresses" if ip_versions(node) == {6} else ""
         yield Finding("the southbound database does not listen on the network, so other hosts cannot connect", evidence, _fix(node))
+
+
+def _is_behind_proxy(node: Node, others: list[str]) -> bool:
+    """Whether the other hosts seem to come through a proxy: they keep up, and there is a client on the loopback interface for each."""
+    is_client = node.is_host and any(map(is_loopback, re.findall(r":\[?([\w.:]+?)]?:\d+", HostIds.ovn_remote(node.settings))))
+    return loopback_sessions(node) >= len(others) + is_client and not are_all_behind(node, others)
 
 
 def relay_listeners(node: Node) -> Iterator[Finding]:

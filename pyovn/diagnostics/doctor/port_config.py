@@ -10,7 +10,7 @@ from pyovn.diagnostics.doctor.physical import mapped_bridges, underlay_addresses
 from pyovn.diagnostics.doctor.system import Finding
 from pyovn.diagnostics.doctor.tunnels import UDP_PORTS
 from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.trace.network import Row
+from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.diagnostics.why.words import command
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
@@ -39,13 +39,17 @@ def _clearing_actions(node: Node, bridge: str) -> dict[int, list[str]]:
 
 
 def _needed(node: Node, bridge: str, dropping: set[int]) -> list[Row]:
-    """The interfaces of a bridge that OVN's packets have to pass. One of several uplinks may be blocked to prevent a loop."""
+    """The interfaces of a bridge that OVN's packets have to pass. One of several uplinks may be blocked to prevent a loop, but a
+    bond does not avoid a blocked member.
+    """
     interfaces = node.bridges[bridge]
     if bridge == node.integration_bridge:
         return [row for row in interfaces if row["type"] in ("patch", *UDP_PORTS) or InterfaceIds.iface_id(row["external_ids"])]
     uplinks = uplinks_of(node, bridge)
     to_ovn = [row for row in interfaces if row["type"] == "patch" and row not in uplinks]
-    return to_ovn + uplinks * all(only(row["ofport"]) in dropping for row in uplinks)
+    live = [row for row in uplinks if only(row["link_state"]) != "down"]
+    is_cut_off = all(only(row["ofport"]) in dropping for row in live)
+    return to_ovn + [row for row in live if is_cut_off or len(as_list(row["port"]["interfaces"])) > 1]
 
 
 def _dropping(node: Node, bridge: str, interface: Row, action: str) -> Finding:

@@ -22,8 +22,8 @@ def chassis(name, address, **other_config):
     return {"Chassis": [row], "Encap": [{"_uuid": "encap", "ip": address, "type": "geneve"}]}
 
 
-def listener(target, **status):
-    return {"Connection": [{"_uuid": "row", "target": target, "status": status}]}
+def listener(target, *, read_only=False, is_connected=False, **status):
+    return {"Connection": [{"_uuid": "row", "target": target, "read_only": read_only, "is_connected": is_connected, "status": status}]}
 
 
 def listening(*own, others=()):
@@ -93,6 +93,10 @@ ONLY_IPV6 = {"ip -j address": json.dumps([{"ifname": "eth0", "addr_info": [{"loc
 CASES = {
     "remote chassis": (REMOTE, NO_LISTENER),
     "loopback listener": (REMOTE | listener("ptcp:6642:127.0.0.1"), NO_LISTENER),
+    "loopback listener behind a proxy": (REMOTE | listener("ptcp:6642:127.0.0.1", is_connected=True), ""),
+    "loopback listener with other clients": (REMOTE | BEHIND | listener("ptcp:6642:127.0.0.1", is_connected=True), NO_LISTENER),
+    "read-only listener": (REMOTE | listener("ptcp:6642", read_only=True) | listening("*:6642"), CLOSED),
+    "read-only listener beside another": (REMOTE | listener("ptcp:6652", read_only=True) | remotes(FROM_TABLE, "ptcp:6642"), ""),
     "listener that cannot bind": (REMOTE | listener("pssl:6652:192.0.2.9", last_error="Cannot assign requested address"), CLOSED),
     "listener that fails without an error in its status": (REMOTE | listener("ptcp:6642:192.0.2.9") | listening(), CLOSED),
     "listener whose address was removed later": (
@@ -166,6 +170,8 @@ def test_suggested_listener_accepts_the_ip_versions_of_the_machine(addresses, ta
         (listener("ptcp:6642:192.0.2.9"), """ovn-sbctl set Connection row 'target="ptcp:6642:192.0.2.1"'"""),
         (listener("ptcp:6642") | remotes(), f"ovs-appctl -t /var/run/ovn/ovnsb_db.ctl ovsdb-server/add-remote {FROM_TABLE}"),
         (listener("ptcp:6642") | listening(others=["*:6642"]), "ss -ltnp sport = :6642"),
+        (listener("ptcp:192.0.2.1:6642"), """ovn-sbctl set Connection row 'target="ptcp:6642:192.0.2.1"'"""),
+        (listener("ptcp:6642", read_only=True), "ovn-sbctl set Connection row read_only=false"),
         (listener("pssl:6642"), "ovn-ctl restart_sb_ovsdb"),
         (remotes("ptcp:6642:192.0.2.9"), "ovn-ctl restart_sb_ovsdb --db-sb-addr=192.0.2.1"),
     ],

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from pyovn.diagnostics.doctor import ports
+from pyovn.diagnostics.doctor import port_config, ports
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.probes import path_mtus
 from pyovn.diagnostics.doctor.report import result_of
@@ -58,6 +58,16 @@ def test_blocked_uplink_is_no_fault_beside_a_working_one(lab):
         assert faults(lab) == []
     finally:
         lab.must("node2", "ovs-vsctl del-port spare -- --if-exists del-br br-x")
+
+
+@pytest.mark.parametrize(
+    ("members", "link", "is_fault"), [(["eth1", "eth2"], "up", True), (["eth1"], "down", True), (["eth1"], "up", False)]
+)
+def test_blocked_uplink_is_a_fault_in_a_bond_or_beside_a_dead_one(members, link, is_fault):
+    common = {"type": "", "options": {}, "external_ids": {}, "port": {"interfaces": members}}
+    uplinks = [common | {"name": "eth1", "ofport": 1, "link_state": "up"}, common | {"name": "eth2", "ofport": 2, "link_state": link}]
+    node = node_with({}, bridges={"br-ex": uplinks}, settings={})
+    assert ("eth1" in [row["name"] for row in port_config._needed(node, "br-ex", {1})]) == is_fault
 
 
 def inside(mac, *ips):

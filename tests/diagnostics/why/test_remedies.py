@@ -84,6 +84,14 @@ def test_why_names_the_kubernetes_policy_responsible_for_a_drop(net, kind, name,
     assert asked(net, "--no-preview vm1 shop/vm2")["owner"][0].startswith(f"Kubernetes' {said}")
 
 
+@pytest.mark.parametrize("address", ["10.0.1.3", "10.0.1.9"])
+def test_fix_does_not_move_a_vm_into_another_tenants_network(net, address):
+    router = "lr-add r2 -- lrp-add r2 r2-other 02:00:00:00:09:01 10.0.1.1/24 -- lsp-add-router-port other other-r2 r2-other"
+    type_in(net, f"ls-add other -- {router} -- lsp-add other far -- lsp-set-addresses far '02:00:00:00:09:02 {address}'")
+    answer = asked(net, "--no-hosts vm3 far")
+    assert not answer["remedy"] and "separate networks with the same addresses" in answer["sentence"], answer
+
+
 def test_wrong_mac_address_of_a_local_vm_is_not_blamed_on_ovn_northd(net):
     net.must("node1", "ovs-vsctl set Interface vm1 external_ids:attached-mac=02:00:00:00:01:77")
     output = net.sh("node1", "pyovn why vm1 vm2").out

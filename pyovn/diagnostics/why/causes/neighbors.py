@@ -53,9 +53,13 @@ def _not_beside(question: Question, leg: Leg, address: str) -> Cause:
         return without_router(question, leg.port, leg.source)
     other = question.network.datapath(port.datapath)
     fact = f"{leg.source} and {address} are in one subnet, but on two switches: {called(switch)} and {called(other)}"
+    decided = Row("Logical_Switch", called(other), "ports", other.northbound)
+    is_at_home = any(ip_address(address) in own.network for _, own in question.routers(other))
+    if is_at_home or any(address in ips_of(each) for each in question.network.ports(switch.uuid)):
+        return Cause(f"{fact}, which are separate networks with the same addresses", decided)
     row = question.northbound.named("Logical_Switch_Port", port.name)
     leave, join = (("Logical_Switch", question.record(each), "ports", row["_uuid"] if row else "PORT") for each in (other, switch))
-    return Cause(fact, Row("Logical_Switch", called(other), "ports", other.northbound), (nbctl("remove", *leave, "--", "add", *join),))
+    return Cause(fact, decided, (nbctl("remove", *leave, "--", "add", *join),))
 
 
 def no_such_address(question: Question, switch: Datapath, address: str) -> Cause:
