@@ -73,7 +73,10 @@ class OpenDevice(NamedTuple):
 
 
 class SetDevice(NamedTuple):
-    """Change settings of an open device; 0 and None leave a setting unchanged. The reply is `DeviceSet`, unless `may_fail` is set."""
+    """Change settings of an open device; 0 and None leave a setting unchanged. The reply is `DeviceSet`, unless `may_fail` is set.
+
+    If `up` is refused, `DeviceChanged` reports the state that the device still has.
+    """
 
     interface: str
     mac: int = 0

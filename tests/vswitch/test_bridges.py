@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.openflow.message import FlowStatsReply, FlowStatsRequest, PortConfig, PortMod
+from pyovn.openflow.message import FlowStatsReply, FlowStatsRequest, PortConfig, PortDescReply, PortDescRequest, PortMod, PortState
 from pyovn.ovsdb.operation import EVERY, Condition, Delete, Mutate, Mutation, Named, Update
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.config.wanted import mac_number
@@ -279,4 +279,26 @@ def test_port_mod_down_sets_the_device_down():
     for config in (PortConfig.DOWN, PortConfig(0)):
         board.other_effects.clear()
         board.ask(PortMod(1, 0, config, PortConfig.DOWN))
-        assert board.other_effects == [SetDevice("p1", up=not config)]
+        assert board.other_effects == [SetDevice("p1", up=not config, may_fail=True)]
+
+
+def port_flags(board, name):
+    (reply,) = (each for each in board.ask(PortDescRequest()) if isinstance(each, PortDescReply))
+    return next((port.config, port.state) for port in reply.ports if port.name == name)
+
+
+def test_port_down_follows_the_device():
+    board, frame = make_board("p1", "p2", fail_mode="standalone"), ethernet(2, 4, 0x88CC, bytes(50))
+    board.ask(PortMod(1, 0, PortConfig.DOWN | PortConfig.NO_FLOOD, PortConfig.DOWN | PortConfig.NO_FLOOD))
+    assert port_flags(board, "p1") == (PortConfig.DOWN | PortConfig.NO_FLOOD, 0)
+    for is_up in (False, True):
+        board.switch.receive("p1", DeviceChanged(2, 1500, 7, is_up, is_up), 0.0)
+    assert port_flags(board, "p1") == (PortConfig.NO_FLOOD, PortState.LIVE)
+    assert board.send("p1", frame) == [("p2", frame)]
+
+
+@pytest.mark.parametrize("port", [("x", "patch", {"peer": "y"}), ("x", "geneve", REMOTE)], ids=["patch", "tunnel"])
+def test_port_without_a_device_ignores_port_down(port):
+    board = make_board(port)
+    board.ask(PortMod(1, 0, PortConfig.DOWN | PortConfig.NO_FLOOD, PortConfig.DOWN | PortConfig.NO_FLOOD))
+    assert port_flags(board, "x") == (PortConfig.NO_FLOOD, PortState.LIVE)

@@ -174,6 +174,8 @@ class Vswitchd(LabDaemon[Switch]):
         if device is None or device.namespace:
             if not wanted.may_fail:
                 self.receive(wanted.interface, DeviceSet("No such device"))
+            if device is not None and wanted.up is not None:
+                self._notify(wanted.interface, device)
             return
         if wanted.mac:
             device.mac = format_mac(wanted.mac)

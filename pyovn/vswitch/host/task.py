@@ -154,6 +154,8 @@ class SwitchTask:
                 if not effect.may_fail:
                     self.switch.receive(name, DeviceSet(error), self._now())
                 self._check_device(name)
+                if (device := self._devices.get(name)) and effect.up not in (None, device.link.up):
+                    self._report_link(name, device.link)
             case ShapeDevice(name, qos):
                 self._shape(name, qos)
             case CloseDevice(name):

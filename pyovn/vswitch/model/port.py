@@ -16,7 +16,7 @@ from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.spanning_tree.tree import State
 from pyovn.vswitch.tunnel.gre import GreConfig
 
-_NOT_RECEIVING = int(PortConfig.DOWN | PortConfig.NO_RECV)
+_NOT_RECEIVING = int(PortConfig.NO_RECV)
 
 
 class Kind(Enum):
@@ -147,6 +147,7 @@ class BridgePort:
     tunnel: TunnelConfig | None = None
     vlan: VlanConfig = field(default_factory=VlanConfig)
     config: int = 0
+    """The OpenFlow port flags, except PORT_DOWN, which is the opposite of `admin_up`."""
     up: bool = True
     """Whether the link is up."""
     link_resets: int = 0
@@ -181,7 +182,7 @@ class BridgePort:
 
     @property
     def send_only(self) -> bool:
-        """Whether a controller has set the port's `no-receive` or `down` flag, so that received packets are dropped."""
+        """Whether a controller has set the port's `no-receive` flag, so that received packets are dropped."""
         return bool(self.config & _NOT_RECEIVING)
 
     @property
@@ -191,8 +192,8 @@ class BridgePort:
 
     @property
     def is_live(self) -> bool:
-        """Whether the port is operational, and neither a controller nor LACP has disabled it."""
-        return self.is_operational and not self.config & PortConfig.DOWN and self.lacp_enabled is not False
+        """Whether the port is operational and administratively up, and LACP has not disabled it."""
+        return self.is_operational and self.admin_up and self.lacp_enabled is not False
 
     @property
     def is_blocked(self) -> bool:

@@ -80,10 +80,14 @@ def _complete(call: Call, message: Any) -> None:
 
 
 def _configure_port(call: Call, port: BridgePort, message: of.PortMod) -> None:
-    port.config = port.config & ~int(message.mask) | int(message.config & message.mask)
+    """Change a port's flags. PORT_DOWN is the administrative state of its device, so it has no effect on a patch or tunnel port."""
+    mask = int(message.mask) & ~int(of.PortConfig.DOWN)
+    port.config = port.config & ~mask | int(message.config) & mask
     invalidate_all(call.ofproto.changes)
     if message.mask & of.PortConfig.DOWN and port.kind.is_device:
-        call.ofproto.effects.append(SetDevice(port.name, up=not port.config & of.PortConfig.DOWN))
+        # Assume success, so that the next reply already shows the new state. The host corrects it if the device refuses.
+        port.admin_up = not message.config & of.PortConfig.DOWN
+        call.ofproto.effects.append(SetDevice(port.name, up=port.admin_up, may_fail=True))
     port_changed(call.agent, call.bridge, port, of.PortReason.MODIFY)
 
 

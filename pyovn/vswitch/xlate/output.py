@@ -39,7 +39,7 @@ from pyovn.vswitch.xlate.native_tunnels import describe_path, popped
 from pyovn.vswitch.xlate.pipeline import run_apart
 from pyovn.vswitch.xlate.selection import DP_HASH
 
-_NOT_FORWARDING = int(PortConfig.DOWN | PortConfig.NO_FWD)
+_NOT_FORWARDING = int(PortConfig.NO_FWD)
 _DSCP = 0xFC
 
 
@@ -75,7 +75,7 @@ def _leave_by_number(xlate: Xlate, number: int, max_len: int) -> None:
 
 def _leave(xlate: Xlate, port: BridgePort, max_len: int = 0) -> None:
     if port.config & _NOT_FORWARDING:
-        caution(xlate, f"{'port is down' if port.config & PortConfig.DOWN else 'OFPPC_NO_FWD set'}, skipping output")
+        caution(xlate, "OFPPC_NO_FWD set, skipping output")
         return
     if port.is_blocked:
         caution(xlate, f"{xlate.bridge.spanning_tree} not in forwarding state, skipping output")
