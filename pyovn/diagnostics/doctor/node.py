@@ -66,7 +66,7 @@ class Node:
         self._connections: dict[tuple[str, str], Fetch | CannotCheck] = {}
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
         self._outputs: dict[tuple[str, ...], str | CannotCheck] = {}
-        self._other_ends: dict[str, Device | None] = {}
+        self._other_ends: dict[str, Device | CannotCheck | None] = {}
 
     @cached_property
     def has_switch(self) -> bool:
@@ -344,13 +344,14 @@ class Node:
                 return bool(self.system.ask("ovs-vswitchd", "version"))
         return False
 
-    def other_end(self, device: str) -> Device | None:
-        """The other end of a veth pair; None for other devices, and if it cannot be read."""
+    def other_end(self, device: str) -> Device | CannotCheck | None:
+        """The other end of a veth pair, or the reason why it cannot be read. None for other devices."""
         if device not in self._other_ends:
-            self._other_ends[device] = None
-            with suppress(CannotCheck):
-                if self.devices.get(device, {}).keys() & {"link", "link_netnsid"}:
-                    self._other_ends[device] = self.system.other_end(device)
+            try:
+                is_pair = self.devices.get(device, {}).keys() & {"link", "link_netnsid"}
+                self._other_ends[device] = self.system.other_end(device) if is_pair else None
+            except CannotCheck as error:
+                self._other_ends[device] = error
         return self._other_ends[device]
 
     # Cached rows of the southbound database

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding
 from pyovn.diagnostics.reach.addresses import addresses_in, macs_in
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list
@@ -69,7 +69,7 @@ def _mac_of_vm(node: Node, interface: Row, entries: tuple[str, ...]) -> tuple[in
     port of a bridge does.
     """
     name, ips = interface["name"], set(map(str, addresses_in(entries)))
-    if (end := node.other_end(name)) and (end.mac in macs_in(entries) or ips & end.ips):
+    if isinstance(end := node.other_end(name), Device) and (end.mac in macs_in(entries) or ips & end.ips):
         return end.mac, f"the other end of the veth pair {name} has that address"
     device = node.devices.get(name, {}) if interface["type"] == "internal" else {}
     if any(info["local"] in ips for info in device.get("addr_info", ())):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, stale, uplinks_of, wire_vlan
@@ -33,6 +32,8 @@ from pyovn.schemas.sb_settings import PortOptions
 
 MAX_SWITCHES, MAX_ROUTERS = 8, 8
 TRIES, INTERVAL_S = 4, 0.4
+SMALL_PING = 100
+_PING = ("ping", "-n", "-c", "1", "-W", "0.5", "-M", "do")
 _OFCTL = ("ovs-ofctl", "-O", "OpenFlow15", "--no-names")
 _NEXT_HOP = re.compile(r'\b(?:xx)?reg0 = (\d+\.\d+\.\d+\.\d+|[0-9a-f]*:[0-9a-f:]+);.*\boutport = "([^"]+)"')
 
@@ -120,22 +121,27 @@ def _packet_out(tunnel: Row, frame: bytes, keys: tuple[int, int, int]) -> str:
 
 def path_mtus(node: Node) -> Iterator[Finding]:
     """Check that the underlay network carries the largest packets of the tunnels."""
-    vm, unanswered = largest_vm(node) if _to_probe(node) else None, []
-    for tunnel in tunnels(node)[:MAX_PEERS] if vm else ():
-        assert vm is not None
-        peer, size = remote_of(tunnel), min(vm[1] + overhead(tunnel), underlay_device(node, tunnel)["mtu"])
-        if _answers_ping(node, peer, size):
-            continue
-        if _answers_ping(node, peer, 100):
-            problem = f"the path to {peer} drops packets of {size} bytes, which the tunnel needs"
-            yield Finding(
-                problem, "a small ping is answered, and one of that size is not", f"ip link set DEVICE mtu {size}  # on every hop"
-            )
-        elif finding := _absent_neighbor(node, tunnel):
-            yield finding
-        else:
-            unanswered.append(peer)
-    if unanswered:
+    vm = largest_vm(node) if _to_probe(node) else None
+    if vm is None:
+        return
+    peers = {remote_of(tunnel): tunnel for tunnel in tunnels(node)[:MAX_PEERS]}
+    sizes = {peer: min(vm.mtu + overhead(tunnel), underlay_device(node, tunnel)["mtu"]) for peer, tunnel in peers.items()}
+    unsent: dict[str, str] = {}
+    suspects = _lost_pings(node, sizes, unsent)
+    silent = _lost_pings(node, dict.fromkeys(suspects, SMALL_PING), unsent)
+    # Repeat the large ping, because the first one may only have been late, for example while the peer's MAC address was resolved.
+    narrow = _lost_pings(node, {peer: sizes[peer] for peer in suspects if peer not in silent and peer not in unsent}, unsent)
+    for peer in () if vm.doubt else narrow:
+        problem = f"the path to {peer} drops packets of {sizes[peer]} bytes, which the tunnel needs"
+        fix = f"ip link set DEVICE mtu {sizes[peer]}  # on every hop"
+        yield Finding(problem, "a small ping is answered, and one of that size is not", fix)
+    absent = {peer: _absent_neighbor(node, peers[peer]) for peer in silent}
+    yield from filter(None, absent.values())
+    if unsent:
+        raise CannotCheck(f"cannot send pings to {some_of(list(unsent))}: {next(iter(unsent.values()))}")
+    if narrow and vm.doubt:
+        raise CannotCheck(vm.doubt)
+    if unanswered := [peer for peer, finding in absent.items() if finding is None]:
         raise CannotCheck(f"no reply to pings from {some_of(unanswered)}")
 
 
@@ -153,11 +159,22 @@ def _absent_neighbor(node: Node, tunnel: Row) -> Finding | None:
     return Finding(f"the tunnel peer {peer} is absent: its host is down, is cut off, or has another address", evidence, fix)
 
 
-def _answers_ping(node: Node, address: str, size: int) -> bool:
-    with suppress(CannotCheck):
-        node.system.run("ping", "-n", "-c", "1", "-W", "0.5", "-M", "do", "-s", str(size - (48 if ":" in address else 28)), address)
-        return True
-    return False
+def _lost_pings(node: Node, sizes: dict[str, int], unsent: dict[str, str]) -> list[str]:
+    """Ping all addresses at once, each with a packet of its size, and return those that the packet did not reach or that did not answer.
+
+    If a ping cannot be sent, its address is added to `unsent` instead, with the error.
+    """
+    commands = [(*_PING, "-s", str(size - (48 if ":" in address else 28)), address) for address, size in sizes.items()]
+    try:
+        ends = dict(zip(sizes, node.system.run_together(commands), strict=True))
+    except CannotCheck as error:
+        unsent.update(dict.fromkeys(sizes, str(error)))
+        return []
+    for address, (status, message) in ends.items():
+        # "Message too long" counts as a loss: the kernel has learned that the path's MTU is smaller.
+        if status and (status != 1 or message) and "too long" not in message:
+            unsent[address] = message or "ping failed"
+    return [address for address, end in ends.items() if end.status and address not in unsent]
 
 
 def next_hops(node: Node) -> Iterator[Finding]:

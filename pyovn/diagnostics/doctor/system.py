@@ -34,6 +34,14 @@ class Device(NamedTuple):
     """Its IP addresses. A port of a bridge or bond has none, because it cannot use them."""
 
 
+class Exit(NamedTuple):
+    """How a program ended."""
+
+    status: int
+    error: str
+    """The first line of its standard error."""
+
+
 class System(Protocol):
     """Access to the machine. Every method raises `CannotCheck` if it fails or times out."""
 
@@ -51,6 +59,9 @@ class System(Protocol):
 
     def run(self, *words: str) -> str:
         """Run a program and return its standard output."""
+
+    def run_together(self, commands: Sequence[Sequence[str]]) -> list[Exit]:
+        """Run programs that mostly wait, at the same time. A nonzero exit status raises nothing."""
 
     def read(self, path: str) -> str:
         """The text of a file."""

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from pyovn.cli import doctor as command_line
 from pyovn.cli.client import Target, Unreachable
 from pyovn.cli.why.servers import fetch_through
-from pyovn.diagnostics.doctor.system import CannotCheck, Device
+from pyovn.diagnostics.doctor.system import CannotCheck, Device, Exit
 from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
@@ -47,6 +47,11 @@ class NodeSystem:
             raise CannotCheck((outcome.err.strip() or f"{words[0]} failed").splitlines()[0])
         return outcome.out
 
+    def run_together(self, commands: Sequence[Sequence[str]]) -> list[Exit]:
+        """See `System`. The programs run one after another, because the lab has one thread and waiting takes no real time."""
+        outcomes = (self._node.shell.call(list(words)) for words in commands)
+        return [Exit(outcome.status, outcome.err.strip().partition("\n")[0]) for outcome in outcomes]
+
     def read(self, path: str) -> str:
         return self.run("cat", path)
 
@@ -57,7 +62,11 @@ class NodeSystem:
         raise CannotCheck("a simulated host cannot send ARP probes")
 
     def other_end(self, device: str) -> Device:
-        raise CannotCheck("a simulated host cannot read the other end of a veth pair")
+        """See `System`. IP addresses are left out."""
+        near = self._node.devices.find(device)
+        if near is None or near.peer is None:
+            raise CannotCheck(f"cannot read the other end of {device}")
+        return Device(near.peer.mtu, near.peer.stack.mac, frozenset())
 
     def now(self) -> float:
         return self._node.world.now

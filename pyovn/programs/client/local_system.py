@@ -17,7 +17,7 @@ from typing import TypeVar
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.why.servers import fetch_through
 from pyovn.core.paths import paths_of
-from pyovn.diagnostics.doctor.system import CannotCheck, Device, NoAnswer
+from pyovn.diagnostics.doctor.system import CannotCheck, Device, Exit, NoAnswer
 from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.packet import arp, ethernet, icmp6, ipv6
 from pyovn.packet.address import format_mac, link_local
@@ -99,7 +99,19 @@ class LocalSystem:
         return self.read(f"/proc/{pid}/cmdline").split("\0")
 
     def run(self, *words: str) -> str:
-        """See `System`. pyovn's own programs are found even if they are not on PATH."""
+        end, output = self._execute(words)
+        if end.status:
+            raise CannotCheck(f"{words[0]}: {end.error or 'it failed'}")
+        return output
+
+    def run_together(self, commands: Sequence[Sequence[str]]) -> list[Exit]:
+        from concurrent.futures import ThreadPoolExecutor
+
+        with ThreadPoolExecutor(len(commands) or 1) as threads:
+            return [end for end, _ in threads.map(self._execute, commands)]
+
+    def _execute(self, words: Sequence[str]) -> tuple[Exit, str]:
+        """Run a program; returns how it ended, and its output. pyovn's own programs are found even if they are not on PATH."""
         # Imported here because `pyovn why` on a central node runs no programs, and must start quickly.
         import subprocess
 
@@ -110,9 +122,7 @@ class LocalSystem:
             )
         except (OSError, subprocess.TimeoutExpired) as error:
             raise CannotCheck(f"{words[0]}: {getattr(error, 'strerror', 'it took too long')}") from None
-        if done.returncode:
-            raise CannotCheck(f"{words[0]}: {(done.stderr.strip() or 'it failed').splitlines()[0]}")
-        return done.stdout
+        return Exit(done.returncode, done.stderr.strip().partition("\n")[0]), done.stdout
 
     def read(self, path: str) -> str:
         try:
@@ -153,6 +163,8 @@ class LocalSystem:
                 own = [] if links.IFLA_MASTER in far.attributes else links.addresses(netlink, far.ifindex, namespace)
                 ips = frozenset(str(ip_address(packed)) for packed in own)
                 return Device(far.number(links.IFLA_MTU), int.from_bytes(far.attributes.get(links.IFLA_ADDRESS, b"")), ips)
+        except PermissionError:
+            raise CannotCheck(f"cannot read the other end of {device} without CAP_NET_ADMIN; run pyovn doctor as root") from None
         except (OSError, KeyError):
             raise CannotCheck(f"cannot read the other end of {device}") from None
 

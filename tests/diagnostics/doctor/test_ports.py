@@ -1,6 +1,7 @@
 """`pyovn doctor` on a simulated host whose ports are bound, but carry nothing, and with probes that cannot run."""
 
 import json
+import os
 
 import pytest
 
@@ -8,13 +9,16 @@ from pyovn.diagnostics.doctor import port_config, ports
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.probes import path_mtus
 from pyovn.diagnostics.doctor.report import result_of
-from pyovn.diagnostics.doctor.system import CannotCheck, Device
+from pyovn.diagnostics.doctor.system import CannotCheck, Device, Exit
+from pyovn.lab.ovn_tools.doctor import NodeSystem
 from pyovn.packet.address import parse_mac
+from pyovn.programs.client.local_system import LocalSystem
 from tests.diagnostics.doctor.test_kubernetes_node import node_with
 from tests.diagnostics.doctor.test_report import DEVICES, LabSystem, run
 from tests.diagnostics.why.small_network import in_lab
 
 RIGHT, WRONG, IP = "02:00:00:00:01:03", "02:00:00:00:01:77", "10.0.1.3"
+ANSWERED, LOST, REFUSED = Exit(0, ""), Exit(1, ""), Exit(2, "ping: socket: Operation not permitted")
 
 
 @pytest.fixture(scope="module")
@@ -141,9 +145,73 @@ def test_peer_that_ignores_pings_is_a_fault_only_if_it_does_not_answer_arp_eithe
     system = LabSystem(lab)
     system.replies["ip -j route get 192.168.0.1"] = json.dumps([{"dev": "ens3"} | route])
     system.replies["ip -j neighbor show to 192.168.0.1 dev ens3"] = json.dumps([{"state": [state]}])
-    system.replies |= {f"ping -n -c 1 -W 0.5 -M do -s {size} 192.168.0.1": CannotCheck("ping: it failed") for size in (1530, 72)}
+    system.replies |= {f"ping -n -c 1 -W 0.5 -M do -s {size} 192.168.0.1": LOST for size in (1530, 72)}
     result = result_of("path MTUs", path_mtus, Node(system, {}, {}))
     assert (len(result.findings), bool(result.not_checked)) == (is_fault, not is_fault)
+
+
+def ping_results(lab, large, small, **replies):
+    system = LabSystem(lab)
+    system.replies |= {f"ping -n -c 1 -W 0.5 -M do -s {size} 192.168.0.1": reply for size, reply in ((1530, large), (72, small))}
+    system.replies |= replies
+    result = result_of("path MTUs", path_mtus, Node(system, {}, {}))
+    return [finding.problem for finding in result.findings], result.not_checked
+
+
+@pytest.mark.parametrize(
+    ("large", "small", "is_fault", "is_unsent"),
+    [
+        (LOST, ANSWERED, True, False),
+        (Exit(1, "ping: local error: message too long, mtu=1400"), ANSWERED, True, False),
+        ([LOST, ANSWERED], ANSWERED, False, False),
+        (REFUSED, REFUSED, False, True),
+        (REFUSED._replace(status=1), ANSWERED, False, True),
+        (LOST, REFUSED, False, True),
+    ],
+)
+def test_only_a_large_ping_that_was_sent_and_lost_twice_is_a_fault(lab, large, small, is_fault, is_unsent):
+    problems, not_checked = ping_results(lab, large, small)
+    assert problems == ["the path to 192.168.0.1 drops packets of 1558 bytes, which the tunnel needs"] * is_fault
+    assert not_checked == f"cannot send pings to 192.168.0.1: {REFUSED.error}" * is_unsent
+
+
+def test_lost_large_ping_is_no_fault_if_the_vms_may_not_need_its_size(lab):
+    pairs = [{"ifname": name, "mtu": 1500, "flags": ["UP"], "addr_info": [], "link_netnsid": 0} for name in ("vm2", "vm3")]
+    replies = {"ip -j address": json.dumps([*DEVICES, *pairs]), "peer of vm2": "1400", "peer of vm3": CannotCheck("unreadable")}
+    assert ping_results(lab, LOST, ANSWERED, **replies) == ([], "unreadable")
+
+
+def test_silent_peers_are_pinged_together():
+    lab = in_lab()
+    lab.must("node1", "ovn-sbctl " + " -- ".join(f"chassis-add old{at} geneve 192.168.0.{at}" for at in (101, 102, 103)))
+    lab.wait(1)
+    system, batches = LabSystem(lab), []
+    system.replies |= {f"ip -j route get 192.168.0.{at}": '[{"dev": "ens3", "gateway": "192.168.0.9"}]' for at in (101, 102, 103)}
+    system.run_together = lambda commands: batches.append(len(commands)) or [LOST if "0.10" in c[-1] else ANSWERED for c in commands]
+    assert result_of("path MTUs", path_mtus, Node(system, {}, {})).not_checked.startswith("no reply to pings from 192.168.0.101")
+    assert [count for count in batches if count] == [4, 3]
+
+
+def test_programs_that_wait_for_each_other_can_run_together(tmp_path):
+    os.mkfifo(pipe := tmp_path / "pipe")
+    commands = [("sh", "-c", f"cat {pipe} >&2; exit 3"), ("sh", "-c", f"echo hello > {pipe}")]
+    assert LocalSystem(30).run_together(commands) == [Exit(3, "hello"), Exit(0, "")]
+    with pytest.raises(CannotCheck, match="No such file"):
+        LocalSystem(30).run_together([(str(tmp_path / "missing"),)])
+
+
+def test_simulated_host_runs_several_pings(lab):
+    commands = [("ping", "-n", "-c", "1", "-W", "0.5", "-M", "do", "-s", "72", f"192.168.0.{at}") for at in (1, 99)]
+    assert NodeSystem(lab.nodes["node2"]).run_together(commands) == [ANSWERED, LOST]
+
+
+def test_port_is_not_shown_as_down_if_its_device_cannot_be_set_down():
+    lab = in_lab()
+    lab.must("node2", "ovs-vsctl add-br b -- add-port b moved -- set Interface moved type=internal")
+    lab.must("node2", "ip netns add far && ip link set moved netns far && ip netns exec far ip link set moved up")
+    lab.must("node2", "ovs-ofctl mod-port b moved down")
+    assert "config:     0" in lab.must("node2", "ovs-ofctl dump-ports-desc b").partition("(moved)")[2].splitlines()[1]
+    assert lab.must("node2", "ovs-vsctl get Interface moved error") == "[]\n"
 
 
 def test_route_to_each_peer_is_looked_up_once(lab):

@@ -46,6 +46,9 @@ class LabSystem:
             raise reply
         return reply.pop(0) if isinstance(reply, list) else reply
 
+    def run_together(self, commands):
+        return [self.run(*words) for words in commands]
+
     def ask(self, daemon, *words):
         if " ".join(words) in self.replies:
             return self.run(*words)
@@ -289,14 +292,25 @@ def test_host_that_kept_its_nb_cfg_from_before_a_restore_is_reported_as_lagging(
     assert "ovn-controller on node1 has not applied" in run(LabSystem(lab), "--nb=tcp:192.168.0.1:6641")[1]
 
 
+UNREADABLE = CannotCheck("cannot read the other end")
+
+
 @pytest.mark.parametrize(
-    ("inside", "fault"), [("1400", ""), ("1480", "vm3 has the MTU 1480"), (CannotCheck("not root"), "has the MTU 1500")]
+    ("ends", "underlay", "expected", "words"),
+    [
+        (("1400", "1400"), 1500, 0, "No fault found"),
+        (("1400", "1480"), 1500, 1, "vm3 has the MTU 1480"),
+        (("1400", UNREADABLE), 1500, 2, "MTUs: cannot read the other end"),
+        ((UNREADABLE, "1480"), 1500, 1, "vm3 has the MTU 1480"),
+        ((UNREADABLE, UNREADABLE), 1558, 0, "No fault found"),
+    ],
 )
-def test_mtu_of_a_veth_pair_is_that_of_its_smaller_end(system, inside, fault):
+def test_mtu_of_a_veth_pair_is_that_of_its_smaller_end(system, ends, underlay, expected, words):
     pairs = [{"ifname": name, "mtu": 1500, "flags": ["UP"], "addr_info": [], "link_netnsid": 0} for name in ("vm2", "vm3")]
-    system.replies |= {"ip -j address": json.dumps([DEVICES[0] | {"mtu": 1500}, *pairs]), "peer of vm2": "1400", "peer of vm3": inside}
+    system.replies |= {"ip -j address": json.dumps([DEVICES[0] | {"mtu": underlay}, *pairs])}
+    system.replies |= {"peer of vm2": ends[0], "peer of vm3": ends[1]}
     status, text = run(system)
-    assert status == bool(fault) and fault in text, text
+    assert status == expected and words in text, text
 
 
 @pytest.mark.parametrize(("link", "status"), [({"link_netnsid": 0}, 1), ({"link": "qvb"}, 0), ({}, 0)], ids=["container", "bridge", "tap"])
