@@ -17,7 +17,7 @@ from pyovn.diagnostics.why.causes.ordered import causes
 from pyovn.diagnostics.why.causes.owners import owner_of
 from pyovn.diagnostics.why.depends import depends
 from pyovn.diagnostics.why.endpoints import INTERNET, End, check_sender, find_end, member_of, plain_address, unknown_name
-from pyovn.diagnostics.why.entry import aliases, as_target, is_inside_address, way_in
+from pyovn.diagnostics.why.entry import aliases, as_target, is_inside_address, ways_in
 from pyovn.diagnostics.why.notes import doubts, notes
 from pyovn.diagnostics.why.packet_trace import packet_traces
 from pyovn.diagnostics.why.path import hops
@@ -121,8 +121,16 @@ def explain(question: Question) -> Answer:
     if start.port is question.goal.port and (start.addresses == question.goal.addresses or _is_to_own_address(question)):
         raise Unclear(f"the source and the destination are both {start.name}")
     check_sender(network, start)
-    entry, goal = (start.port, question.goal) if start.port else way_in(network, start, question.goal)
-    question = replace(question, goal=goal, entry=entry)
+    entries, goal = ([start.port], question.goal) if start.port else ways_in(network, start, question.goal)
+    question = replace(question, goal=goal, entry=None)
+    answers = [_from_entry(replace(question, entry=entry)) for entry in entries] or [_from_entry(question)]
+    # Of several routers with the destination address, the one that takes the packet furthest is meant to serve it.
+    return max(answers, key=lambda each: (each.reached, len(each.way)))
+
+
+def _from_entry(question: Question) -> Answer:
+    """The answer for a packet that enters by the question's `entry`."""
+    network = question.network
     attempts = [(each, list(causes(each))) for each in _sent(question)]
     if contested := [(each, [*found, *reasons]) for each, reasons in attempts if (found := list(duplicate_addresses(each)))]:
         result = _no(*contested[0])

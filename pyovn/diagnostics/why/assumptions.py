@@ -14,7 +14,7 @@ from pyovn.diagnostics.reach.space import SENDER, TARGET, divide, intersect, mem
 from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.dhcp import without_lease
 from pyovn.diagnostics.why.duplicates import routers_by_address
-from pyovn.diagnostics.why.endpoints import INTERNET
+from pyovn.diagnostics.why.endpoints import INTERNET, gateways_of_one_host
 from pyovn.diagnostics.why.expectations import Expectation, groups_of
 from pyovn.diagnostics.why.groups import EndSet, ends_in
 from pyovn.diagnostics.why.listing import explained
@@ -217,4 +217,5 @@ def _claims_addresses(preview: Preview) -> bool:
 def _newly_shared(before: ReadNetwork, after: ReadNetwork) -> set[str]:
     """The addresses on physical networks that a further router gets although another one has them. Either may then answer ARP."""
     old, new = routers_by_address(before), routers_by_address(after)
-    return {address for address, routers in new.items() if len(routers) > max(len(old.get(address, ())), 1) and _is_on_link(after, address)}
+    shared = (address for address, routers in new.items() if len(routers) > max(len(old.get(address, ())), 1))
+    return {each for each in shared if _is_on_link(after, each) and len(gateways_of_one_host(after, each)) < len(new[each])}

@@ -23,7 +23,7 @@ from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
 from pyovn.diagnostics.why.result import Ambiguous, Unclear
 from pyovn.diagnostics.why.words import machine_names, nearest, some_of
-from pyovn.schemas.sb_settings import DatapathIds
+from pyovn.schemas.sb_settings import DatapathIds, PortOptions
 
 LINK_LOCAL = PortAddress(0xA9FE0000, False, 0xFFFF0000)
 ADDRESS = "address:"
@@ -116,11 +116,31 @@ def is_shared_with_host(network: ReadNetwork, address: str) -> bool:
     """Whether a gateway router has this address on a physical network, and uses its host's conntrack zone. It needs that zone to share
     the address with the host, as in ovn-kubernetes.
     """
-    for port in (each for each in _holders(network, address) if each.kind == "l3gateway"):
-        row, side = network.southbound.row("Datapath_Binding", port.datapath), network.peer(port)
-        if row and side and DatapathIds.snat_ct_zone(row["external_ids"]) == 0 and network.localnets(side.datapath):
-            return True
-    return False
+    return any(_uses_zone_of_host(network, port) for port in _gateway_router_ports(network, address))
+
+
+def _gateway_router_ports(network: ReadNetwork, address: str) -> list[LogicalPort]:
+    """The ports of gateway routers that have an address on a physical network."""
+    sides = ((port, network.peer(port)) for port in _holders(network, address) if port.kind == "l3gateway")
+    return [port for port, side in sides if side and network.localnets(side.datapath)]
+
+
+def _uses_zone_of_host(network: ReadNetwork, port: LogicalPort) -> bool:
+    row = network.southbound.row("Datapath_Binding", port.datapath)
+    return row is not None and DatapathIds.snat_ct_zone(row["external_ids"]) == 0
+
+
+@remembered
+def gateways_of_one_host(network: ReadNetwork, address: str) -> list[LogicalPort]:
+    """The ports of the gateway routers that have this address, if all have the same host and MAC address; otherwise empty.
+
+    A node of ovn-kubernetes has one for each user-defined network, and its provider bridge decides which gets a packet. The router that
+    shares the address with the host comes first.
+    """
+    ports = _gateway_router_ports(network, address)
+    if len({(PortOptions.l3gateway_chassis(port.options), mac_in(port.addresses)) for port in ports}) > 1:
+        return []
+    return sorted(ports, key=lambda port: not _uses_zone_of_host(network, port))
 
 
 def ips_of(port: LogicalPort) -> tuple[str, ...]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable
 
 from pyovn.diagnostics.reach.addresses import PortAddress, is_private, parse_address
@@ -12,7 +13,7 @@ from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, toward_outside
 from pyovn.diagnostics.reach.physical import is_routed_only_by_ovn, physical_routers
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of
-from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, ips_of, plain_address
+from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, gateways_of_one_host, ips_of, plain_address
 from pyovn.diagnostics.why.next_hops import ports_toward_zone
 from pyovn.diagnostics.why.result import Ambiguous
 from pyovn.logical.actions.learned import parse_endpoint
@@ -21,8 +22,8 @@ from pyovn.schemas.sb_settings import DatapathIds
 FIRST_EPHEMERAL_PORT = 32768
 
 
-def way_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool = True) -> tuple[LogicalPort | None, End]:
-    """The port by which the packets of a sender without a port enter, and the goal with the addresses that this sender uses. These
+def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool = True) -> tuple[list[LogicalPort], End]:
+    """The ports by which the packets of a sender without a port may enter, and the goal with the addresses that this sender uses. These
     are its external addresses if `is_translated`, unless the sender is in another availability zone.
     """
     ports = ports_toward_zone(network, sender)
@@ -30,9 +31,27 @@ def way_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool 
         far = distances(network, home)
         ports = sorted((port for port in ports if port.datapath in far), key=lambda port: far[port.datapath])
     if ports:
-        return ports[0], goal
+        return ports[:1], goal
     goal = seen_from_outside(network, goal) if is_translated else goal
-    return _entry_of(network, goal), goal
+    return _entries_of_one_host(network, goal) or list(filter(None, [_entry_of(network, goal)])), goal
+
+
+def _entries_of_one_host(network: ReadNetwork, goal: End) -> list[LogicalPort]:
+    """The localnet ports for an address that several gateway routers of one host have: that of the first router, and those of the
+    routers that translate the address. Empty for any other address.
+    """
+    asked = parse_address(goal.addresses[0]) if goal.addresses else None
+    if asked is None or (goal.port and str(asked) in ips_of(goal.port)) or _owner_counts(network)[asked.ip] < 2:
+        return []
+    gateways = gateways_of_one_host(network, str(asked))
+    serving = (*gateways[:1], *(port for port in gateways[1:] if port.datapath in translating(network, str(asked))))
+    return [network.localnets(side.datapath)[0] for side in map(network.peer, serving) if side]
+
+
+@remembered
+def _owner_counts(network: ReadNetwork) -> Counter[int]:
+    """The number of router ports that have each address."""
+    return Counter(own.ip for _, own in _router_addresses(network))
 
 
 def _entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:

@@ -31,7 +31,7 @@ from pyovn.diagnostics.reach.values import OUTPORT, cases, equal
 from pyovn.diagnostics.reach.walk import Visits, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.endpoints import End, check_sender, member_of
-from pyovn.diagnostics.why.entry import aliases, is_inside_address, node_ports, way_in
+from pyovn.diagnostics.why.entry import aliases, is_inside_address, node_ports, ways_in
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, EndSet, ends_in
 from pyovn.diagnostics.why.next_hops import ports_toward_zone
 from pyovn.diagnostics.why.question import PacketKind
@@ -247,23 +247,24 @@ def _aliases(network: ReadNetwork, ends: EndSet) -> EndSet:
 
 def _passages(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[Passage]:
     """Follow the traffic from each sender address to each target address. External senders use the nearest entry port."""
-    ways = _ways_in(network, senders, targets, terms) if any(end.port is None for end in senders) else [(senders, None, targets)]
+    ways = _by_entry(network, senders, targets, terms) if any(end.port is None for end in senders) else [(senders, None, targets)]
     for (some, entry, ends), ipv6 in product(ways, terms.families):
         for sender in _parties(network, some, SENDER, ipv6, entry):
             for target in _parties(network, ends, TARGET, ipv6, None):
                 yield _passage(network, sender, target, terms._replace(by_aliases=False, families=()))
 
 
-def _ways_in(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[tuple[EndSet, LogicalPort, EndSet]]:
+def _by_entry(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[tuple[EndSet, LogicalPort, EndSet]]:
     """The external senders that enter by the same port, with that port and the targets for which they use it."""
     alike: dict[tuple[LogicalPort, ...], list[End]] = {}
     for sender in sorted(senders, key=lambda end: end.key):
         alike.setdefault(tuple(ports_toward_zone(network, sender)), []).append(sender)
     for some in alike.values():
-        behind: dict[LogicalPort | None, list[End]] = {}
-        for entry, end in (way_in(network, some[0], end, is_translated=not terms.by_aliases) for end in targets):
-            behind.setdefault(entry, []).append(end)
-        yield from ((frozenset(some), entry, frozenset(ends)) for entry, ends in behind.items() if entry)
+        behind: dict[LogicalPort, list[End]] = {}
+        for entries, end in (ways_in(network, some[0], end, is_translated=not terms.by_aliases) for end in targets):
+            for entry in entries:
+                behind.setdefault(entry, []).append(end)
+        yield from ((frozenset(some), entry, frozenset(ends)) for entry, ends in behind.items())
 
 
 @remembered

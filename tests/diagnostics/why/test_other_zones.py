@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.diagnostics.why.small_network import in_lab, type_in
+from tests.diagnostics.why.test_across_hosts import gate
 from tests.diagnostics.why.test_routed_addresses import NO, UNKNOWN, YES, statuses
 
 FAR = "node1# ovn-sbctl --may-exist chassis-add far geneve 192.168.0.9 -- set Chassis far other_config:is-remote=true"
@@ -32,7 +33,7 @@ lb-add node-port 172.16.0.1:30080 10.0.2.2:80 -- lr-lb-add r1 node-port
 
 @pytest.fixture
 def zones():
-    """A lab of its own, because the shared one does not restore the hosts' settings and chassis."""
+    """A lab of its own, because the shared one does not restore the chassis."""
     net = in_lab()
     type_in(net, TRANSIT)
     return net
@@ -254,3 +255,41 @@ def test_check_refuses_a_new_port_with_the_tunnel_key_of_a_port_on_the_path(zone
     new = f"lsp-add transit new -- lsp-set-type new remote -- lsp-set-options new requested-chassis=farther -- {keyed('new', key)}"
     outcome = zones.sh("node1", f"echo must vm1 10.0.9.5 | ovn-nbctl --check=- {new}")
     assert outcome.status == status, outcome.err
+
+
+def user_defined_network(name, mac="02:00:00:00:03:01"):
+    """The commands for a further network of an ovn-kubernetes node. Its gateway router has the MAC and IP address of r1."""
+    commands = f"""
+        lr-add {name} -- set Logical_Router {name} options:chassis=node1
+        lrp-add {name} {name}-outside {mac} 172.16.0.1/24 169.254.0.11/32
+        ls-add ext-{name} -- lsp-add-localnet-port ext-{name} physical-{name} physnet1
+        lsp-add-router-port ext-{name} outside-{name} {name}-outside
+        lr-route-add {name} 0.0.0.0/0 172.16.0.254 {name}-outside -- lr-nat-add {name} snat 169.254.0.12 10.128.1.0/24
+        ls-add pods -- lrp-add {name} {name}-pods 02:00:00:00:09:01 10.128.1.1/24 -- lsp-add-router-port pods pods-{name} {name}-pods
+        lsp-add pods pod -- lsp-set-addresses pod '02:00:00:00:09:05 10.128.1.5'
+        lb-add further 172.16.0.1:30099 10.128.1.5:80 -- lr-lb-add {name} further
+    """
+    return " -- ".join(map(str.strip, commands.strip().splitlines()))
+
+
+@pytest.mark.parametrize("name", ["blue", "violet"])
+def test_node_ports_enter_at_the_gateway_router_of_their_network(node, name):
+    assert gate(node, "must vm1 internet", user_defined_network(name, "02:00:00:00:03:09")).status == 1
+    added = gate(node, "must vm1 internet", user_defined_network(name))
+    assert added.status == 0, added.err
+    type_in(node, "")
+    for question, status in {
+        "internet 172.16.0.1 tcp/30080": YES,
+        "internet 172.16.0.1 tcp/30099": YES,
+        "internet pod tcp/30099": YES,
+        "internet 172.16.0.1 tcp/22": UNKNOWN,
+        "vm1 internet": YES,
+        "pod internet": UNKNOWN,
+    }.items():
+        outcome = node.sh("node1", f"pyovn why --no-hosts {question}")
+        assert outcome.status == status, outcome.out
+        assert "pod tcp" in question or check(node, f"must {question}", "--no-hosts").status == status, question
+    assert check(node, "never internet pod", "--no-hosts").status == NO
+    assert gate(node, "must internet 172.16.0.1 tcp/30080", "lr-lb-del r1 node-port").status == 1
+    type_in(node, "acl-add pods to-lport 1 tcp drop")
+    assert node.sh("node1", "pyovn why --no-hosts internet 172.16.0.1 tcp/30099").out.startswith("no: ACL to-lport 1 of switch pods")

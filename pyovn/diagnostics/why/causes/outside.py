@@ -19,7 +19,7 @@ from pyovn.diagnostics.reach.values import OUTPORT, Bits, equal, within
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.causes.route_commands import network_of
-from pyovn.diagnostics.why.endpoints import INTERNET, ips_of
+from pyovn.diagnostics.why.endpoints import INTERNET, gateways_of_one_host, ips_of
 from pyovn.diagnostics.why.entry import balanced, external_addresses, is_inside_address
 from pyovn.diagnostics.why.next_hops import all_remote_ports
 from pyovn.diagnostics.why.packet_trace import Leg
@@ -208,7 +208,10 @@ def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
     problem = f"it leaves with its own address {source}, to which external machines cannot reply"
     rules = _sources(question.network, router.northbound)
     fitting = next((rule for rule in rules if is_within(source, rule["logical_ip"])), None)
-    if (applied := _applied(question, leg, Stage.LR_OUT_SNAT)) and applied in rules and source != leg.source:
+    if source != leg.source and any(port in gateways_of_one_host(question.network, each)[1:] for each in ips_of(port)):
+        fact = f"it leaves router {called(router)} with the address {source}"
+        yield Cause(f"{fact}, and the databases do not show whether the host's provider bridge translates that", certain=False)
+    elif (applied := _applied(question, leg, Stage.LR_OUT_SNAT)) and applied in rules and source != leg.source:
         fact = f"it leaves with the address {source}, to which external machines cannot reply: {port.name} is on {own.network}"
         yield Cause(fact, _rule(applied, "external_ip"), (nbctl("set", "NAT", applied["_uuid"], f"external_ip={atom(str(own.ip))}"),))
     elif fitting is not None:
