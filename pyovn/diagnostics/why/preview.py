@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any
 
+from pyovn.diagnostics.reach.addresses import addresses_in
 from pyovn.diagnostics.reach.memory import KEPT_ROWS, RowListCache
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.rows import Fetch
@@ -73,9 +74,12 @@ class Preview:
         return self._compiled[0], hiding(self._compiled[1], hidden)
 
     def _overwritten_bindings(self) -> Iterator[str]:
-        """The MAC bindings for addresses that OVN starts to answer for. Routers will learn the new owner's MAC address instead."""
+        """The MAC bindings for addresses that OVN starts to answer for, or announces with another MAC address. Routers will learn the
+        new one instead.
+        """
         claimed = {address for change in self.southbound for address in _answered(change.new)}
         claimed -= {address for change in self.southbound for address in _answered(change.old)}
+        claimed |= {address for change in self.southbound for _, address in _announced(change.new) - _announced(change.old)}
         bindings = self.stores[1].rows(sb.MACBinding).values() if claimed else ()
         return (row.uuid for row in bindings if plain_address(row.ip) in claimed)
 
@@ -123,6 +127,12 @@ def _answered(row: Table | None) -> set[str]:
     if isinstance(row, sb.LogicalFlow):
         return {plain_address(word) for text in _TARGETS.findall(row.match) for word in re.split("[{}, ]+", text)}
     return set(map(plain_address, row.addresses)) if isinstance(row, sb.AddressSet) and row.name.startswith(VIP_SETS) else set()
+
+
+def _announced(row: Table | None) -> set[tuple[int, str]]:
+    """The MAC and IPv4 addresses that a southbound row makes hosts announce with gratuitous ARP."""
+    entries = (entry.partition(" is_chassis_resident")[0] for entry in row.nat_addresses) if isinstance(row, sb.PortBinding) else ()
+    return {(each.mac, str(each)) for entry in entries for each in addresses_in((entry,)) if not each.ipv6}
 
 
 def hiding(fetch: Fetch, uuids: Collection[str]) -> Fetch:

@@ -135,6 +135,18 @@ def test_no_between_tenants_names_the_floating_ip_that_works(lab):
     assert done.status == NO and "note:    a reaches b@172.16.0.22" in done.out, done.out
 
 
+@pytest.mark.parametrize("is_announced", [True, False])
+def test_check_accepts_a_new_external_mac_only_if_other_routers_will_learn_it(lab, is_announced):
+    announce = " -- set Logical_Switch_Port uplink-r2 options:nat-addresses=router" * is_announced
+    change(lab, f"lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 b 02:00:00:00:00:22{announce}")
+    ping = "ping -c 3 -W 1 172.16.0.22"
+    lab.must("a", ping)
+    nat = "set NAT $(ovn-nbctl --bare --columns=_uuid find NAT type=dnat_and_snat) 'external_mac=\"02:00:00:00:00:23\"'"
+    outcome = lab.sh("node1", f"echo must a 172.16.0.22 | ovn-nbctl --check=- {nat}")
+    change(lab, nat)
+    assert (outcome.status == 0, lab.sh("a", ping).status == 0) == (is_announced, is_announced), outcome.err
+
+
 def test_port_range_makes_the_answer_unknown_only_for_traffic_to_a_floating_ip(lab):
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
     lab.must("node1", "echo must internet b tcp/80 > floating.reach")
