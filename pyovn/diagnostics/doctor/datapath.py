@@ -73,10 +73,16 @@ def conntrack(node: Node) -> Iterator[Finding]:
 
 
 def slow_path(node: Node) -> Iterator[Finding]:
-    """Check that the count of packets lost in the slow path does not rise."""
+    """Check that the count of packets lost in the slow path does not rise.
+
+    Upstream's userspace datapath is left out. It has no queue that could overflow, and counts packets for ovn-controller as lost.
+    """
+    is_upstream = "pyovn" not in node.system.ask("ovs-vswitchd", "version")
 
     def lost() -> int:
-        return sum(map(int, re.findall(r"\blost:(\d+)", node.system.ask("ovs-vswitchd", "dpctl/show"))))
+        datapaths = re.split(r"^(?=\w+@)", node.system.ask("ovs-vswitchd", "dpctl/show"), flags=re.MULTILINE)
+        counted = (text for text in datapaths if not (is_upstream and text.startswith("netdev@")))
+        return sum(int(count) for text in counted for count in re.findall(r"\blost:(\d+)", text))
 
     before = lost()
     if before:

@@ -20,7 +20,7 @@ from pyovn.diagnostics.why.notes import MORE_FOR_IPV6, OVERHEAD
 from pyovn.diagnostics.why.words import atom, command, nbctl, place, some_of, vsctl
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet.address_list import is_loopback
-from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
+from pyovn.schemas.sb_settings import ChassisConfig, DatapathIds, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 
 UDP_PORTS = {"geneve": 6081, "vxlan": 4789}
@@ -79,10 +79,13 @@ def gateways(node: Node) -> Iterator[Finding]:
 def _transit_gateways(node: Node) -> Iterator[Finding]:
     """The findings for router ports on transit switches whose host ovn-ic cannot announce to the other availability zones.
 
-    Switches whose remote ports have a `requested-chassis`, as in ovn-kubernetes, do not use ovn-ic.
+    Switches whose remote ports have a `requested-chassis`, as in ovn-kubernetes, do not use ovn-ic. A transit router has remote ports
+    too, but needs no gateway.
     """
     remote = (row for row in node.bindings("type", ["remote"]) if not PortOptions.requested_chassis(row["options"]))
-    sides = node.ports_on(row["datapath"] for row in remote)
+    asked = (["uuid", uuid] for uuid in sorted({row["datapath"] for row in remote}))
+    datapaths = node.rows(SOUTHBOUND, "Datapath_Binding", "external_ids", "_uuid", asked)
+    sides = node.ports_on(row["_uuid"] for row in datapaths if DatapathIds.logical_router not in row["external_ids"])
     ports = node.bindings("logical_port", filter(None, (PortOptions.peer(side["options"]) for side in sides)))
     redirects = node.bindings("logical_port", filter(None, (PortOptions.chassis_redirect_port(row["options"]) for row in ports)))
     by_name, groups = {row["logical_port"]: row for row in redirects}, _group_members(node, redirects)

@@ -12,6 +12,7 @@ from typing import Any
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.reach.addresses import addresses_in
+from pyovn.diagnostics.reach.links import distances
 from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
 from pyovn.diagnostics.trace.network import datapath_of
 from pyovn.diagnostics.why.health_checks import probed_from, unanswerable
@@ -142,7 +143,7 @@ def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: C
             continue
         if key.startswith(_READ_BY_IC):
             sentence = f"ovn-ic must keep the routes and ports between the availability zones although {key} changes"
-            yield Dependency(table, _name(row), key, sentence, tuple(port.name for port in all_remote_ports(network)))
+            yield Dependency(table, _name(row), key, sentence, _connected_ports_of_other_zones(network, row))
             continue
         sentence = need.format(old=_shown(old), new=_shown(new)) if need else f"the effect of {key} is not examined"
         is_critical = (need or table == PORT) and not (
@@ -252,10 +253,19 @@ def _ports(after: Store, row: Any) -> Iterable[str]:
 
 def _ports_of_other_zones(network: ReadNetwork, row: Any) -> list[str]:
     """The ports of other availability zones on a switch or router, or on the router of a port."""
+    return [port.name for uuid in _datapaths_of(network, row) for port in network.remote_ports(uuid)]
+
+
+def _connected_ports_of_other_zones(network: ReadNetwork, row: Any) -> tuple[str, ...]:
+    """The ports of other availability zones to which links lead from a switch, router or router port; all of them for any other row."""
+    connected = {each for uuid in _datapaths_of(network, row) for each in distances(network, uuid)}
+    return tuple(port.name for port in all_remote_ports(network) if not connected or port.datapath in connected)
+
+
+def _datapaths_of(network: ReadNetwork, row: Any) -> list[str]:
     own = network.port(row.name) if isinstance(row, nb.LogicalRouterPort) else None
     datapaths = map(datapath_of, network.southbound.where("Datapath_Binding"))
-    uuids = [own.datapath] if own else [each.uuid for each in datapaths if each.northbound == row.uuid]
-    return [port.name for uuid in uuids for port in network.remote_ports(uuid)]
+    return [own.datapath] if own else [each.uuid for each in datapaths if each.northbound == row.uuid]
 
 
 def _of_health_checks(network: ReadNetwork, change: Change) -> Iterator[Dependency]:

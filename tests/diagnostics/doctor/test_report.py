@@ -130,6 +130,13 @@ def test_only_a_rising_count_of_lost_packets_is_a_fault(system, later, status):
     assert run(system)[0] == status
 
 
+@pytest.mark.parametrize(("version", "datapath", "status"), [("", "netdev", 0), ("", "system", 1), (" (pyovn 26.3.7)", "netdev", 1)])
+def test_lost_packets_of_upstreams_userspace_datapath_are_no_fault(system, version, datapath, status):
+    system.replies["version"] = f"ovs-vswitchd (Open vSwitch) 3.7.0{version}"
+    system.replies["dpctl/show"] = [f"{datapath}@ovs:\n  lookups: hit:5 missed:9 lost:{count}\n" for count in (7, 90)]
+    assert run(system)[0] == status
+
+
 def test_names_are_shell_quoted_in_the_suggested_fix(system, lab):
     lab.must("node2", """ovs-vsctl add-port br-int 'x;y' -- set interface 'x;y' type=internal external_ids:iface-id=nothing""")
     try:

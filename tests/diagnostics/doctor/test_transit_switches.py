@@ -6,6 +6,7 @@ from pyovn.diagnostics.doctor import tunnels
 from tests.diagnostics.doctor.test_kubernetes_node import node_with, problems
 
 GATEWAY = {"chassis-redirect-port": "cr-r-ts"}
+SWITCH = {"Datapath_Binding": [{"_uuid": "ts", "external_ids": {"logical-switch": "ts"}}]}
 
 
 def binding(name, kind, datapath, chassis=(), **options):
@@ -28,8 +29,16 @@ def test_router_on_a_transit_switch_needs_a_gateway_that_is_interconnected(route
         binding("r-ts", "patch", "r", peer="ts-r", **router),
         binding("cr-r-ts", "chassisredirect", "r", "uuid1"),
     ]
-    node = node_with({"Port_Binding": rows}, all_chassis=[{"_uuid": "uuid1", "name": "host1", "other_config": {"is-interconn": flag}}])
+    node = node_with(
+        SWITCH | {"Port_Binding": rows}, all_chassis=[{"_uuid": "uuid1", "name": "host1", "other_config": {"is-interconn": flag}}]
+    )
     assert problems(tunnels.gateways, node) == expected
+
+
+def test_transit_router_of_a_layer_2_network_needs_no_gateway():
+    rows = [binding("far", "remote", "tr", "far"), binding("tr-s", "patch", "tr", peer="s-tr"), binding("s-tr", "patch", "s", peer="tr-s")]
+    state = {"Port_Binding": rows, "Datapath_Binding": [{"_uuid": "tr", "external_ids": {"logical-router": "tr"}}]}
+    assert problems(tunnels.gateways, node_with(state, all_chassis=[])) == []
 
 
 @pytest.mark.parametrize(("config", "is_fault"), [({}, True), ({"is-interconn": "true"}, False), ({"is-remote": "true"}, False)])
@@ -40,7 +49,7 @@ def test_standby_gateway_has_to_be_interconnected_too(config, is_fault):
         binding("r-ts", "patch", "r", peer="ts-r", **GATEWAY),
         binding("cr-r-ts", "chassisredirect", "r", "host1") | {"ha_chassis_group": "group"},
     ]
-    state = {
+    state = SWITCH | {
         "Port_Binding": rows,
         "HA_Chassis_Group": [{"_uuid": "group", "ha_chassis": ["first", "second"]}],
         "HA_Chassis": [{"_uuid": "first", "chassis": "host1"}, {"_uuid": "second", "chassis": "host2"}],

@@ -82,6 +82,16 @@ def test_host_whose_controller_has_exited_may_still_forward_without_tunnels():
         assert "rejects the fix" not in outcome.out
 
 
+def test_floating_ip_on_a_host_whose_controller_has_exited_is_unknown():
+    net = in_lab()
+    type_in(net, "lsp-set-options vm2 requested-chassis=node2 -- lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2 vm2 02:00:00:00:03:09")
+    net.must("node2", "ovn-appctl -t ovn-controller exit")
+    outcome = net.sh("node1", "pyovn why internet 172.16.0.9")
+    assert net.must("outside", "ping -c 2 -W 1 172.16.0.9") and outcome.out.startswith("unknown: vm2 may only be on host node2"), (
+        outcome.out
+    )
+
+
 def test_port_without_an_ip_address_gets_a_note(net):
     type_in(net, "lsp-set-addresses vm3 02:00:00:00:01:03")
     assert "so 10.0.1.254 is assumed; give its address as vm3@ADDRESS" in net.must("node1", "pyovn why vm2 vm3")

@@ -159,6 +159,8 @@ def test_answer_is_unknown_if_the_source_is_a_nat_address(net):
         ("set Logical_Router r1 options:ic-route-filter-adv=10.9.0.0/16", 1),
         ("set Logical_Switch web other_config:requested-tnl-key=77", 0),
         ("--may-exist lb-add service 10.96.0.10:80 10.0.9.6:80", 0),
+        ("ls-add apart -- set Logical_Switch apart other_config:interconn-ts=apart", 0),
+        ("set Logical_Switch transit other_config:interconn-ts=transit", 1),
     ],
     ids=[
         "key of the transit switch",
@@ -168,6 +170,8 @@ def test_answer_is_unknown_if_the_source_is_a_nat_address(net):
         "advertising routes",
         "key of a local switch",
         "remote backend",
+        "transit switch of another network",
+        "name of the transit switch",
     ],
 )
 def test_check_refuses_only_changes_that_need_something_of_another_zone(zones, commands, status):

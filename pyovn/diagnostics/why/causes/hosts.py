@@ -12,6 +12,7 @@ from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
+from pyovn.diagnostics.why.causes.machines import port_faults
 from pyovn.diagnostics.why.endpoints import owners
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.path import host_name
@@ -45,6 +46,8 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Cause]:
         if port.kind in ("chassisredirect", "l3gateway"):
             yield _no_gateway(question, port)
         elif port in takers and port is not question.goal.port and (rule := question.northbound.one("NAT", "logical_port", port.name)):
+            # The port's host may have kept its flows.
+            yield from (cause for cause in port_faults(question, port) if not cause.certain and not port.kind)
             decided = Row("NAT", f"{rule['type']} {rule['external_ip']}", "logical_port", rule["_uuid"])
             fact = f"{rule['external_ip']} is served by the host of {port.name}, but that port is not bound to a host"
             home = next((each.name for each in owners(network, rule["logical_ip"])), "PORT")
