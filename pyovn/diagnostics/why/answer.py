@@ -24,6 +24,7 @@ from pyovn.diagnostics.why.path import hops
 from pyovn.diagnostics.why.question import Question, kind_of
 from pyovn.diagnostics.why.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Cause, Unclear
 from pyovn.diagnostics.why.unverified import unverified_features
+from pyovn.northd.pipeline import Stage
 
 MAX_ADDRESSES = 8
 
@@ -122,15 +123,9 @@ def explain(question: Question) -> Answer:
         raise Unclear(f"the source and the destination are both {start.name}")
     check_sender(network, start)
     entries, goal = ([start.port], question.goal) if start.port else ways_in(network, start, question.goal)
-    question = replace(question, goal=goal, entry=None)
-    answers = [_from_entry(replace(question, entry=entry)) for entry in entries] or [_from_entry(question)]
-    # Of several routers with the destination address, the one that takes the packet furthest is meant to serve it.
-    return max(answers, key=lambda each: (each.reached, len(each.way)))
-
-
-def _from_entry(question: Question) -> Answer:
-    """The answer for a packet that enters by the question's `entry`."""
-    network = question.network
+    # Of several routers with the destination address, the first gets every packet that no other one serves.
+    serving = (entry for entry in entries[1:] if _is_served(replace(question, goal=goal, entry=entry)))
+    question = replace(question, goal=goal, entry=next(serving, entries[0] if entries else None))
     attempts = [(each, list(causes(each))) for each in _sent(question)]
     if contested := [(each, [*found, *reasons]) for each, reasons in attempts if (found := list(duplicate_addresses(each)))]:
         result = _no(*contested[0])
@@ -142,6 +137,12 @@ def _from_entry(question: Question) -> Answer:
     journeys = (journey for each, _ in attempts for journey in each.journeys)
     unverified = dict.fromkeys(line for journey in journeys for line, _ in unverified_features(network, journey))
     return replace(result, notes=(*result.notes, *unverified), certain=False) if unverified else result
+
+
+def _is_served(question: Question) -> bool:
+    """Whether a router has a load balancer or a NAT rule for the packet."""
+    tables = (table for each in _sent(question) if each.there for table in each.there.tables)
+    return any(table.stage == Stage.LR_IN_DNAT and ".dst" in table.match for table in tables)
 
 
 def _is_to_own_address(question: Question) -> bool:

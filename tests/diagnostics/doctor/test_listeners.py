@@ -94,6 +94,11 @@ CASES = {
     "remote chassis": (REMOTE, NO_LISTENER),
     "loopback listener": (REMOTE | listener("ptcp:6642:127.0.0.1"), NO_LISTENER),
     "loopback listener behind a proxy": (REMOTE | listener("ptcp:6642:127.0.0.1", is_connected=True), ""),
+    "proxy with a host that is off": (
+        {"Chassis": [*REMOTE["Chassis"], *chassis("host3", "192.0.2.3")["Chassis"]], "Encap": REMOTE["Encap"]}
+        | listener("ptcp:6642:127.0.0.1", is_connected=True),
+        "",
+    ),
     "loopback listener with other clients": (REMOTE | BEHIND | listener("ptcp:6642:127.0.0.1", is_connected=True), NO_LISTENER),
     "read-only listener": (REMOTE | listener("ptcp:6642", read_only=True) | listening("*:6642"), CLOSED),
     "read-only listener beside another": (REMOTE | listener("ptcp:6652", read_only=True) | remotes(FROM_TABLE, "ptcp:6642"), ""),

@@ -276,6 +276,17 @@ def user_defined_network(name, mac="02:00:00:00:03:01"):
     return " -- ".join(map(str.strip, commands.strip().splitlines()))
 
 
+def test_template_node_port_of_another_network_does_not_attract_the_hosts_own_traffic(node):
+    variables = "create Chassis_Template_Var chassis=node1 variables:NODEIP=172.16.0.1"
+    template = """set Load_Balancer further 'vips={"^NODEIP:30099"="10.128.1.5:80"}' options:template=true options:address-family=ipv4"""
+    type_in(node, f"{user_defined_network('blue')}\n{variables} -- {template}")
+    assert node.sh("node1", "pyovn why --no-hosts internet 172.16.0.1 tcp/30099").status == YES
+    assert statuses(node, "internet 172.16.0.1 tcp/22") == {UNKNOWN}
+    assert check(node, "never internet 172.16.0.1 tcp/22").status == UNKNOWN
+    type_in(node, """set Load_Balancer further 'vips={"^NODEIP:30099"=""}' options:reject=true""")
+    assert "router blue" in why(node, "internet 172.16.0.1 tcp/30099")
+
+
 @pytest.mark.parametrize("name", ["blue", "violet"])
 def test_node_ports_enter_at_the_gateway_router_of_their_network(node, name):
     assert gate(node, "must vm1 internet", user_defined_network(name, "02:00:00:00:03:09")).status == 1
