@@ -53,7 +53,7 @@ def southbound_listeners(node: Node) -> Iterator[Finding]:
 
 
 def _is_behind_proxy(node: Node, others: list[str]) -> bool:
-    """Whether the other hosts seem to come through a proxy: one of them keeps up, and a loopback listener has a client besides this host."""
+    """Whether the other hosts seem to use a proxy: one of them keeps up, and a loopback listener has a client besides this host."""
     is_client = node.is_host and any(map(is_loopback, re.findall(r":\[?([\w.:]+?)]?:\d+", HostIds.ovn_remote(node.settings))))
     return loopback_sessions(node) > is_client and not are_all_behind(node, others)
 
