@@ -121,9 +121,8 @@ def _needs_tunnel(question: Question) -> bool:
     the others have removed their tunnels to it.
     """
     switches = {table.datapath.uuid for leg in question.legs for table in leg.tables if not table.datapath.is_router}
-    return any(end.port and end.port.chassis for end in (question.start, question.goal)) and not any(
-        map(question.network.localnets, switches)
-    )
+    is_other_bound = any(end.port and end.port.chassis for end in (question.start, question.goal))
+    return is_other_bound and not any(map(question.network.localnets, switches))
 
 
 def _is_plugged_on_another_host(question: Question, port: LogicalPort, wanted: list[str]) -> bool:
