@@ -22,7 +22,7 @@ from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import defaults_of, table_schema
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import SwitchPortOptions
+from pyovn.schemas.nb_settings import SwitchConfig, SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 
 PORT, ROUTER_PORT, ROUTE, POLICY = "Logical_Switch_Port", "Logical_Router_Port", "Logical_Router_Static_Route", "Logical_Router_Policy"
@@ -149,7 +149,9 @@ def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: C
         is_critical = (need or table == PORT) and not (
             _adds_standbys(after, key, old, new) or _keeps_vms_connected(after, network, change, key)
         )
-        ports = _ports_of_other_zones(network, row) if need == _KEY else _ports(after, row) if is_critical else ()
+        ports = _ports(after, row) if is_critical else ()
+        if need == _KEY:
+            ports = [port for each in _with_same_key(after, row) for port in _ports_of_other_zones(network, each)]
         yield Dependency(table, _name(row), key, sentence, tuple(sorted(ports)))
 
 
@@ -249,6 +251,13 @@ def _ports(after: Store, row: Any) -> Iterable[str]:
         return [port.name for port in switches if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)]
     groups = {each.uuid for each in after.rows(nb.HAChassisGroup).values() if row.uuid in (each.uuid, *each.ha_chassis)}
     return [port.name for port in routers if row.uuid in port.gateway_chassis or port.ha_chassis_group in groups]
+
+
+def _with_same_key(after: Store, row: Any) -> list[Any]:
+    """A row, and the other switches that request its tunnel key if it is a switch. It is undefined which of them gets the key."""
+    key = SwitchConfig.requested_tnl_key(row.other_config) if isinstance(row, nb.LogicalSwitch) else None
+    switches = after.rows(nb.LogicalSwitch).values() if key else ()
+    return [row, *(each for each in switches if each.uuid != row.uuid and SwitchConfig.requested_tnl_key(each.other_config) == key)]
 
 
 def _ports_of_other_zones(network: ReadNetwork, row: Any) -> list[str]:

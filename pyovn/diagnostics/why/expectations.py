@@ -16,7 +16,7 @@ from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.ranges import Undecidable
 from pyovn.diagnostics.reach.space import Box, subtract, to_others
 from pyovn.diagnostics.why.answer import traffic_of
-from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
+from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, is_shared_with_host
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_groups, grouped
 from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_families
@@ -136,6 +136,17 @@ def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], o
     return replace(found, not_examined=(*limits, *skipped, *zones), only_ipv4=only_ipv4, only_ipv6=only_ipv6)
 
 
+def _neighbor_to_host(network: ReadNetwork, expected: Expectation, groups: list[EndGroup]) -> str:
+    """The doubt if `physical` sends to an address that a host shares with its router. A neighbor has no address, so `internet` stands
+    in for it.
+    """
+    shared = [end for end in groups[1].get(OUTSIDE, ()) if any(is_shared_with_host(network, each) for each in end.addresses)]
+    if NEIGHBOR not in groups[0].get(OUTSIDE, ()) or not shared:
+        return ""
+    parts = survey(network, grouped([INTERNET]), grouped(shared), SurveyTerms(expected.traffic, False, by_aliases=True))
+    return next((answer.sentence for part in parts for _, answer in undecided(network, part, needs_reply=False)), "")
+
+
 def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> CheckResult:
     """Check a `never` line. Try ordinary packets between known addresses first, because they are few and easiest to explain, and then
     spoofed packets.
@@ -147,6 +158,8 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
     plain = _judged(network, expected, parts, on_hosts=False)
     if plain.result == FAILED:
         return plain
+    if plain.result == OK and (doubt := _neighbor_to_host(network, expected, groups)):
+        plain = CheckResult(expected.line, expected.text, UNCLEAR, doubt)
     arrived = list(arrivals(network, ends_in(groups[0]), ends_in(groups[1]), ExposureTerms(expected.traffic, well_behaved)))
     sure = [each for each in arrived if not each.doubt]
     # For a path through an external router, prefer the example of `arrived`, which has a packet and continues to the receiver.

@@ -12,7 +12,7 @@ from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.space import PORT, Box, divide
 from pyovn.diagnostics.reach.values import INPORT, equal
-from pyovn.diagnostics.reach.walk import Step, is_forwarding
+from pyovn.diagnostics.reach.walk import Step
 from pyovn.diagnostics.why.endpoints import is_shared_with_host
 from pyovn.diagnostics.why.entry import node_ports
 from pyovn.diagnostics.why.words import called
@@ -20,11 +20,11 @@ from pyovn.packet import slot
 
 
 def for_host(network: ReadNetwork, journey: Journey) -> Iterator[tuple[str, list[Box]]]:
-    """The requests for a shared address that its router refuses, apart from those for NodePorts. Each set has a sentence that says so."""
+    """The requests for a shared address that a router drops or routes untranslated, apart from those for NodePorts, with a sentence."""
     ipv6 = journey.sent.ipv6
     for step in journey.steps if journey.is_request else ():
         number = step.fields[INPORT]
-        port = network.port_at(number) if step.datapath.is_router and isinstance(number, int) and not is_forwarding(step.actions) else None
+        port = network.port_at(number) if step.datapath.is_router and isinstance(number, int) else None
         if port is None or port.kind != "l3gateway":
             continue
         for own in (each for each in addresses_in(port.addresses) if each.ipv6 == ipv6):

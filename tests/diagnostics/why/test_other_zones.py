@@ -161,6 +161,7 @@ def test_answer_is_unknown_if_the_source_is_a_nat_address(net):
         ("--may-exist lb-add service 10.96.0.10:80 10.0.9.6:80", 0),
         ("ls-add apart -- set Logical_Switch apart other_config:interconn-ts=apart", 0),
         ("set Logical_Switch transit other_config:interconn-ts=transit", 1),
+        ("ls-add rival -- set Logical_Switch rival other_config:requested-tnl-key=16711683", 1),
     ],
     ids=[
         "key of the transit switch",
@@ -172,6 +173,7 @@ def test_answer_is_unknown_if_the_source_is_a_nat_address(net):
         "remote backend",
         "transit switch of another network",
         "name of the transit switch",
+        "another switch with the transit switch's key",
     ],
 )
 def test_check_refuses_only_changes_that_need_something_of_another_zone(zones, commands, status):
@@ -208,7 +210,7 @@ def test_check_refuses_to_divert_or_translate_traffic_for_another_zone_or_behind
 def test_answer_is_unknown_for_traffic_that_the_host_of_a_gateway_router_may_accept(node):
     assert statuses(node, "internet 172.16.0.1 tcp/22") == {UNKNOWN}
     assert "its host may share the address 172.16.0.1" in why(node, "internet 172.16.0.1 tcp/22")
-    assert check(node, "never internet 172.16.0.1 tcp/22").status == UNKNOWN
+    assert [check(node, f"never {sender} 172.16.0.1 tcp/22").status for sender in ("internet", "physical")] == [UNKNOWN] * 2
     assert statuses(node, "internet 172.16.0.1 tcp/30080") == statuses(node, "internet 172.16.0.1 icmp") == {YES}
     type_in(node, "remove Logical_Router r1 options snat-ct-zone")
     assert statuses(node, "internet 172.16.0.1 tcp/22") == {NO}
@@ -283,6 +285,10 @@ def test_template_node_port_of_another_network_does_not_attract_the_hosts_own_tr
     assert node.sh("node1", "pyovn why --no-hosts internet 172.16.0.1 tcp/30099").status == YES
     assert statuses(node, "internet 172.16.0.1 tcp/22") == {UNKNOWN}
     assert check(node, "never internet 172.16.0.1 tcp/22").status == UNKNOWN
+    type_in(node, "ls-add local -- lsp-add-localnet-port local wire physnet1 -- lsp-add local near")
+    type_in(node, "lsp-set-addresses near '02:00:00:00:08:05 172.16.0.50'")
+    assert node.sh("node1", "pyovn why --no-hosts near 172.16.0.1 tcp/22").status == UNKNOWN
+    assert check(node, "never near 172.16.0.1 tcp/22", "--no-hosts").status == UNKNOWN
     type_in(node, """set Load_Balancer further 'vips={"^NODEIP:30099"=""}' options:reject=true""")
     assert "router blue" in why(node, "internet 172.16.0.1 tcp/30099")
 
