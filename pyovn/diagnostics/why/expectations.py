@@ -15,6 +15,7 @@ from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.ranges import Undecidable
 from pyovn.diagnostics.reach.space import Box, subtract, to_others
+from pyovn.diagnostics.why.absent_hosts import old_flows
 from pyovn.diagnostics.why.answer import traffic_of
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, is_shared_with_host
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
@@ -174,7 +175,7 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
 
 @remembered
 def _outdated(network: ReadNetwork, expected: Expectation) -> str:
-    """A warning if ovn-northd is behind, or if the expectation depends on hosts that are behind or down. Otherwise empty."""
+    """A warning if ovn-northd is behind, or if the expectation depends on hosts that are behind, down or absent. Otherwise empty."""
     if not is_compiled(network):
         return NOT_COMPILED
     late, groups = behind(network), groups_of(network, expected)
@@ -183,7 +184,9 @@ def _outdated(network: ReadNetwork, expected: Expectation) -> str:
         late = late if any(part.missing for part in survey(network, groups[0], groups[1], terms)) else frozenset()
     elif late and OUTSIDE not in groups[0] | groups[1]:
         late &= {network.host_of(end.port) for group in groups for end in ends_in(group) if end.port}
-    return not_following(network, late) if late else ""
+    if late:
+        return not_following(network, late)
+    return "" if expected.must else old_flows(network, ends_in(groups[0]), ends_in(groups[1]))
 
 
 def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachability], *, on_hosts: bool) -> CheckResult:

@@ -261,8 +261,9 @@ MISTAKES = (
     Mistake(
         "gateway router on an unknown host",
         f"{FAR} -- lr-route-add r2 0.0.0.0/0 10.0.2.1 -- set Logical_Router r2 options:chassis=gw7\n{MOVE}",
-        "gateway router r2 is assigned to host gw7, but the hosts are node1, node2",
-        "ovn-nbctl set Logical_Router r2 options:chassis=node1",
+        "gateway router r2 is assigned to host gw7, which does not exist, or whose ovn-controller has been stopped; "
+        "the hosts are node1, node2",
+        "ovn-nbctl set Logical_Router r2 options:chassis=node1  # only if the name is wrong; otherwise run ovn-ctl start_controller there",
         question="vm1 vm3",
         works=PING_VM3,
         undo=MOVE_BACK,
@@ -311,8 +312,9 @@ MISTAKES = (
     Mistake(
         "unknown gateway chassis",
         "lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside gw1",
-        "no host is the gateway of r1-outside: it is assigned to gw1, but the hosts are node1, node2",
-        "ovn-nbctl lrp-set-gateway-chassis r1-outside node1",
+        "no host is the gateway of r1-outside: it is assigned to gw1, which does not exist, or whose ovn-controller has been stopped; "
+        "the hosts are node1, node2",
+        "ovn-nbctl lrp-set-gateway-chassis r1-outside node1  # only if the name is wrong; otherwise run ovn-ctl start_controller there",
         question="vm1 internet",
         works=PING_OUT,
     ),

@@ -12,6 +12,7 @@ from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
+from pyovn.diagnostics.why.absent_hosts import GATEWAYS, is_registered, local_hosts, on_absent_host
 from pyovn.diagnostics.why.causes.machines import port_faults
 from pyovn.diagnostics.why.endpoints import owners
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
@@ -43,7 +44,7 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Cause]:
     for port in dict.fromkeys((*takers, *(network.port_at(table.packet[OUTPORT]) for table in leg.tables))):
         if port is None or port.chassis:
             continue
-        if port.kind in ("chassisredirect", "l3gateway"):
+        if port.kind in GATEWAYS:
             yield _no_gateway(question, port)
         elif port in takers and port is not question.goal.port and (rule := question.northbound.one("NAT", "logical_port", port.name)):
             # The port's host may have kept its flows.
@@ -55,13 +56,13 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Cause]:
 
 
 def _no_gateway(question: Question, port: LogicalPort) -> Cause:
-    hosts, nb = sorted(row["name"] for row in question.southbound.where("Chassis")), question.northbound
+    hosts, nb = local_hosts(question.network), question.northbound
     if port.kind == "l3gateway":
         both = [question.network.datapath(each.datapath) for each in (port, question.network.peer(port)) if each]
         router, wanted = max(both, key=lambda each: each.is_router), [PortOptions.l3gateway_chassis(port.options)]
         remedy = nbctl("set", "Logical_Router", question.record(router), f"options:chassis={_other(hosts, wanted)}")
-        fact = f"gateway router {called(router)} is assigned to host {wanted[0]}, {_but(hosts, wanted)}"
-        return Cause(fact, Row("Logical_Router", called(router), "options", router.northbound), (remedy,))
+        decided = Row("Logical_Router", called(router), "options", router.northbound)
+        return _unclaimed(question, port, f"gateway router {called(router)} is assigned to host", wanted, row=decided, correction=remedy)
     name = PortOptions.distributed_port(port.options) or port.name
     row = nb.named("Logical_Router_Port", name) or {"gateway_chassis": [], "ha_chassis_group": [], "_uuid": ""}
     groups = nb.among("HA_Chassis_Group", "_uuid", as_list(row["ha_chassis_group"]))
@@ -69,16 +70,21 @@ def _no_gateway(question: Question, port: LogicalPort) -> Cause:
     wanted = sorted(each["chassis_name"] for each in nb.among(table, "_uuid", as_list(uuids)))
     other = _other(hosts, wanted)
     remedy = nbctl("ha-chassis-group-add-chassis", groups[0]["name"], other, 1) if groups else nbctl("lrp-set-gateway-chassis", name, other)
-    fact = f"no host is the gateway of {name}: it is assigned to {some_of(wanted)}, {_but(hosts, wanted)}"
-    return Cause(fact, Row("Logical_Router_Port", name, "ha_chassis_group" if groups else "gateway_chassis", row["_uuid"]), (remedy,))
+    decided = Row("Logical_Router_Port", name, "ha_chassis_group" if groups else "gateway_chassis", row["_uuid"])
+    return _unclaimed(question, port, f"no host is the gateway of {name}: it is assigned to", wanted, row=decided, correction=remedy)
 
 
 def _other(hosts: list[str], wanted: list[str]) -> str:
     return next((host for host in hosts if host not in wanted), "HOST")
 
 
-def _but(hosts: list[str], wanted: list[str]) -> str:
-    return f"but the hosts are {some_of(hosts)}" if set(hosts).isdisjoint(wanted) else "whose ovn-controller has not claimed it"
+def _unclaimed(question: Question, port: LogicalPort, subject: str, wanted: list[str], *, row: Row, correction: str) -> Cause:
+    """The cause if none of the `wanted` hosts has a gateway port. `subject` is the sentence up to their names."""
+    if wanted and not is_registered(question.network, wanted):
+        return on_absent_host(question, port, subject, wanted, row=row, correction=correction)
+    hosts = local_hosts(question.network)
+    reason = f"but the hosts are {some_of(hosts)}" if set(hosts).isdisjoint(wanted) else "whose ovn-controller has not claimed it"
+    return Cause(f"{subject} {some_of(wanted)}, {reason}", row, (correction,))
 
 
 def _enters_from_localnet(question: Question, before: TraceStep, after: TraceStep) -> bool:

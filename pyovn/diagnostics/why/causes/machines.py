@@ -11,12 +11,13 @@ from pyovn.diagnostics.reach.network import PAIRED
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
+from pyovn.diagnostics.why.absent_hosts import is_registered, is_stranded, on_absent_host, without_last_host
 from pyovn.diagnostics.why.duplicates import duplicates_on
 from pyovn.diagnostics.why.endpoints import ips_of
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
 from pyovn.diagnostics.why.vm_mac import mac_mismatch
-from pyovn.diagnostics.why.words import atom, called, nbctl, nearest, on_host, set_port, some_of, vsctl
+from pyovn.diagnostics.why.words import atom, called, nbctl, nearest, on_host, set_port, vsctl
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -103,26 +104,18 @@ def unbound(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cau
     if parent:
         yield from _in_vm(question, row, parent)
         return
-    hosts = {str(name) for each in question.southbound.where("Chassis") for name in (each["name"], each["hostname"])}
     wanted = REQUESTED(row["options"])
     remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED)
-    if wanted and hosts.isdisjoint(wanted.split(",")):
-        fact = f"{port.name} may only be on host {wanted}, which does not exist, or whose ovn-controller has been stopped"
-        fix = f"{remedy}  # only if the name is wrong; otherwise run ovn-ctl start_controller there"
-        yield Cause(f"{fact}; the hosts are {some_of(sorted(hosts - {''}))}", _of(row, "options"), (fix,), _needs_tunnel(question))
+    if wanted and not is_registered(question.network, wanted.split(",")):
+        yield on_absent_host(
+            question, port, f"{port.name} may only be on host", wanted.split(","), row=_of(row, "options"), correction=remedy
+        )
+    elif is_stranded(question.network, port):
+        yield without_last_host(question, port, _of(row, "up"))
     elif wanted and _is_plugged_on_another_host(question, port, wanted.split(",")):
         yield Cause(f"{port.name} may only be on host {wanted}, but its interface is on this host", _of(row, "options"), (remedy,))
     else:
         yield _unplugged(question, port, row)
-
-
-def _needs_tunnel(question: Question) -> bool:
-    """Whether a VM on an unregistered host could exchange the packets only through a tunnel. Such a host may have kept its flows, but
-    the others have removed their tunnels to it.
-    """
-    switches = {table.datapath.uuid for leg in question.legs for table in leg.tables if not table.datapath.is_router}
-    is_other_bound = any(end.port and end.port.chassis for end in (question.start, question.goal))
-    return is_other_bound and not any(map(question.network.localnets, switches))
 
 
 def _is_plugged_on_another_host(question: Question, port: LogicalPort, wanted: list[str]) -> bool:
