@@ -164,8 +164,7 @@ def _has_role(node: Node, remotes: str) -> bool:
 
 def _is_stuck(node: Node) -> bool:
     """Whether the host is unregistered or behind. A role alone proves nothing, because the host may use a relay on the same port."""
-    name = HostIds.system_id(node.settings)
-    return all(row["name"] != name for row in node.all_chassis) or any(_late_hosts(node, [name]))
+    return node.is_unregistered or any(_late_hosts(node, [HostIds.system_id(node.settings)]))
 
 
 def _registration_failure(node: Node) -> str:

@@ -24,12 +24,13 @@ RECOVERY_S, RECOVERY_STEP_S = 10, 0.5
 """How long an election, or a restart of a server and the reconnection to it, may take before it is reported."""
 RECENT_S, RECENT_LINES = 60, 200
 CONTROLLER_PROTOCOL = "OpenFlow15"
+UNREGISTERED = "this host has no Chassis row"
 _State = TypeVar("_State")
 TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert"}
 """Maps each TLS command-line option to its column in the SSL table."""
 _SHORT_TLS_OPTIONS = {"-p": "private-key", "-c": "certificate", "-C": "ca-cert"}
 _SEQUENCE_NUMBERS = {SWITCH: (SWITCH, "next_cfg"), NORTHBOUND: ("NB_Global", "nb_cfg"), SOUTHBOUND: ("SB_Global", "nb_cfg")}
-_BINDING = "logical_port type datapath tunnel_key chassis additional_chassis ha_chassis_group options mac nat_addresses tag"
+_BINDING = "logical_port type datapath tunnel_key chassis additional_chassis ha_chassis_group options mac nat_addresses tag up"
 _INTERFACE = "name type ofport error admin_state link_state mtu options external_ids bfd_status"
 
 
@@ -369,8 +370,13 @@ class Node:
         """This host's `Chassis` row."""
         name = HostIds.system_id(self.settings)
         if (row := next((row for row in self.all_chassis if row["name"] == name), None)) is None:
-            raise CannotCheck("this host has no Chassis row")
+            raise CannotCheck(UNREGISTERED)
         return row
+
+    @property
+    def is_unregistered(self) -> bool:
+        """Whether this machine is a host that has no `Chassis` row."""
+        return self.is_host and all(row["name"] != HostIds.system_id(self.settings) for row in self.all_chassis)
 
     def bindings(self, column: str, values: Iterable[Any]) -> list[Row]:
         """The port bindings that have one of the values in a column."""

@@ -12,9 +12,9 @@ from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 Check = Callable[[Node], Iterator[Finding]]
 _DENIED = ": Permission denied"
 
+HOST_DAEMONS: dict[str, Check] = {"switch": daemons.switch_daemons, "ovn-controller": daemons.controller}
 HOST: dict[str, Check] = {
-    "switch": daemons.switch_daemons,
-    "ovn-controller": daemons.controller,
+    **HOST_DAEMONS,
     "identity": tunnels.identity,
     "tunnels": tunnels.endpoint,
     "transport zones": tunnels.transport_zones,
@@ -28,11 +28,8 @@ HOST: dict[str, Check] = {
     "conntrack": datapath.conntrack,
     "slow path": datapath.slow_path,
 }
-CENTRAL: dict[str, Check] = {
-    "central daemons": daemons.central_daemons,
-    "other hosts": daemons.all_controllers,
-    "gateways": tunnels.gateways,
-}
+CENTRAL_DAEMONS: dict[str, Check] = {"central daemons": daemons.central_daemons}
+CENTRAL: dict[str, Check] = {"other hosts": daemons.all_controllers, "gateways": tunnels.gateways}
 SOUTHBOUND_SERVER: dict[str, Check] = {"southbound listeners": listeners.southbound_listeners}
 RELAY: dict[str, Check] = {"relay listeners": listeners.relay_listeners}
 CLUSTER_MEMBER: dict[str, Check] = {"cluster": redundancy.clusters}
@@ -59,6 +56,8 @@ def examine(node: Node, *, probe: bool) -> list[Result]:
     database, nor a cluster member, backup server, relay or `ovn-ic`.
     """
     checks = (CLUSTER_MEMBER if node.settled_clusters else {}) | (BACKUP_OR_RELAY if node.has_relay or redundancy.copies(node) else {})
+    # The daemons come first, because their faults cause others.
+    checks |= (CENTRAL_DAEMONS if node.is_central else {}) | (HOST_DAEMONS if node.is_host else {})
     checks |= (SOUTHBOUND_SERVER if node.has_southbound_server else {}) | (RELAY if node.has_relay else {})
     checks |= CENTRAL if node.is_central else {}
     checks |= (HOST if node.is_host else {}) | (IPSEC_HOST if node.is_host and node.has_ipsec_monitor else {})

@@ -9,18 +9,19 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import NamedTuple
 
-from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.node import SOUTHBOUND, UNREGISTERED, Node
 from pyovn.diagnostics.doctor.other_zones import needed_peers
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.hosts import share_family, share_zone
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list, datapath_of
+from pyovn.diagnostics.why.absent_hosts import GATEWAYS, list_hosts, start_or_correct
 from pyovn.diagnostics.why.notes import MORE_FOR_IPV6, OVERHEAD
-from pyovn.diagnostics.why.words import atom, command, nbctl, place, some_of, vsctl
+from pyovn.diagnostics.why.words import atom, called, command, nbctl, place, some_of, vsctl
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet.address_list import is_loopback
-from pyovn.schemas.sb_settings import ChassisConfig, DatapathIds, PortOptions
+from pyovn.schemas.sb_settings import ChassisConfig, DatapathIds, HAChassisIds, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 
 UDP_PORTS = {"geneve": 6081, "vxlan": 4789}
@@ -48,7 +49,9 @@ def identity(node: Node) -> Iterator[Finding]:
         problem = f"chassis {row['name']} has this host's tunnel endpoint; has the host's system-id changed?"
         restore = vsctl("set", "Open_vSwitch", ".", f"external_ids:system-id={atom(row['name'])}")
         yield Finding(problem, f"system-id is {name or 'not set'}", f"{restore}  # or {command('ovn-sbctl', 'chassis-del', row['name'])}")
-    if not rivals(node) and all(row["name"] != name for row in node.all_chassis):
+    if not rivals(node) and node.is_unregistered:
+        # Raise `CannotCheck` unless ovn-controller answers. A stopped one has removed the row, and another check reports that daemon.
+        node.system.ask("ovn-controller", "connection-status")
         evidence = f"no Chassis row is called {name}" if name else "external_ids:system-id is not set"
         yield Finding("this host is not registered in the southbound database", evidence, "ovn-ctl restart_controller")
 
@@ -62,18 +65,56 @@ def gateways(node: Node) -> Iterator[Finding]:
                 "ovn-sbctl", "--may-exist", "chassis-add", name, "geneve", "IP", "--", "set", "Chassis", name, "other_config:is-remote=true"
             )
             yield Finding(problem, f"there is no remote chassis {name}", f"{fix}  # or restart the program that adds it")
-    for row in node.bindings("type", ["chassisredirect", "l3gateway"]):
-        if only(row["chassis"]) or not (row["type"] == "chassisredirect" or PortOptions.l3gateway_chassis(row["options"])):
-            continue
-        port, hosts = PortOptions.distributed_port(row["options"]), some_of(sorted(chassis["name"] for chassis in node.all_chassis))
-        fix = (
-            command("ovn-nbctl", "lrp-set-gateway-chassis", port, "HOST")
-            if port
-            else "ovn-nbctl set Logical_Router ROUTER options:chassis=HOST"
-        )
-        problem = f"no host is the gateway of {port or row['logical_port']}; is its chassis down, or has that host's system-id changed?"
-        yield Finding(problem, f"the port binding has no chassis; the hosts are {hosts}", fix)
+    unclaimed = _gateways_without_host(node)
+    here = [wanted for wanted in unclaimed if node.is_unregistered and HostIds.system_id(node.settings) in wanted]
+    yield from (_unclaimed(node, wanted, found) for wanted, found in sorted(unclaimed.items()) if wanted not in here)
     yield from _transit_gateways(node)
+    if here:
+        # The checks of the host report the reason.
+        raise CannotCheck(UNREGISTERED)
+
+
+class _Gateway(NamedTuple):
+    """A gateway router, or a router's distributed gateway port, that has no host."""
+
+    name: str
+    move: str
+    """The command that assigns it to another host."""
+    was_in_use: bool
+
+
+def _unclaimed(node: Node, wanted: tuple[str, ...], found: list[_Gateway]) -> Finding:
+    """One finding for all gateways that are assigned to the same hosts."""
+    hosts = sorted(row["name"] for row in _hypervisors(node) if not ChassisConfig.is_remote(row["other_config"]))
+    fix, others = min(found).move, "and likewise for the others" * (len(found) > 1)
+    if wanted and set(wanted).isdisjoint(hosts) and any(each.was_in_use for each in found):
+        fix = start_or_correct(wanted, f"{fix}, {others}" if others else fix)
+    elif others:
+        fix += f"  # {others}"
+    names = some_of(sorted(each.name for each in found))
+    problem = f"no host is the gateway of {names}; is its chassis down, or has that host's system-id changed?"
+    return Finding(problem, f"{'they are' if others else 'it is'} assigned to {some_of(wanted)}; {list_hosts(hosts)}", fix)
+
+
+def _gateways_without_host(node: Node) -> dict[tuple[str, ...], list[_Gateway]]:
+    """The unbound gateways, by the names of the hosts that they are assigned to. The switches' ports only follow their routers'."""
+    ports = [row for row in node.bindings("type", GATEWAYS) if not only(row["chassis"])]
+    asked = (["uuid", uuid] for uuid in sorted({row["datapath"] for row in ports}))
+    datapaths = map(datapath_of, node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key external_ids", "_uuid", asked))
+    routers, groups = {each.uuid: each for each in datapaths if each.is_router}, _group_members(node, ports)
+    found: dict[tuple[str, ...], dict[str, _Gateway]] = {}
+    for row in (row for row in ports if row["datapath"] in routers):
+        if name := PortOptions.distributed_port(row["options"]):
+            wanted = [HAChassisIds.chassis_name(each["external_ids"]) for each in groups.get(only(row["ha_chassis_group"]), ())]
+            key, move = row["logical_port"], nbctl("lrp-set-gateway-chassis", name, "HOST")
+        elif host := PortOptions.l3gateway_chassis(row["options"]):
+            router = routers[row["datapath"]]
+            wanted, key, name = [host], router.uuid, called(router)
+            move = nbctl("set", "Logical_Router", router.name or router.northbound, "options:chassis=HOST")
+        else:
+            continue
+        found.setdefault(tuple(sorted(filter(None, wanted))), {})[key] = _Gateway(name, move, bool(only(row["up"])))
+    return {wanted: list(some.values()) for wanted, some in found.items()}
 
 
 def _transit_gateways(node: Node) -> Iterator[Finding]:
@@ -96,21 +137,20 @@ def _transit_gateways(node: Node) -> Iterator[Finding]:
             problem = f"{port} has no gateway chassis, so other availability zones cannot send to it"
             yield Finding(problem, "it is a distributed port on a transit switch", nbctl("lrp-set-gateway-chassis", port, "HOST"))
         placed = by_name.get(redirect, row)
-        roles = dict.fromkeys(groups.get(only(placed["ha_chassis_group"]), ()), "a standby gateway") | {
-            only(placed["chassis"]): "the gateway"
-        }
+        members = (only(each["chassis"]) for each in groups.get(only(placed["ha_chassis_group"]), ()))
+        roles = dict.fromkeys(members, "a standby gateway") | {only(placed["chassis"]): "the gateway"}
         for host in (each for each in unannounced if each["_uuid"] in roles):
             problem = f"{host['name']}, {roles[host['_uuid']]} of {port}, is not announced to the other availability zones"
             yield Finding(problem, "its chassis lacks other_config:is-interconn", f"{_INTERCONNECT}  # on {host['name']}")
 
 
-def _group_members(node: Node, ports: list[Row]) -> dict[str, list[str]]:
-    """The chassis UUIDs of each HA chassis group that these port bindings have."""
+def _group_members(node: Node, ports: list[Row]) -> dict[str, list[Row]]:
+    """The HA_Chassis rows of each HA chassis group that these port bindings have."""
     asked = (["uuid", uuid] for uuid in sorted({uuid for row in ports for uuid in as_list(row["ha_chassis_group"])}))
     groups = {row["_uuid"]: as_list(row["ha_chassis"]) for row in node.rows(SOUTHBOUND, "HA_Chassis_Group", "ha_chassis", "_uuid", asked)}
     asked = (["uuid", uuid] for members in groups.values() for uuid in members)
-    chassis = {row["_uuid"]: as_list(row["chassis"]) for row in node.rows(SOUTHBOUND, "HA_Chassis", "chassis", "_uuid", asked)}
-    return {group: [uuid for member in members for uuid in chassis.get(member, ())] for group, members in groups.items()}
+    rows = {row["_uuid"]: row for row in node.rows(SOUTHBOUND, "HA_Chassis", "chassis external_ids", "_uuid", asked)}
+    return {group: [rows[uuid] for uuid in members if uuid in rows] for group, members in groups.items()}
 
 
 def endpoint(node: Node) -> Iterator[Finding]:
@@ -130,11 +170,12 @@ def _not_interconnected(node: Node, remote: list[Row]) -> Iterator[Finding]:
     ends = {remote_of(row) for row in node.bridges.get(node.integration_bridge, ()) if row["type"] in UDP_PORTS}
     if not ends.isdisjoint(["flow", *(ip for row in remote for ip in row["ips"])]):
         return
-    problem = "there is no tunnel to the other availability zones"
+    # Raise `CannotCheck` if this host is unregistered, because it then has neither tunnels nor its settings in the database.
+    own, problem = node.chassis, "there is no tunnel to the other availability zones"
     if not any(ChassisConfig.is_interconn(row["other_config"]) for row in node.all_chassis):
         evidence = f"they have the chassis {some_of(sorted(row['name'] for row in remote))}, but no host here has ovn-is-interconn"
         yield Finding(problem, evidence, _INTERCONNECT)
-    elif not ChassisConfig.is_interconn(node.chassis["other_config"]) and (needed := needed_peers(node, remote)):
+    elif not ChassisConfig.is_interconn(own["other_config"]) and (needed := needed_peers(node, remote)):
         yield Finding(
             problem, f"{needed[0].port} needs one to {needed[0].chassis['name']}, but this host lacks ovn-is-interconn", _INTERCONNECT
         )

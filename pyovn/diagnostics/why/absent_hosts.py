@@ -31,6 +31,10 @@ def local_hosts(network: ReadNetwork) -> list[str]:
     return sorted(row["name"] for row in network.southbound.where("Chassis") if not any(flag(row["other_config"]) for flag in flags))
 
 
+def list_hosts(names: Sequence[str]) -> str:
+    return f"the hosts are {some_of(names)}" if names else "no host is registered"
+
+
 def is_registered(network: ReadNetwork, names: Sequence[str]) -> bool:
     """Whether a chassis has one of these names or hostnames."""
     return any(name and name in names for row in network.southbound.where("Chassis") for name in (row["name"], row["hostname"]))
@@ -64,8 +68,13 @@ def on_absent_host(question: Question, port: LogicalPort, subject: str, wanted: 
     fact = f"{subject} {some_of(wanted)}, which does not exist, or whose ovn-controller has been stopped"
     fix = f"{correction}  # only if the name is wrong; otherwise run {_START} there"
     if is_stranded(question.network, port):
-        fix = f"{on_host(_START, ' or '.join(wanted))}; only if that host is gone: {correction}"
-    return Cause(f"{fact}; the hosts are {some_of(local_hosts(question.network))}", row, (fix,), _needs_tunnel(question))
+        fix = start_or_correct(wanted, correction)
+    return Cause(f"{fact}; {list_hosts(local_hosts(question.network))}", row, (fix,), _needs_tunnel(question))
+
+
+def start_or_correct(wanted: Sequence[str], correction: str) -> str:
+    """The fix for a port that was in use on one of these hosts."""
+    return f"{on_host(_START, ' or '.join(wanted))}; only if that host is gone: {correction}"
 
 
 def without_last_host(question: Question, port: LogicalPort, row: Row) -> Cause:
