@@ -174,11 +174,18 @@ def _mapping(node: Node, network: str, bridge: str) -> str:
 
 
 def mappings(node: Node) -> Iterator[Finding]:
-    """Check that the host has a bridge for each physical network that its gateways, floating IPs and VMs need."""
-    mapped, missing = mapped_bridges(node), dict[str, str]()
+    """Check that the host has a bridge for each physical network that its gateways, floating IPs and VMs need. Of a switch
+    with several localnet ports, it needs only one network.
+    """
+    mapped, missing = mapped_bridges(node), dict[tuple[str, ...], str]()
     for localnets, reason in _needed_localnets(node, lambda rows: all(network_of(row) not in mapped for row in rows)):
-        missing.setdefault(network_of(localnets[0]), reason)
-    for network, reason in missing.items():
+        missing.setdefault(tuple(sorted(set(map(network_of, localnets)))), reason)
+    for networks, reason in missing.items():
+        if len(networks) > 1:
+            fix = _mapping(node, "NETWORK", "BRIDGE") + "  # with the one that this host is attached to"
+            yield Finding(f"this host maps no bridge to any of the physical networks {some_of(networks)}", reason, fix)
+            continue
+        (network,) = networks
         bridge = next((other[network] for other in map(bridge_mappings, node.all_chassis) if network in other), "BRIDGE")
         # Do not suggest a bridge that is already mapped, because it would join two physical networks.
         fix = _mapping(node, network, "BRIDGE" if bridge in mapped.values() else bridge)

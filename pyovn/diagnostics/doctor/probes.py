@@ -214,4 +214,6 @@ def _uplink(node: Node, localnets: list[Row]) -> tuple[str, int]:
             vlan = wire_vlan(row, bridge_vlan(node, bridge, localnet))
             if row["name"] in node.devices and only(row["link_state"]) != "down" and vlan is not None:
                 return row["name"], vlan
-    raise CannotCheck(f"the physical network {network_of(localnets[0])} has no working uplink device")
+    networks = sorted(set(map(network_of, localnets)))
+    own = [network for network in networks if network in mapped_bridges(node)]
+    raise CannotCheck(f"the physical network {' or '.join(own or networks)} has no working uplink device")
