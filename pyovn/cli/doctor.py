@@ -78,13 +78,15 @@ def _as_json(result: Result) -> dict[str, object]:
         "status": status,
         "faults": [each._asdict() for each in result.findings],
         "not_checked": result.not_checked,
+        "notes": [each._asdict() for each in result.notes],
     }
 
 
 def _lines(results: list[Result], *, has_probed: bool) -> Iterator[str]:
     findings = [finding for result in results for finding in result.findings]
-    for finding in findings:
-        yield from (f"fault: {finding.problem}", f"  evidence: {finding.evidence}", f"  fix:      {finding.fix}", "")
+    for label, some in (("fault", findings), ("note", [note for result in results for note in result.notes])):
+        for finding in some:
+            yield from (f"{label}: {finding.problem}", f"  evidence: {finding.evidence}", f"  fix:      {finding.fix}", "")
     reasons: dict[str, list[str]] = {}
     for result in (each for each in results if each.not_checked):
         reasons.setdefault(result.not_checked, []).append(result.check)

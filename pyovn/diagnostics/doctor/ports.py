@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
-from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding
+from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding, Note
 from pyovn.diagnostics.reach.addresses import addresses_in, macs_in
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list
@@ -21,7 +21,11 @@ def devices(node: Node) -> Iterator[Finding]:
     for port, row in node.plugged.items():
         name = row["name"]
         if error := only(row["error"]):
-            yield Finding(f"the device {name} of {port} cannot be used", error, vsctl("del-port", name) + "  # if its VM is gone", port)
+            fix = vsctl("del-port", name) + "  # if its VM is gone"
+            if _is_from_nova(row) and row["type"] in ("", "system") and name not in node.devices:
+                yield Note(f"the device {name} of {port} is missing, which is normal if its instance is shut off", error, fix, port)
+            else:
+                yield Finding(f"the device {name} of {port} cannot be used", error, fix, port)
         elif _is_down(node, row):
             yield Finding(f"the device {name} of {port} is down", "it lacks the flag UP", command("ip", "link", "set", name, "up"), port)
         elif row["type"] != "internal" and only(row["link_state"]) == "down":
@@ -49,6 +53,11 @@ def devices(node: Node) -> Iterator[Finding]:
             fix = vsctl("del-port", row["name"], "--", *plug)
             yield Finding(f"the device {row['name']} of {port} is not on {node.integration_bridge}", f"it is on {bridge}", fix, port)
     yield from _wrong_macs(node)
+
+
+def _is_from_nova(interface: Row) -> bool:
+    """Whether OpenStack has plugged an interface. It leaves it on the bridge while the instance is shut off."""
+    return "vm-uuid" in interface["external_ids"]
 
 
 def _wrong_macs(node: Node) -> Iterator[Finding]:
@@ -139,6 +148,9 @@ def _unbound(node: Node, row: Row, interface: Row) -> Finding | None:
         return None
     if requested and {ours["name"], ours["hostname"]}.isdisjoint(requested.split(",")):
         evidence = f"its requested-chassis is {requested}; this host has the system-id {ours['name']} and the hostname {ours['hostname']}"
+        if holder and _is_from_nova(interface):
+            problem = f"{port} is bound to {holder}, which is normal at the end of a live migration"
+            return Note(problem, evidence, vsctl("del-port", device) + "  # if its instance has left, and Nova does not unplug it")
         return Finding(f"{port} may not be bound to this host", evidence, set_port(port, "options:requested-chassis", ours["name"]))
     if holder:
         return Finding(f"{port} is bound to another host", f"{holder} has it, too", vsctl("del-port", device) + "  # on the wrong host")

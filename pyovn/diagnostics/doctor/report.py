@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from pyovn.diagnostics.doctor import daemons, datapath, listeners, optional, physical, port_config, ports, probes, redundancy, tunnels
 from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 
 Check = Callable[[Node], Iterator[Finding]]
 _DENIED = ": Permission denied"
@@ -49,6 +49,7 @@ class Result(NamedTuple):
     findings: list[Finding]
     not_checked: str
     """The reason why the check could not run or finish."""
+    notes: Sequence[Finding] = ()
 
 
 def examine(node: Node, *, probe: bool) -> list[Result]:
@@ -72,13 +73,13 @@ def examine(node: Node, *, probe: bool) -> list[Result]:
 
 def result_of(name: str, check: Check, node: Node) -> Result:
     """Run one check, and record a `CannotCheck` as the reason why it did not finish."""
-    findings: list[Finding] = []
+    findings, notes = list[Finding](), list[Finding]()
     try:
         for finding in check(node):
             # A daemon whose socket this user may not open seems not to answer, but may well be healthy.
             if finding.evidence.endswith(_DENIED):
                 raise CannotCheck(f"{finding.evidence}; run pyovn doctor as root")
-            findings.append(finding)
+            (notes if isinstance(finding, Note) else findings).append(finding)
     except CannotCheck as error:
-        return Result(name, findings, str(error))
-    return Result(name, findings, "")
+        return Result(name, findings, str(error), notes)
+    return Result(name, findings, "", notes)

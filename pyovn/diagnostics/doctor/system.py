@@ -25,6 +25,12 @@ class Finding(NamedTuple):
     """The logical port, if the fault concerns only one port."""
 
 
+class Note(Finding):
+    """A finding that is normal on a healthy host, but looks the same as a fault. It does not change the exit status."""
+
+    __slots__ = ()
+
+
 class Device(NamedTuple):
     """A network device, which may be in another network namespace."""
 
