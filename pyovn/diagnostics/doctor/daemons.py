@@ -64,7 +64,7 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
     """Check the host's `ovsdb-server` and `ovs-vswitchd`."""
     if reason := _failure(lambda: node.settings):
         yield Finding("the switch's ovsdb-server does not answer", reason, "ovs-ctl restart")
-    if reason := _failure(lambda: node.system.ask("ovs-vswitchd", "version")):
+    if reason := _failure(lambda: node.switch_version):
         yield Finding("ovs-vswitchd does not answer", reason, "ovs-ctl restart")
         return
     if any(SwitchSettings.flow_restore_wait(row["other_config"]) for row in node.rows(SWITCH, SWITCH, "other_config")):

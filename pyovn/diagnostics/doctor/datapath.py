@@ -53,7 +53,7 @@ def connection_table(node: Node, datapath: str) -> Table:
         return Table(count, limit, "ovs-appctl dpctl/ct-set-maxconns ")
     except CannotCheck:
         # Raise `CannotCheck` if ovs-vswitchd does not answer at all. If it only refuses these commands, read the kernel's counters.
-        node.system.ask("ovs-vswitchd", "version")
+        _ = node.switch_version
         count, limit = (int(node.system.read(_NETFILTER + word)) for word in ("count", "max"))
         return Table(count, limit, "sysctl -w net.netfilter.nf_conntrack_max=")
 
@@ -77,7 +77,7 @@ def slow_path(node: Node) -> Iterator[Finding]:
 
     Upstream's userspace datapath is left out. It has no queue that could overflow, and counts packets for ovn-controller as lost.
     """
-    is_upstream = "pyovn" not in node.system.ask("ovs-vswitchd", "version")
+    is_upstream = "pyovn" not in node.switch_version
 
     def lost() -> int:
         datapaths = re.split(r"^(?=\w+@)", node.system.ask("ovs-vswitchd", "dpctl/show"), flags=re.MULTILINE)

@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
+from pyovn.core.remote import RemoteError, parse_remote
 from pyovn.diagnostics.doctor.daemons import are_all_behind
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster
@@ -54,8 +55,15 @@ def southbound_listeners(node: Node) -> Iterator[Finding]:
 
 def _is_behind_proxy(node: Node, others: list[str]) -> bool:
     """Whether the other hosts seem to use a proxy: one of them keeps up, and a loopback listener has a client besides this host."""
-    is_client = node.is_host and any(map(is_loopback, re.findall(r":\[?([\w.:]+?)]?:\d+", HostIds.ovn_remote(node.settings))))
+    is_client = node.is_host and any(map(_is_on_loopback, HostIds.ovn_remote(node.settings).split(",")))
     return loopback_sessions(node) > is_client and not are_all_behind(node, others)
+
+
+def _is_on_loopback(remote: str) -> bool:
+    try:
+        return is_loopback(parse_remote(remote.strip()).host)
+    except RemoteError:
+        return False
 
 
 def relay_listeners(node: Node) -> Iterator[Finding]:

@@ -222,9 +222,13 @@ class Node:
 
     def output(self, *words: str) -> str:
         """Like `System.run`, but the program runs only once for these arguments."""
+        return self._once(self.system.run, *words)
+
+    def _once(self, call: Callable[..., str], *words: str) -> str:
+        """The result of a call, or its error, which is kept for later calls with these arguments."""
         if words not in self._outputs:
             try:
-                self._outputs[words] = self.system.run(*words)
+                self._outputs[words] = call(*words)
             except CannotCheck as error:
                 self._outputs[words] = error
         if isinstance(output := self._outputs[words], CannotCheck):
@@ -286,6 +290,11 @@ class Node:
 
     # Cached state of the local Open vSwitch
 
+    @property
+    def switch_version(self) -> str:
+        """The version of ovs-vswitchd. Raises `CannotCheck` if it does not answer."""
+        return self._once(self.system.ask, "ovs-vswitchd", "version")
+
     @cached_property
     def settings(self) -> dict[str, str]:
         """The `external_ids` of the Open_vSwitch row."""
@@ -342,7 +351,7 @@ class Node:
         """Whether ovs-vswitchd answers, although the kernel lists its control socket in another network namespace."""
         with suppress(CannotCheck):
             if self.has_switch and "ovs-vswitchd." not in self.system.read("/proc/net/unix"):
-                return bool(self.system.ask("ovs-vswitchd", "version"))
+                return bool(self.switch_version)
         return False
 
     def other_end(self, device: str) -> Device | CannotCheck | None:

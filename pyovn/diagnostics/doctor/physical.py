@@ -143,7 +143,7 @@ def underlay_addresses(node: Node) -> Iterator[tuple[str, str]]:
 
 def flows(node: Node) -> Iterator[Finding]:
     """Check that the integration bridge and the provider bridges have OpenFlow flows."""
-    node.system.ask("ovs-vswitchd", "version")
+    _ = node.switch_version
     for bridge in sorted({node.integration_bridge, *mapped_bridges(node).values()} & node.bridges.keys()):
         output = node.system.run(*node.ofctl(bridge), "dump-aggregate", bridge, "table=0")
         is_provider = bridge != node.integration_bridge

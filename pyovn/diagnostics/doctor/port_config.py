@@ -12,17 +12,17 @@ from pyovn.diagnostics.doctor.tunnels import UDP_PORTS
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.diagnostics.why.words import command
+from pyovn.openflow.ports import LOCAL
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
 _DROPPING = {"NO_FWD": "forward", "NO_RECV": "receive"}
 """The flags that drop a port's packets, each with the action that clears it. ovn-kubernetes sets NO_FLOOD on purpose."""
 _PORT = re.compile(r"^ *(\d+|LOCAL)\(.*\n +config: +(.*)", re.MULTILINE)
-_LOCAL = 0xFFFE
 
 
 def dropping_ports(node: Node) -> Iterator[Finding]:
     """Check that the OpenFlow ports of VMs, tunnels and physical networks send and receive packets."""
-    node.system.ask("ovs-vswitchd", "version")
+    _ = node.switch_version
     underlay = {name for name, _ in underlay_addresses(node)}
     for bridge, interfaces in sorted(node.bridges.items()):
         is_used = bridge in (node.integration_bridge, *mapped_bridges(node).values()) or any(row["name"] in underlay for row in interfaces)
@@ -34,7 +34,7 @@ def dropping_ports(node: Node) -> Iterator[Finding]:
 def _clearing_actions(node: Node, bridge: str) -> dict[int, list[str]]:
     """For the number of each port that drops packets, the actions of `mod-port` that end it."""
     ports = _PORT.findall(node.system.run(*node.ofctl(bridge), "dump-ports-desc", bridge))
-    flags = {_LOCAL if number == "LOCAL" else int(number): config.split() for number, config in ports}
+    flags = {LOCAL if number == "LOCAL" else int(number): config.split() for number, config in ports}
     return {number: actions for number, own in flags.items() if (actions := [_DROPPING[flag] for flag in own if flag in _DROPPING])}
 
 
@@ -56,5 +56,5 @@ def _dropping(node: Node, bridge: str, interface: Row, action: str) -> Finding:
     number, port = only(interface["ofport"]), InterfaceIds.iface_id(interface["external_ids"])
     problem = f"{bridge} drops all packets {'to' if action == 'forward' else 'from'} {interface['name']}"
     # Use the number, because OpenFlow truncates names. Upstream's `mod-port` finds the local port only by its name.
-    fix = command(*node.ofctl(bridge), "mod-port", bridge, bridge if number == _LOCAL else number, action)
+    fix = command(*node.ofctl(bridge), "mod-port", bridge, bridge if number == LOCAL else number, action)
     return Finding(problem, f"its OpenFlow port has the setting no-{action}", fix, port)

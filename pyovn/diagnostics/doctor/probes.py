@@ -45,7 +45,7 @@ def tunnel_traffic(node: Node) -> Iterator[Finding]:
     other host's instance of the router answers, and the VM receives one unsolicited echo reply.
     """
     # BFD is a probe of its own, but its state is up to date only while ovs-vswitchd runs.
-    node.system.ask("ovs-vswitchd", "version")
+    _ = node.switch_version
     broken = [tunnel for tunnel in _to_probe(node) if only(tunnel["error"]) or tunnel["bfd_status"].get("state", "up") != "up"]
     wanted = [tunnel for tunnel in tunnels(node) if not tunnel["bfd_status"] and tunnel not in broken]
     pings = dict(_pings(node, wanted)) if wanted else {}

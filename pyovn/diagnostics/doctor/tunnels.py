@@ -272,7 +272,7 @@ def wrong_endpoints(node: Node) -> Iterator[Finding]:
 
 def _broken_tunnels(node: Node) -> Iterator[Finding]:
     # Raise `CannotCheck` unless ovs-vswitchd answers, because `bfd_status` is up to date only while it runs.
-    node.system.ask("ovs-vswitchd", "version")
+    _ = node.switch_version
     for at, tunnel in enumerate(tunnels(node)):
         if not share_family(_endpoints(node), [remote_of(tunnel)]):
             problem = f"the tunnel to {remote_of(tunnel)} cannot work, because its two ends have different address families"

@@ -446,3 +446,8 @@ def test_silent_tunnel_with_ipsec_points_to_ipsec_instead_of_the_tunnel_port():
 def test_central_node_is_checked_although_the_environment_lists_all_cluster_members():
     lab, members = in_lab(), "tcp:192.168.0.1:6641,tcp:192.168.0.2:6641"
     assert "central daemons" in lab.sh("node1", f"OVN_NB_DB={members} pyovn doctor").out
+
+
+def test_switch_is_asked_for_its_version_only_once(system):
+    system.replies["version"] = ["ovs-vswitchd (Open vSwitch) 3.7.0"] * 9
+    assert "passed: switch" in run(system)[1] and len(system.replies["version"]) == 8
