@@ -76,3 +76,19 @@ def test_unreachable_and_shared_tunnel_endpoints_are_reported():
 def test_shared_tunnel_endpoint_is_reported_however_its_ipv6_address_is_written():
     shared = found("ovn-sbctl chassis-add hv3 geneve fd00:0::5 -- chassis-add hv4 geneve fd00::5")
     assert shared["Chassis hv3"][0] == "tunnel endpoint fd00:0::5 is also that of chassis hv4" and "Chassis hv4" in shared
+
+
+@pytest.mark.parametrize(("kind", "is_reported"), [("localnet", False), ("l2gateway", False), ("vtep", False), ("localport", True)])
+def test_vm_outside_the_routers_networks_may_use_a_physical_router(kind, is_reported):
+    problems = found(f"ovn-nbctl lsp-set-addresses vm1 '02:00:00:00:01:01 10.9.1.10' -- lsp-add web wire -- lsp-set-type wire {kind}")
+    assert ("Logical_Switch_Port vm1" in problems) == is_reported
+
+
+def test_provider_network_with_two_subnets_segments_and_tenant_routers_has_no_problems():
+    commands = """
+    ovn-nbctl lsp-add-localnet-port public segment physnet -- set Logical_Switch_Port segment tag_request=7
+    ovn-nbctl lr-nat-add r1 dnat_and_snat 198.51.100.21 10.0.1.10 vm1 02:00:00:00:09:01
+    ovn-nbctl lr-add r2 -- lrp-add r2 r2-web 02:00:00:00:09:02 10.0.9.1/24 -- lsp-add-router-port web web-r2 r2-web
+    ovn-nbctl lsp-set-addresses vm1 '02:00:00:00:01:01 10.0.1.10 10.0.9.10'
+    """
+    assert found(commands) == {}

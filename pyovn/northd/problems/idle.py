@@ -99,13 +99,17 @@ def attached(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def routed(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a VM whose IPv4 address is outside the networks of all routers on its switch."""
+    """Reports a VM whose IPv4 address is outside the networks of all routers on its switch. If the switch leads to a physical network,
+    a router there may serve further subnets.
+    """
     port = topology.switch_port(db, ref)
-    sides = [topology.switch_port(db, side) for side in topology.sides_towards_routers(db, port.switch)] if port else []
+    if port is None or any(topology.ports_of_type(db, port.switch, kind) for kind in ("localnet", "l2gateway", "vtep")):
+        return
+    sides = [topology.switch_port(db, side) for side in topology.sides_towards_routers(db, port.switch)]
     routers = [found for side in sides if side and side.peer and (found := topology.router_port(db, side.peer))]
     networks = [network for router in routers for network in router.ipv4]
-    for address in (each for addresses in port.addresses for each in addresses.ipv4) if port else ():
-        if port and networks and not any(is_within(address, network) for network in networks):
+    for address in (each for addresses in port.addresses for each in addresses.ipv4):
+        if networks and not any(is_within(address, network) for network in networks):
             there = ", ".join(network.cidr for network in networks)
             fact = (
                 f"addresses: {address.address} is outside the networks of the switch's routers ({there}); "
