@@ -7,15 +7,17 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from pyovn.core.value import Value
+from pyovn.core.value import Value, replace
 from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, tracking
 from pyovn.diagnostics.reach.addresses import PRIVATE, UNKNOWN_MAC, PortAddress, addresses_in, macs_in
 from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
+from pyovn.diagnostics.reach.leases import ON_LINK, leases
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
 from pyovn.diagnostics.reach.packets import PacketSet, entering
-from pyovn.diagnostics.reach.parties import Party, PartyMember
+from pyovn.diagnostics.reach.parties import Party, PartyMember, on_segments
 from pyovn.diagnostics.reach.physical import has_disabled_gateway, physical_routers, vm_addresses
+from pyovn.diagnostics.reach.physical_router import external_gateways
 from pyovn.diagnostics.reach.space import (
     PORT,
     PROTOCOL,
@@ -74,6 +76,8 @@ class Sending(Value, frozen=True):
     """The walk of the packets through the logical flows, or of the ARP request if the next hop did not answer."""
     arrivals: tuple[PacketSet, ...] = ()
     is_resolved: bool = False
+    is_guessed: bool = False
+    """Whether the next hop is one of several routers, and the databases do not show which one the VM uses."""
 
     def journey(self, *, is_request: bool) -> Journey:
         """The journey of all the packets and their copies."""
@@ -191,7 +195,7 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
     if port and port.kind in OUTWARD and outport == context.sender.port:
         anywhere = []
     elif port and _is_bystander(context, port, last):
-        anywhere = output.owned(context, port, last.copy(anywhere))[0]
+        anywhere = neighbors.owned(context, port, last.copy(anywhere))[0]
     elif port and (port.kind in OUTWARD or "unknown" in port.addresses) and last.destination == sent.destination:
         # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
         anywhere = divide(anywhere, TARGET, target.virtual)[1]
@@ -200,7 +204,7 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
         anywhere = within(last.destination, vm_addresses(context.network, last.ipv6), anywhere)[1]
     elif port and port.kind in MACHINES and last.destination != sent.destination:
         # Exclude packets for another VM's address, which arrive here if this port has the VIP and has answered the ARP request for it.
-        own, others = output.owned(context, port, last.copy(anywhere))
+        own, others = neighbors.owned(context, port, last.copy(anywhere))
         anywhere = own + (within(last.destination, vm_addresses(context.network, last.ipv6), others)[1] if others else [])
     return equal(outport, target.port, boxes)[0] + anywhere
 
@@ -221,7 +225,36 @@ def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
     return port is not None and is_unicast and _is_bystander(context, port, last) and mac not in macs_in(port.addresses)
 
 
-def _send(
+def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
+    """Send packets by the routes that their sender has from DHCP. Without such a route, send them by the addresses of the switch."""
+    inport, left = packets.fields[INPORT], packets.boxes
+    by_hop: dict[int, list[Box]] = {}
+    for lease in () if packets.ipv6 else leases(context.network, packets.datapath.uuid, inport if isinstance(inport, int) else None):
+        boxes = _within(packets.source, [lease.subnet], within(inport, lease.ports, left)[0])[0]
+        for prefix, hop in lease.routes:
+            routed, boxes = _within(packets.destination, [prefix], boxes)
+            by_hop.setdefault(hop, []).extend(routed)
+    if _kind(context, inport) == "localnet":
+        by_hop[ON_LINK] = _beyond_routers(context, packets)
+    for hop, boxes in by_hop.items():
+        if boxes:
+            left = subtract(left, boxes)
+            yield from _to_hop(context, packets.copy(tidy(boxes)), packets.destination if hop == ON_LINK else hop, arrived)
+    if left or not packets.boxes:
+        yield from _by_subnets(context, packets.copy(left), arrived)
+
+
+def _beyond_routers(context: WalkContext, packets: PacketSet) -> list[Box]:
+    """The packets from a physical network for a VM on it whose subnet has a physical router, but no OVN router."""
+    network, receiver, switch = context.network, context.receiver, packets.datapath.uuid
+    machines = sum({bits for port, bits in on_segments(network, receiver).items() if port.datapath == switch})
+    boxes = equal(packets.destination, receiver.ip, divide(packets.boxes, receiver.dimension, machines)[0])[0] if machines else []
+    boxes = _within(packets.destination, [own for _, own in network.routers(switch)], boxes)[1] if boxes else []
+    private, public = _within(packets.destination, PRIVATE, boxes)
+    return public + (_within(packets.destination, external_gateways(network, switch), private)[0] if private else [])
+
+
+def _by_subnets(
     context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]], *, forwards: bool = False
 ) -> Iterator[Sending]:
     """Send packets directly if their receiver is in the sender's subnet. Otherwise try each router of the subnet until they arrive."""
@@ -233,7 +266,7 @@ def _send(
         routed, alone, forwards = packets.boxes, [], True
     elif routers and alone:
         others, alone = divide(alone, context.sender.dimension, _with_router(context.sender, routers))
-        yield from _send(context, packets.copy(others), arrived, forwards=True) if others else ()
+        yield from _by_subnets(context, packets.copy(others), arrived, forwards=True) if others else ()
     near, far = _on_link(packets, routers, routed, forwards=forwards)
     if _kind(context, packets.fields[INPORT]) in PHYSICAL and not context.tracing:
         # Drop packets from the internet to private addresses, to which it has no routes. When tracing, send them anyway, because their
@@ -244,15 +277,17 @@ def _send(
         yield from _to_hop(context, packets.copy(tidy(near + beside)), packets.destination, arrived)
     if alone:
         yield Sending(packets.copy(alone))
-    for gateway in physical_routers(context.network, packets.datapath.uuid) if far and not forwards else ():
+    gateways = physical_routers(context.network, packets.datapath.uuid) if far and not forwards else []
+    for gateway in gateways:
         # On a provider network, send packets for public addresses to the physical router, which is the VMs' default gateway.
         private, public = _within(packets.destination, PRIVATE, far) if gateway.ipv6 == packets.ipv6 else (far, [])
         yield from _to_hop(context, packets.copy(public), gateway.ip, arrived) if public else ()
         far = private
     for router in routers if far else ():
         boxes = far if forwards else _within(packets.source, [router], far)[0]
+        is_guessed = not forwards and any(each is not router and router.covers(each) for each in (*routers, *gateways))
         for sending in _to_hop(context, packets.copy(boxes), router.ip, arrived) if boxes else ():
-            yield sending
+            yield replace(sending, is_guessed=is_guessed)
             far = [] if router is routers[-1] else subtract(far, (box for each in sending.arrivals for box in each.boxes))
 
 
@@ -299,7 +334,7 @@ def _beside(context: WalkContext, packets: PacketSet) -> Divided:
         return packets.boxes, []
     on_link: list[Box] = []
     for port in (each for each in ports if each.kind not in PHYSICAL):
-        more, packets.boxes = output.owned(context, port, packets)
+        more, packets.boxes = neighbors.owned(context, port, packets)
         on_link += more
     return on_link, packets.boxes
 

@@ -7,11 +7,10 @@ from collections.abc import Iterator, Sequence
 from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, mac_in
 from pyovn.diagnostics.reach.assignments import symbolic
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, PHYSICAL
-from pyovn.diagnostics.reach.output import owned
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.physical import distributed_addresses
 from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.reach.space import Box, divide, intersect, subtract, tidy
+from pyovn.diagnostics.reach.space import Box, Divided, divide, intersect, subtract, tidy
 from pyovn.diagnostics.reach.values import (
     HOST,
     INPORT,
@@ -25,6 +24,7 @@ from pyovn.diagnostics.reach.values import (
     looked_up,
     number_at,
     read,
+    within,
     write,
 )
 from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, effect
@@ -126,6 +126,21 @@ class Resolution:
         reply.fields[: slot.REG0] = received.fields[: slot.REG0]
         _turn(reply, mac_in(port.addresses))
         return reply
+
+
+def owned(context: WalkContext, port: LogicalPort, packets: PacketSet) -> Divided:
+    """Split packets by whether the VM behind a port owns their destination address, or their ARP or ND target."""
+    wanted, receiver = packets.fields[slot.ND_TARGET] or packets.destination, context.receiver
+    there, left = equal(receiver.port, context.network.port_number(port.name), packets.boxes)
+    matching, others = equal(receiver.ip, wanted, there)
+    left = left + others
+    if context.watched and port.name in context.watched:
+        return within(wanted, context.watched[port.name], packets.boxes)
+    for address in addresses_in(port.addresses):
+        if address.ipv6 == packets.ipv6:
+            more, left = equal(wanted, address.ip, left)
+            matching = matching + more
+    return matching, left
 
 
 def _at_parent(context: WalkContext, port: LogicalPort, received: PacketSet) -> PacketSet:

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.diagnostics.reach.addresses import addresses_in
 from pyovn.diagnostics.reach.assignments import symbolic
 from pyovn.diagnostics.reach.connections import CT_SLOTS
 from pyovn.diagnostics.reach.headers import AS_SENT, AS_TRACKED
 from pyovn.diagnostics.reach.hosts import is_linked, is_mapped
+from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, PAIRED
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.physical import by_localnet, distribute, host_pairs, loses_inport, misdirected
-from pyovn.diagnostics.reach.space import Box, Divided, subtract, tidy
-from pyovn.diagnostics.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, same_host, within, write
-from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, effect
+from pyovn.diagnostics.reach.physical_router import forwarded
+from pyovn.diagnostics.reach.segments import on_other_segment, segments_of
+from pyovn.diagnostics.reach.space import Box, subtract, tidy
+from pyovn.diagnostics.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, same_host, write
+from pyovn.diagnostics.reach.walk import SetWalk, effect
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.actions import balance, flow
 from pyovn.logical.actions.reader import subfield_of
@@ -91,7 +93,7 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
             _bridge(walk, packets, network.port(name), network.host_of(port))
         if context.watched and name in context.watched and network.host_of(port) == NO_HOST and packets.fields[HOST] != ANY_HOST:
             # An unbound port may later be bound to any host, so also follow its packets through the physical network.
-            for localnet in network.localnets(packets.datapath.uuid)[:1]:
+            for localnet in network.localnets(packets.datapath.uuid):
                 _to_egress(walk, packets.copy(), network.port_number(localnet.name), ANY_HOST)
         _to_port(walk, packets, network.port_number(name), network.host_of(port), is_redirected=name != port.name)
         return
@@ -126,7 +128,7 @@ def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host
     again."""
     network = walk.network
     side = network.peer(gateway) if gateway else None
-    for localnet in network.localnets(side.datapath)[:1] if side else ():
+    for localnet in segments_of(network, side.datapath, host)[:1] if side else ():
         packets.boxes, far = same_host(packets.fields[HOST], host, packets.boxes)
         for near, boxes in cases(packets.fields[HOST], far):
             further = _cleared(packets.copy(boxes))
@@ -135,24 +137,12 @@ def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host
                 _enter(walk, further, localnet)
 
 
-def owned(context: WalkContext, port: LogicalPort, packets: PacketSet) -> Divided:
-    """Split packets by whether the VM behind a port owns their destination address, or their ARP or ND target."""
-    wanted, receiver = packets.fields[slot.ND_TARGET] or packets.destination, context.receiver
-    there, left = equal(receiver.port, context.network.port_number(port.name), packets.boxes)
-    matching, others = equal(receiver.ip, wanted, there)
-    left = left + others
-    if context.watched and port.name in context.watched:
-        return within(wanted, context.watched[port.name], packets.boxes)
-    for address in addresses_in(port.addresses):
-        if address.ipv6 == packets.ipv6:
-            more, left = equal(wanted, address.ip, left)
-            matching = matching + more
-    return matching, left
-
-
 def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:
     """Start the egress pipeline of a port, on the chassis where the port is."""
     fields, near = packets.fields, packets.fields[HOST]
+    if walk.follows_physical_networks and (unused := on_other_segment(walk.network, packets, outport, host)):
+        # These packets are not lost, because their copy on the host's own segment stands for them.
+        packets.boxes = subtract(packets.boxes, unused)
     if not packets.boxes:
         return
     if not cut(fields[FLAGS], 0, 1) and not is_redirected:
@@ -253,13 +243,13 @@ def _to_physical(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
         _lose(walk, packets, [box for host, some in hosts if not is_mapped(network, host, port) for box in some])
     if walk.follows_physical_networks and packets.boxes:
         inside, outside = distribute(walk.context, packets, port)
-        for localnet, boxes in inside:
-            further = on_wire(packets.copy(boxes))
+        routed = list(forwarded(walk.context, packets.copy(outside), port)) if outside else []
+        for localnet, further in (*((localnet, packets.copy(boxes)) for localnet, boxes in inside), *routed):
             further.fields[HOST] = ANY_HOST
-            _enter(walk, further, localnet)
+            _enter(walk, on_wire(further), localnet)
         if not inside:
             _lose(walk, packets, subtract(packets.boxes, outside))
-        packets.boxes = outside
+        packets.boxes = subtract(outside, (box for _, each in routed for box in each.boxes)) if routed else outside
 
 
 def _enter(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pyovn.diagnostics.reach.addresses import PortAddress
 from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, acknowledgment, replies, requests, understood
 from pyovn.diagnostics.reach.flows import TableId
 from pyovn.diagnostics.reach.forging import Attack
@@ -37,6 +38,8 @@ class Passage:
         self.arrivals: list[PacketSet] = []
         """The requests as they arrive."""
         self.journeys: list[Journey] = []
+        self.routers: list[tuple[str, PortAddress, bool]] = []
+        """The routers through which packets arrive, each with the switch of their sender, and with `Sending.is_guessed`."""
         self._hops: list[tuple[Bits, list[Box]]] = []
         pings = [as_echo(ipv6=context.sender.ipv6) for box in traffic if is_ping(box)]
         for boxes in filter(None, ([box for box in traffic if not is_ping(box)], pings)):
@@ -47,6 +50,7 @@ class Passage:
     def _reply(self, sending: Sending) -> None:
         self.journeys.append(sending.journey(is_request=True))
         self._note_risk(sending)
+        self._note_router(sending)
         self.strayed += sending.strays()
         self._hops.append((sending.packets.fields[slot.ETH_DST], as_traffic(box for each in sending.arrivals for box in each.boxes)))
         self.arrivals += sending.arrivals
@@ -55,6 +59,7 @@ class Passage:
             for back in () if arrival.is_echo_reply else replies(self.context, arrival):
                 self.journeys.append(back.journey(is_request=False))
                 self._note_risk(back)
+                self._note_router(back)
                 self.strayed += back.strays()
                 answered = answered + [box for reply in back.arrivals for box in self._established(sending, reply)]
             # Exclude packets whose source and destination are equal, because a VM ignores packets from its own address.
@@ -68,6 +73,11 @@ class Passage:
         boxes = understood(sending.packets, reply)[0]
         later = acknowledgment(self.context, sending, reply.copy(boxes))
         return subtract(boxes, subtract(later.packets.boxes, (box for each in later.arrivals for box in each.boxes))) if later else boxes
+
+    def _note_router(self, sending: Sending) -> None:
+        packets, hop = sending.packets, sending.next_hop
+        if sending.arrivals and isinstance(hop, int) and hop != packets.destination:
+            self.routers.append((packets.datapath.name, PortAddress(hop, packets.ipv6, -1), sending.is_guessed))
 
     def _note_risk(self, sending: Sending) -> None:
         for last in (*sending.walk.lost, *sending.walk.delivered) if sending.walk and sending.arrivals else ():

@@ -24,12 +24,13 @@ from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, PAIRED, ReadNetwo
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import on_segments
 from pyovn.diagnostics.reach.space import Box, divide, subtract, tidy
-from pyovn.diagnostics.reach.values import HOST, Bits, cases, cut, within
+from pyovn.diagnostics.reach.values import HOST, INPORT, Bits, cases, cut, within
 from pyovn.diagnostics.reach.walk import MULTICAST_BIT, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.logical.sets import Range, contains, merge
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet import slot
+from pyovn.packet.flow import ETH_ARP
 from pyovn.schemas.nb_settings import GlobalOptions, SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 
@@ -239,13 +240,30 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
     # Also follow the remaining frames to the receiver's switch, because the receiver may have addresses that are in no database.
     for port, machines in on_segments(network, context.receiver).items() if outside else ():
         if network.segment(port) == network.segment(localnet):
-            boxes = subtract(divide(outside, context.receiver.dimension, machines)[0], entering.get(port.name, ()))
+            # The frames for an external next hop are not for the receiver.
+            hops = next_hops(network, packets)
+            direct = within(packets.destination, merge((hop, hop) for hop in hops), outside)[0] if hops else outside
+            boxes = subtract(divide(direct, context.receiver.dimension, machines)[0], entering.get(port.name, ()))
             entering[port.name] = entering.get(port.name, []) + boxes
     # A frame from an unbound port need not enter the sending switch again, which has already delivered it to all of its own ports.
     # The exception is a router whose gateway is bound, because it accepts the frame only on that host.
     own = localnet.datapath if packets.fields[HOST] == NO_HOST and not _has_bound_gateway(network, localnet.datapath) else ""
-    inside = ((network.port(name), boxes) for name, boxes in entering.items() if boxes)
-    return Distribution([(port, boxes) for port, boxes in inside if port and port.datapath != own], outside)
+    ports = ((network.port(name), boxes) for name, boxes in entering.items() if boxes)
+    inside = ((port, boxes) for port, boxes in ports if port and port.datapath != own)
+    # A physical router may forward a frame to any segment of its switch. Only the copy on the segment of the receiver's host gets there.
+    return Distribution([(each, boxes) for port, boxes in inside for each in network.localnets(port.datapath)], outside)
+
+
+def next_hops(network: ReadNetwork, packets: PacketSet) -> set[int]:
+    """The external IP addresses for which the sender of some packets has resolved their destination MAC address. Empty for ARP and ND."""
+    mac, inport = packets.fields[slot.ETH_DST], packets.fields[INPORT]
+    if packets.fields[slot.ETH_TYPE] == ETH_ARP or packets.fields[slot.ND_TARGET]:
+        return set()
+    if mac == UNKNOWN_MAC:
+        return {address for address, _ in packets.assumed[-1:] if isinstance(address, int)}
+    side = network.port_at(inport) if isinstance(inport, int) else None
+    port = network.peer(side) if side else None
+    return {ip for (ip, ipv6), own in network.mac_bindings(port.name).items() if (own, ipv6) == (mac, packets.ipv6)} if port else set()
 
 
 @remembered

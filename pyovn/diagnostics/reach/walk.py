@@ -21,6 +21,7 @@ from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party
+from pyovn.diagnostics.reach.segments import on_other_segment
 from pyovn.diagnostics.reach.space import Box, Divided, is_to_itself, tidy
 from pyovn.diagnostics.reach.ties import Rivals, Tie
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, number_at, within
@@ -237,7 +238,11 @@ class SetWalk:
             return boxes
         matched = self._matched(flow, packets, inside if outside or unfit else boxes)
         if matched.fields[HOST] == ANY_HOST and (resident := RESIDENT.search(flow["match"])):
-            actions = actions if self._is_taken_by_host_of(resident[1], matched) else ()
+            port = self.network.port(resident[1])
+            host = self.network.host_number(port.chassis) if port else ANY_HOST
+            if self.follows_physical_networks and on_other_segment(self.network, matched, 0, host):
+                return outside + unfit
+            actions = actions if self._is_taken_by(host, matched) else ()
             # Keep a broadcast for the remaining flows too, because this flow does not match on the other hosts.
             unfit = unfit + inside if cut(packets.fields[slot.ETH_DST], MULTICAST_BIT, 1) == 1 else unfit
         if is_forwarding(flow["actions"]):
@@ -245,10 +250,9 @@ class SetWalk:
         self.lost += [each for each in self.act(matched, actions) if not each.gone]
         return outside + unfit
 
-    def _is_taken_by_host_of(self, name: str, packets: PacketSet) -> bool:
-        """Assign packets from a physical network to the host of a port. Returns whether they can reach that host."""
-        port = self.network.port(name)
-        host = packets.fields[HOST] = self.network.host_number(port.chassis) if port else ANY_HOST
+    def _is_taken_by(self, host: int, packets: PacketSet) -> bool:
+        """Assign packets from a physical network to a host. Returns whether they can reach that host."""
+        packets.fields[HOST] = host
         return not self.context.on_hosts or (
             host not in self.context.absent and is_linked(self.network, packets.datapath.uuid, ANY_HOST, host)
         )

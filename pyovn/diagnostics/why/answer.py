@@ -123,9 +123,7 @@ def explain(question: Question) -> Answer:
         raise Unclear(f"the source and the destination are both {start.name}")
     check_sender(network, start)
     entries, goal = ([start.port], question.goal) if start.port else ways_in(network, start, question.goal)
-    # Of several routers with the destination address, the first gets every packet that no other one serves.
-    serving = (entry for entry in entries[1:] if _is_served(replace(question, goal=goal, entry=entry)))
-    question = replace(question, goal=goal, entry=next(serving, entries[0] if entries else None))
+    question = _by_best_entry([replace(question, goal=goal, entry=entry) for entry in entries or (None,)])
     attempts = [(each, list(causes(each))) for each in _sent(question)]
     if contested := [(each, [*found, *reasons]) for each, reasons in attempts if (found := list(duplicate_addresses(each)))]:
         result = _no(*contested[0])
@@ -137,6 +135,16 @@ def explain(question: Question) -> Answer:
     journeys = (journey for each, _ in attempts for journey in each.journeys)
     unverified = dict.fromkeys(line for journey in journeys for line, _ in unverified_features(network, journey))
     return replace(result, notes=(*result.notes, *unverified), certain=False) if unverified else result
+
+
+def _by_best_entry(questions: list[Question]) -> Question:
+    """Of several segments of one switch, choose one by which the packet arrives. Of several routers with the destination address, the
+    first gets every packet that no other one serves.
+    """
+    first, *others = questions
+    if others and len({each.entry.datapath for each in questions if each.entry}) == 1:
+        return next((each for each in questions if any(sent.there and sent.there.arrived for sent in _sent(each))), first)
+    return next(filter(_is_served, others), first)
 
 
 def _is_served(question: Question) -> bool:

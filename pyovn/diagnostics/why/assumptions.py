@@ -5,23 +5,27 @@ and physical networks on its path may not.
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from itertools import product
 from typing import TypeVar
 
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, subnets
-from pyovn.diagnostics.reach.space import SENDER, TARGET, divide, intersect, members, spread, to_others
+from pyovn.diagnostics.reach.parties import Party
+from pyovn.diagnostics.reach.passage import Passage
+from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, intersect, members, spread, subtract, to_others
 from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.dhcp import without_lease
 from pyovn.diagnostics.why.duplicates import routers_by_address
 from pyovn.diagnostics.why.endpoints import INTERNET, gateways_of_one_host
+from pyovn.diagnostics.why.entry import is_inside_address
 from pyovn.diagnostics.why.expectations import Expectation, groups_of
 from pyovn.diagnostics.why.groups import EndSet, ends_in
 from pyovn.diagnostics.why.listing import explained
 from pyovn.diagnostics.why.preview import Preview, hiding
 from pyovn.diagnostics.why.result import Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
-from pyovn.diagnostics.why.unknown import is_stranger
+from pyovn.diagnostics.why.unknown import is_stranger, undecided
 from pyovn.northd.vip_sets import VIP_SETS
 from pyovn.schemas import nb, sb
 
@@ -64,15 +68,23 @@ class Assumptions:
 
     def of(self, expected: Expectation) -> Iterator[str]:
         """A sentence for each new assumption of the part of a line that passes before the change."""
+        yield from self._deleted_targets(expected)
         expected = _passing_part(self._before, expected)
         if not _passes(self._before, expected):
             return
         traffic = _Traffic(self._before, self._after, expected)
         finders = (
-            self._meanings, self._next_hops, self._external_addresses, _ways_out, self._receivers_outside, _backend_ports,
-            self._dependencies, _families, self._leases, self._faults_of_hosts, self._stopped_receivers,
+            self._meanings, self._next_hops, self._external_addresses, _ways_out, _routes_of_vms, self._receivers_outside, _backend_ports,
+            self._segments, self._dependencies, _families, _lost_addresses, self._leases, self._faults_of_hosts, self._stopped_receivers,
         )  # fmt: skip
         yield from (sentence for find in finders for sentence in find(traffic))
+
+    def _deleted_targets(self, expected: Expectation) -> Iterator[str]:
+        """The VIPs and NAT addresses that would be gone, if a physical router may deliver the line's traffic to them now."""
+        for part in (each for each in parts_of(self._before, expected) if each.missing):
+            hoped = members(spread([box for boxes, _ in undecided(self._before, part) for box in boxes], TARGET))
+            inside = (part.targets[each] for each in hoped if is_inside_address(self._before, part.targets[each]))
+            yield from (f"no router would have the address {end.key}" for end in inside if is_stranger(self._after, end))
 
     def _meanings(self, traffic: _Traffic) -> Iterator[str]:
         """The addresses in a line that stand for a port on only one side of the change. The line then holds for other traffic."""
@@ -100,12 +112,20 @@ class Assumptions:
             new -= {ip for end in traffic.targets if end.key == INTERNET.key or is_stranger(self._before, end) for ip in end.addresses}
         yield from (f"it would send packets for {ip} to a physical network, and need a machine there" for ip in sorted(new))
 
+    def _segments(self, traffic: _Traffic) -> Iterator[str]:
+        """The segments of a switch that traffic to or from the outside would no longer use. The other segments need not reach its host."""
+        old, new = traffic.both(Reachability.localnets)
+        kept = {self._after.segment(port) for port in new}
+        lost = (port for port in old if len(self._before.localnets(port.datapath)) > 1 and self._before.segment(port) not in kept)
+        yield from (f"it would no longer use the physical network and VLAN of {name}" for name in sorted(port.name for port in lost))
+
     def _dependencies(self, traffic: _Traffic) -> Iterator[str]:
         """The dependencies without whose ports the line fails, or needs a new next hop. Such a next hop is assumed when a VM with
         `unknown` addresses stands in for a missing localnet port, which is not a real alternative path.
         """
         for need, network in self._doubtful:
-            is_needed = traffic.named.intersection(need.ports) or not _passes(network, traffic.expected)
+            is_named = not traffic.named.isdisjoint(need.ports)
+            is_needed = is_named or not _passes(network, traffic.expected) or any(self._lost_on_hosts(network, traffic.expected))
             if is_needed or any(part.assumed() - traffic.hops for part in parts_of(network, traffic.expected)):
                 yield _depending(need)
 
@@ -118,12 +138,17 @@ class Assumptions:
 
     def _faults_of_hosts(self, traffic: _Traffic) -> Iterator[str]:
         """The reasons why traffic that passes now would be lost on the hosts as they are, for example at an unbound port."""
-        for part in (each for each in parts_of(self._after, traffic.expected, on_hosts=True) if each.missing):
-            passing = [box for each in parts_of(self._before, traffic.expected, on_hosts=True) for box in each.reliable]
+        for part, lost in self._lost_on_hosts(self._after, traffic.expected):
+            example = explained(self._after, part, min(lost), on_hosts=True)
+            reason = example.notes[0] if example.reached and example.notes else example.sentence
+            yield f"it would fail on the hosts as they are now: {reason}"
+
+    def _lost_on_hosts(self, network: ReadNetwork, expected: Expectation) -> Iterator[tuple[Reachability, list[Box]]]:
+        """The packets that pass now, but not in `network` with the hosts as they are."""
+        for part in (each for each in parts_of(network, expected, on_hosts=True) if each.missing):
+            passing = [box for each in parts_of(self._before, expected, on_hosts=True) for box in each.reliable]
             if lost := to_others(intersect(part.missing, passing)):
-                example = explained(self._after, part, min(lost), on_hosts=True)
-                reason = example.notes[0] if example.reached and example.notes else example.sentence
-                yield f"it would fail on the hosts as they are now: {reason}"
+                yield part, lost
 
     def _stopped_receivers(self, traffic: _Traffic) -> Iterator[str]:
         """The VMs that would newly get traffic for a VIP or NAT address, although their ports are not up."""
@@ -180,6 +205,13 @@ def _ways_out(traffic: _Traffic) -> Iterator[str]:
     yield from (f"another availability zone would need a route to {ip}" for ip in sorted(new - old))
 
 
+def _routes_of_vms(traffic: _Traffic) -> Iterator[str]:
+    """The routers that VMs would newly have to prefer to another one in their subnet."""
+    old, new = traffic.both(lambda part: (each for passage in part.passages for each in passage.routers))
+    guessed = {(switch, str(hop)) for switch, hop, is_guessed in new if is_guessed} - {(switch, str(hop)) for switch, hop, _ in old}
+    yield from (f"the VMs of switch {switch} would need a route via {hop}" for switch, hop in sorted(guessed))
+
+
 def _backend_ports(traffic: _Traffic) -> Iterator[str]:
     used = {each.port for each in traffic.old_landings if each.port}
     new = (each for each in sorted(traffic.landings) if used and each.port and each.port not in used)
@@ -193,6 +225,36 @@ def _families(traffic: _Traffic) -> Iterator[str]:
         earlier = [box for part in traffic.before for each in part.passages if each.context.sender.ipv6 != ipv6 for box in each.answered]
         if to_others(intersect(single, earlier)):
             yield f"it would pass only by IPv{6 if ipv6 else 4}"
+
+
+def _lost_addresses(traffic: _Traffic) -> Iterator[str]:
+    """The addresses of VMs with several of one family that would lose traffic, unless a new address replaces them."""
+    asked = [box for part in traffic.after for box in part.asked]
+    for dimension, ipv6 in product((SENDER, TARGET), (False, True)):
+        old, new = (_by_address(parts, dimension, ipv6=ipv6) for parts in (traffic.before, traffic.after))
+        for element in (each for each in old if len(old[each]) > 1):
+            losses = _losses(old[element], new.get(element, {}), divide(asked, dimension, 1 << element)[0])
+            yield from (f"it would no longer pass {'from' if dimension == SENDER else 'to'} the address {each}" for each in losses)
+
+
+def _losses(old: dict[str, list[Passage]], new: dict[str, list[Passage]], asked: list[Box]) -> Iterator[str]:
+    """The addresses of one VM by which some of the packets in `asked` pass only before the change."""
+    for address in (each for each in old if each in new or new.keys() <= old.keys()):
+        before, after = ([box for each in side.get(address, ()) for box in each.answered] for side in (old, new))
+        if to_others(subtract(intersect(before, asked), after)):
+            yield address
+
+
+def _by_address(parts: list[Reachability], dimension: int, *, ipv6: bool) -> dict[int, dict[str, list[Passage]]]:
+    """For each sender or target, the passages of each of its addresses."""
+    by_party: dict[Party, list[Passage]] = {}
+    for passage in (each for part in parts for each in part.passages if each.context.sender.ipv6 == ipv6):
+        by_party.setdefault(passage.context.sender if dimension == SENDER else passage.context.receiver, []).append(passage)
+    found: dict[int, dict[str, list[Passage]]] = {}
+    for party, passages in by_party.items():
+        for element, member in party.members.items():
+            found.setdefault(element, {}).setdefault(str(member.address), []).extend(passages)
+    return found
 
 
 def _behind(network: ReadNetwork, name: str) -> tuple[str, int] | str:

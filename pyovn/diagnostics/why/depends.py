@@ -18,6 +18,7 @@ from pyovn.diagnostics.why.notes import machine_mtu, overhead
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.path import host_name
 from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.segments import crossings
 from pyovn.diagnostics.why.words import called
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.northd.pipeline import Stage
@@ -48,13 +49,13 @@ def depends(question: Question) -> Iterator[str]:
     """The conditions for the request and the reply to pass. The result may contain duplicates."""
     for leg in question.legs:
         yield from deciding_rows(question, leg)
-        routers = {port.name for port, _ in question.routers(question.network.datapath(leg.port.datapath))}
         if leg.port.kind in PHYSICAL and leg.next_hop != leg.destination:
             yield f"a route to {leg.destination} via {leg.next_hop} outside"
-        elif len(routers) > 1 and leg.next_hop != leg.destination:
-            yield f"a route of {leg.source} via {leg.next_hop}, one of {len(routers)} routers on its network"
+        elif leg.is_guessed:
+            yield f"a route of {leg.source} via {leg.next_hop}, although its subnet has another router"
         yield from (f"a machine with the address {address} behind {port}" for address, port in leg.assumed)
         yield from _mac_bindings(question, leg)
+        yield from (crossing.router for crossing in crossings(question.network, leg.journey)) if leg.journey else ()
         yield from _of_exit(question, leg, leg.departed) if leg.departed else ()
     for pair in (pair for leg in question.legs for pair in tunnels(question, leg)):
         names, mtu = sorted(host_name(question, host) for host in pair), machine_mtu(question)

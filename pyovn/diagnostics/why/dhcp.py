@@ -2,53 +2,28 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 
 from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, is_within, mac_in, parse_address
 from pyovn.diagnostics.reach.exchange import Journey, unanswered_dhcp
+from pyovn.diagnostics.reach.leases import clients, default_routes, routing_tables, with_options
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.ranges import RangeSet
-from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import INPORT, equal, within
-from pyovn.diagnostics.trace.network import LogicalPort, Row
+from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas.nb_settings import SwitchPortOptions
-
-ROUTES = ("classless_static_route", "ms_classless_static_route")
-
-
-def default_routes(options: Mapping[str, str]) -> list[tuple[str, str]]:
-    """The routes of the option `router`, as prefixes and next hops."""
-    return [("0.0.0.0/0", hop) for hop in _words(options, "router")]
-
-
-def routing_tables(options: Mapping[str, str]) -> list[list[tuple[str, str]]]:
-    """The prefixes and next hops that a client may install. One that gets classless routes ignores `router` (RFC 3442)."""
-    return [list(zip(words[::2], words[1::2])) for key in ROUTES if (words := _words(options, key))] or [default_routes(options)]
-
-
-def _words(options: Mapping[str, str], key: str) -> list[str]:
-    return re.findall(r"[\d./]+", options.get(key, ""))
-
-
-def _clients(network: ReadNetwork, ports: Iterable[LogicalPort]) -> Iterator[tuple[LogicalPort, Row]]:
-    """The VM ports that have DHCPv4 options, each with its `DHCP_Options` row."""
-    by_name = {port.name: port for port in ports if port.kind == ""}
-    for row in network.northbound.among("Logical_Switch_Port", "name", list(by_name), columns="name dhcpv4_options"):
-        if (uuid := only(row["dhcpv4_options"])) and (options := network.northbound.row("DHCP_Options", uuid)):
-            yield by_name[row["name"]], options
 
 
 def without_lease(network: ReadNetwork, ports: Iterable[LogicalPort]) -> set[str]:
     """The names of the ports that have DHCPv4 options, but get no reply to a DHCP discovery, for example because of an ACL."""
     by_switch: dict[str, list[PartyMember]] = {}
-    for port, _ in _clients(network, ports):
+    for port, _ in with_options(network, ports):
         by_switch.setdefault(port.datapath, []).append(PartyMember(port, PortAddress(0, False, -1, mac_in(port.addresses))))
-    return {each.port.name for clients in by_switch.values() for each in unanswered_dhcp(network, clients) if each.port}
+    return {each.port.name for some in by_switch.values() for each in unanswered_dhcp(network, some) if each.port}
 
 
 def doubtful_routers(network: ReadNetwork, journey: Journey) -> Iterator[tuple[str, list[Box]]]:
@@ -65,10 +40,8 @@ def _doubtful_routers(network: ReadNetwork, switch: str, number: int | None) -> 
     """For a port with a doubtful default router: its number, the destinations that do not need that router, and a sentence. Without a
     number, for each such port of the switch.
     """
-    if number is None and not network.northbound.where("DHCP_Options", columns=""):
-        return []
     found = []
-    for port, row in _clients(network, network.ports(switch) if number is None else filter(None, [network.port_at(number)])):
+    for port, row in clients(network, switch, number):
         routes = dict(reversed(routing_tables(row["options"])[0]))
         router = routes.pop("0.0.0.0/0", "")
         fault = _fault_of_router(network, port.datapath, router)

@@ -9,15 +9,16 @@ from pyovn.diagnostics.reach.addresses import PortAddress, is_private, parse_add
 from pyovn.diagnostics.reach.balancers import vips_of, without_port
 from pyovn.diagnostics.reach.links import distances, links
 from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, toward_outside
-from pyovn.diagnostics.reach.physical import is_routed_only_by_ovn, physical_routers
+from pyovn.diagnostics.reach.physical import distributed_addresses, is_routed_only_by_ovn, physical_routers
+from pyovn.diagnostics.reach.segments import segment_at, segments_of
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of
 from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, gateways_of_one_host, ips_of, plain_address
 from pyovn.diagnostics.why.next_hops import ports_toward_zone
 from pyovn.diagnostics.why.result import Ambiguous
 from pyovn.logical.actions.learned import parse_endpoint
-from pyovn.schemas.sb_settings import DatapathIds
+from pyovn.schemas.sb_settings import DatapathIds, PortOptions
 
 FIRST_EPHEMERAL_PORT = 32768
 
@@ -33,7 +34,29 @@ def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool
     if ports:
         return ports[:1], goal
     goal = seen_from_outside(network, goal) if is_translated else goal
-    return _entries_of_one_host(network, goal) or list(filter(None, [_entry_of(network, goal)])), goal
+    entries = _entries_of_one_host(network, goal) or filter(None, [_entry_of(network, goal)])
+    return [each for entry in entries for each in _segments_for(network, entry, goal)], goal
+
+
+def _segments_for(network: ReadNetwork, entry: LogicalPort, goal: End) -> list[LogicalPort]:
+    """The port itself, or, of several localnet ports of its switch, those that the host of the goal's address may use."""
+    if not segment_at(network, network.port_number(entry.name)):
+        return [entry]
+    hosts = {network.host_of(port) for port in _announcing(network, entry.datapath, goal) if port} or {ANY_HOST}
+    return [port for port in network.localnets(entry.datapath) if any(port in segments_of(network, port.datapath, each) for each in hosts)]
+
+
+def _announcing(network: ReadNetwork, switch: str, goal: End) -> list[LogicalPort | None]:
+    """The ports whose hosts take the packets for an endpoint from a switch's physical network."""
+    address, sides = next(iter(goal.addresses), ""), network.routers(switch)
+    routers = {*translating(network, address), *(port.datapath for port, own in sides if str(own) == address)}
+    if goal.port and not routers:
+        if goal.port.datapath == switch:
+            return [goal.port]
+        routers = toward_outside(network, goal.port.datapath)[0]
+    machines = [each.port for router in routers for each in distributed_addresses(network, router) if str(each.outer) == address]
+    gateways = [PortOptions.chassis_redirect_port(port.options) or port.name for port, _ in sides if port.datapath in routers]
+    return list(map(network.port, machines or gateways))
 
 
 def _entries_of_one_host(network: ReadNetwork, goal: End) -> list[LogicalPort]:

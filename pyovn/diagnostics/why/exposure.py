@@ -11,8 +11,8 @@ from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresse
 from pyovn.diagnostics.reach.forging import MAX_STEPS, Attack, Spoofer, Watch
 from pyovn.diagnostics.reach.headers import ANY_ADDRESS, ANY_MAC, IP_DST, MULTICAST, UNICAST
 from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, ReadNetwork
-from pyovn.diagnostics.reach.output import owned
 from pyovn.diagnostics.reach.outside import PUBLIC, routed_to, subnets
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import PartyMember

@@ -24,7 +24,7 @@ from pyovn.diagnostics.reach.values import OUTPORT, Bits, bits_of, equal, within
 from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.duplicates import duplicates_on
-from pyovn.diagnostics.why.entry import translating
+from pyovn.diagnostics.why.entry import external_addresses, translating
 from pyovn.diagnostics.why.unverified import unverified_features
 from pyovn.packet import slot
 
@@ -60,12 +60,15 @@ def routed_back(stray: Stray) -> RoutedBack:
     """
     context, _, left = stray
     network, receiver = context.network, context.receiver
-    boxes, found = _for_external_router(stray), RoutedBack([], [])
+    boxes, translated = equal(left.destination, receiver.ip, _for_external_router(stray))
+    # A reply for the request's NAT address may return to the OVN router that has that address.
+    found = RoutedBack(list(translated) if context.answering else [], [])
     for switch, macs in _ways_back(network, receiver, left.fields[slot.ETH_SRC]).items() if boxes else ():
         routed = divide(boxes, receiver.dimension, sum(1 << at for at in macs))[0]
         known = {at: mac for at, mac in macs.items() if mac is not None and not context.answering}
         followed, others = divide(routed, receiver.dimension, sum(1 << at for at in known))
-        possible = list(_may_arrive(context, left.copy(followed), physical_ports(network)[switch][0], known)) if followed else []
+        ports = physical_ports(network)[switch] if followed else ()
+        possible = [box for port in ports for box in _may_arrive(context, left.copy(followed), port, known)]
         failing = subtract(followed, possible)
         found.possible.extend((*others, *subtract(followed, failing)))
         found.failing.extend(failing)
@@ -73,9 +76,9 @@ def routed_back(stray: Stray) -> RoutedBack:
 
 
 def _for_external_router(stray: Stray) -> list[Box]:
-    """The packets for their receiver's address that an external router gets, rather than a machine in the subnet that they leave by."""
+    """The packets that an external router gets, rather than a machine in the subnet that they leave by."""
     network, left = stray.context.network, stray.left
-    boxes, routers = equal(left.destination, stray.context.receiver.ip, left.boxes)[0], network.routers(left.datapath.uuid)
+    boxes, routers = left.boxes, network.routers(left.datapath.uuid)
     near, far = within(left.destination, subnets((own for _, own in routers), ipv6=left.ipv6).ranges(), boxes)
     for hop in physical_routers(network, left.datapath.uuid) if near else ():
         learned = (network.mac_bindings(port.name).get((hop.ip, hop.ipv6)) for port, _ in routers)
@@ -103,7 +106,8 @@ def _gateways_of(network: ReadNetwork, member: PartyMember) -> set[tuple[str, in
     routers = (each for each in translating(network, str(address)) if network.datapath(each).is_router) if member.is_virtual else ()
     found = [each for datapath in ([member.port.datapath] if member.port else routers) for each in _gateways(network, datapath)]
     found = [(switch, own) for switch, own in found if own.ip == address.ip] or found
-    return {(switch, own.mac) for switch, own in found if routed_to(network, switch, address.ipv6).has(address.ip)}
+    is_floating = member.is_virtual and str(address) in external_addresses(network)
+    return {(switch, own.mac) for switch, own in found if is_floating or routed_to(network, switch, address.ipv6).has(address.ip)}
 
 
 @remembered

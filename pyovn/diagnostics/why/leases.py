@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, is_within, parse_address
+from pyovn.diagnostics.reach.leases import ROUTES, default_routes, routing_tables
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.physical import physical_routers
-from pyovn.diagnostics.why.dhcp import ROUTES, default_routes, routing_tables
 from pyovn.northd.problems.dhcp import is_served
 from pyovn.schemas import nb
 

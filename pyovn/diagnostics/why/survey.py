@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from pyovn.diagnostics.reach.addresses import text_of
 from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, PHYSICAL, ReadNetwork
-from pyovn.diagnostics.reach.output import owned
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party, PartyMember
 from pyovn.diagnostics.reach.passage import Passage
@@ -155,6 +155,11 @@ class Reachability:
             outport = each.fields[OUTPORT]
             if isinstance(outport, int) and (port := self._network.port_at(outport)) and port.kind in kinds:
                 yield passage, each, port
+
+    def localnets(self) -> set[LogicalPort]:
+        """The localnet ports by which requests from the outside enter and get replies, or by which requests leave for the outside."""
+        entries = (member.port for each in self.passages if each.answered for member in each.context.sender.members.values())
+        return {port for port in entries if port and port.kind == "localnet"} | {port for _, _, port in self._leaving_by(("localnet",))}
 
     def physical_targets(self) -> set[str]:
         """The addresses for which some of the traffic goes to a physical network."""

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from pyovn.core.value import replace
 from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress, parse_address
 from pyovn.diagnostics.reach.exchange import Stray
+from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.network import OUTWARD, PHYSICAL, ReadNetwork
-from pyovn.diagnostics.reach.output import owned
 from pyovn.diagnostics.reach.passage import Passage
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, intersect, members, subtract, tidy, to_others
 from pyovn.diagnostics.reach.traffic import as_traffic

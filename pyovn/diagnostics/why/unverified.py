@@ -24,6 +24,7 @@ from pyovn.diagnostics.why.contested import contested_addresses
 from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
 from pyovn.diagnostics.why.entry import balanced
 from pyovn.diagnostics.why.next_hops import all_remote_ports, ports_on_route
+from pyovn.diagnostics.why.segments import doubtful_segments
 from pyovn.diagnostics.why.stages import ACL_EVAL, stage_named
 from pyovn.diagnostics.why.words import called, place
 from pyovn.northd.pipeline import Stage
@@ -58,7 +59,7 @@ def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     of_requests = (
         (_committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, _past_other_zones) if journey.is_request else ()
     )
-    of_hosts = _replaced_macs, _unreplaced_macs, _not_interconnected
+    of_hosts = _replaced_macs, _unreplaced_macs, _not_interconnected, doubtful_segments
     of_addresses = _arp_proxies, contested_addresses
     for find in (_ports, *of_addresses, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _ties, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)

@@ -7,7 +7,7 @@ from dataclasses import replace
 from ipaddress import ip_address
 
 from pyovn.packet.address import format_mac
-from tests.diagnostics.reach.clouds import PROVIDER, PUBLIC, ROUTER
+from tests.diagnostics.reach.clouds import PROVIDER, PUBLIC, ROUTER, SECOND_SUBNET
 
 PHYSICAL_ROUTER_MAC = 0x0200000000FE
 PROBE_SOURCE = 250
@@ -54,6 +54,25 @@ def add_options(cloud):
     for feature in FEATURES:
         if cloud.chance(CHANCE):
             feature(cloud)
+    if cloud.has_dhcp:
+        _second_subnet(cloud)
+        _dhcp(cloud)
+
+
+def _second_subnet(cloud):
+    machine, address = cloud.add_machine(PROVIDER, 30), f"{SECOND_SUBNET}30"
+    cloud.machines[-1] = replace(machine, v4=int(ip_address(address)))
+    own = f"{format_mac(machine.mac)} {address} {str(ip_address(machine.v6)) * cloud.has_ipv6}".strip()
+    cloud.run(f"lsp-set-addresses {machine.name} '{own}'", f"lsp-set-port-security {machine.name} '{own}'")
+
+
+def _dhcp(cloud):
+    """Give each VM the first address of its subnet as its router. On the provider network, that is the physical router."""
+    for machine in cloud.machines:
+        subnet, router = ip_address(machine.v4 >> 8 << 8), ip_address(machine.v4 >> 8 << 8 | 1)
+        options = f"options:router={router} options:server_id={router} options:lease_time=3600 options:server_mac='\"02:00:00:00:00:99\"'"
+        cloud.run(f"--id=@{machine.name} create DHCP_Options cidr={subnet}/24 {options}")
+        cloud.run(f"set Logical_Switch_Port {machine.name} dhcpv4_options=@{machine.name}")
 
 
 def planned(cloud, pattern):

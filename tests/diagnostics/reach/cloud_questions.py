@@ -25,7 +25,7 @@ from pyovn.packet.flow import ETH_ARP, ICMP, TCP, UDP, parse_flow
 from pyovn.schemas import nb, nb_settings
 from pyovn.schemas.setting import settings_of
 from tests.diagnostics.reach.cloud_options import PHYSICAL_ROUTER_MAC, PROBE_SOURCE, add_options
-from tests.diagnostics.reach.clouds import PROVIDER, PUBLIC, PUBLIC6, ROUTER, bring_up, plan_cloud
+from tests.diagnostics.reach.clouds import PROVIDER, PUBLIC, PUBLIC6, ROUTER, SECOND_SUBNET, bring_up, plan_cloud
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.reach.runs import run_seeds
 from tests.diagnostics.reach.wires import Packet, Wires
@@ -45,7 +45,7 @@ def _tag(vlan):
 class CloudWires(Wires):
     """Extends `Wires`, which sends and receives the VMs' packets, with the physical router. That router answers for the internet, and
     has routes to the tenants' public IPv6 subnets. It has none to private addresses, except to the tenants' VLANs while `routes_vlans`
-    is set.
+    is set. It also forwards between the two subnets of a provider network with DHCP.
     """
 
     def __init__(self, lab, cloud):
@@ -56,13 +56,16 @@ class CloudWires(Wires):
         self._tag, self.routes_vlans = _tag(cloud.vlan), False
         self.on_vlans = {each.name: each for each in cloud.machines if each.switch in cloud.tenant_vlans}
         self._to_wire = lab.lans["physnet"].plug(("outside", "eth0"), self._from_wire)
-        self._next_hops = {}
+        self._next_hops, self._neighbors = {}, {}
         for switch, gateway in cloud.ipv6_routes.items():
             subnet = int(ip_address(cloud.both_addresses(switch, 0)[1])) >> 64
             self._next_hops[subnet] = self._mac_of(OUTSIDE, int(ip_address(gateway)))
         for machine in cloud.announcing:
             self._mac_of(machine, machine.v4)
         lab.wait(0.5)
+        known = [*cloud.addresses, *(str(ip_address(each.v4)) for each in cloud.machines)] if cloud.has_dhcp else []
+        near = (int(ip_address(each)) for each in known if each.startswith((PUBLIC, SECOND_SUBNET)))
+        self._neighbors = {address: self._mac_of(OUTSIDE, address) for address in near}
 
     def _tap(self, device, data):
         for child, (parent, vlan) in self.plan.trunks.items():
@@ -77,7 +80,8 @@ class CloudWires(Wires):
                 self._route(frame[12 + len(self._tag) :], self._heard[-1][1])
 
     def _route(self, payload, flow):
-        if hop := self._next_hops.get(flow[slot.IPV6_DST] >> 64):
+        neighbor = self._neighbors.get(flow[slot.NW_DST]) if flow[slot.ETH_TYPE] != ETH_ARP else None
+        if hop := neighbor or self._next_hops.get(flow[slot.IPV6_DST] >> 64):
             self._to_wire(hop.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + self._tag + payload)
         for machine in self.on_vlans.values() if self.routes_vlans else ():
             if flow[slot.ETH_TYPE] != ETH_ARP and (machine.v4 == flow[slot.NW_DST] or machine.v6 == flow[slot.IPV6_DST]):
@@ -104,8 +108,11 @@ class CloudWires(Wires):
         if sender is OUTSIDE and target >> 64 in self._next_hops:
             return filter(None, [self._next_hops[target >> 64]])
         if sender is OUTSIDE:
-            return filter(None, [self._mac_of(sender, target)] if str(ip_address(target)).startswith((PUBLIC, PUBLIC6)) else ())
-        if sender.switch == PROVIDER and target in (OUTSIDE.v4, OUTSIDE.v6):
+            return filter(
+                None, [self._mac_of(sender, target)] if str(ip_address(target)).startswith((PUBLIC, PUBLIC6, SECOND_SUBNET)) else ()
+            )
+        is_by_dhcp = self._neighbors and not target >> 32 and target >> 8 != sender.v4 >> 8
+        if sender.switch == PROVIDER and (is_by_dhcp or target in (OUTSIDE.v4, OUTSIDE.v6)):
             return filter(None, [self._mac_of(sender, PHYSICAL_ROUTER.v6 if target >> 32 else PHYSICAL_ROUTER.v4)])
         return super()._hops(sender, target)
 

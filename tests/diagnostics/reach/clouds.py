@@ -21,6 +21,10 @@ PROVIDER = 9
 PUBLIC, PUBLIC6 = "203.0.113.", "2001:db8:9::"
 ROUTER = f"{PUBLIC}1", f"{PUBLIC6}1"
 """The addresses of the physical router."""
+RACKS = ("rack0", "rack1", "rack2")
+"""The physical networks of a provider switch with several segments. No host maps the first."""
+SECOND_SUBNET = "198.51.100."
+"""A subnet of the provider network that only the physical router has an address in."""
 SERVICES = ("tcp.dst == 80", "tcp.dst == {80, 8080}", "udp.dst == 53", "udp", "tcp.dst >= 8000 && tcp.dst <= 9000", "icmp", "ip")
 
 
@@ -38,6 +42,10 @@ class Cloud(Plan):
     tenant_vlans: dict[int, int] = field(default_factory=dict)
     """The VLAN of each tenant switch that has one."""
     has_ipv6: bool = False
+    racks: dict[str, str] = field(default_factory=dict)
+    """If the provider switch has several segments, the physical network of each host. The physical network joins them."""
+    has_dhcp: bool = False
+    """Whether DHCP names the VMs' routers, and the provider network has a second subnet."""
     has_public_ipv6: bool = False
     """Whether the tenants' IPv6 subnets are public, so that the physical router has routes to them."""
     ipv6_routes: dict[int, str] = field(default_factory=dict)
@@ -95,10 +103,15 @@ class Cloud(Plan):
         self.gateways.setdefault(switch, []).append((0, *(int(ip_address(each)) for each in self.both_addresses(switch, last))))
         return port
 
-    def add_localnet(self, switch, vlan):
-        self.run(f"lsp-add-localnet-port {switch} ln-{switch} physnet")
+    def add_localnet(self, switch, vlan, network="physnet"):
+        name = f"ln-{switch}" if network == "physnet" else f"ln-{network}"
+        self.run(f"lsp-add-localnet-port {switch} {name} {network}")
         if vlan:
-            self.run(f"set logical_switch_port ln-{switch} tag_request={vlan}")
+            self.run(f"set logical_switch_port {name} tag_request={vlan}")
+
+    def mapping(self, host, value):
+        """A setting that gives the same value to each physical network of a host."""
+        return ",".join(f"{name}:{value}" for name in ("physnet", self.racks.get(host)) if name)
 
     def add_default_routes(self, router, port):
         self.run(f"lr-route-add {router} 0.0.0.0/0 {ROUTER[0]} {port}")
@@ -132,14 +145,17 @@ def neutron(cloud):
     """Tenants with routers on one provider network, which also has VMs of its own."""
     is_distributed = cloud.chance()
     cloud.run(f"ls-add s{PROVIDER}")
-    cloud.add_localnet(f"s{PROVIDER}", cloud.vlan)
+    for network in RACKS if cloud.racks else ["physnet"]:
+        cloud.add_localnet(f"s{PROVIDER}", cloud.vlan, network)
+    if cloud.racks and cloud.chance():
+        cloud.run(f"lsp-set-enabled ln-{cloud.random.choice(RACKS)} disabled")
     for number in range(cloud.random.randint(0, 2)):
         cloud.add_machine(PROVIDER, 20 + number)
     for tenant in (1, 2):
         neutron_tenant(cloud, tenant, is_distributed)
     security_groups(cloud)
     for number, host in enumerate(HOSTS, 1) if is_distributed else ():
-        cloud.settings[host].append(f"ovn-chassis-mac-mappings=physnet:1e:00:00:00:00:0{number}")
+        cloud.settings[host].append(f"ovn-chassis-mac-mappings={cloud.mapping(host, f'1e:00:00:00:00:0{number}')}")
 
 
 def neutron_tenant(cloud, tenant, is_distributed):
@@ -338,10 +354,13 @@ def plan_cloud(seed):
     cloud.vlan, cloud.has_ipv6 = cloud.random.choice((0, 0, 100)), cloud.chance()
     system = SYSTEMS[seed % len(SYSTEMS)]
     cloud.has_public_ipv6 = cloud.has_ipv6 and system is neutron and seed // len(SYSTEMS) % 2 == 1
+    if system is neutron and seed % 16 == 8:
+        cloud.racks = {host: cloud.random.choice(RACKS[1:]) for host in HOSTS}
+    cloud.has_dhcp = system is neutron and seed % 16 in (4, 8)
     system(cloud)
     unmapped, tunnel = cloud.random.choice(HOSTS) if cloud.chance(0.15) else "", "vxlan" if cloud.chance(0.25) else "geneve"
     for host in HOSTS:
-        cloud.settings[host] += [f"ovn-encap-type={tunnel}", *["ovn-bridge-mappings=physnet:br-ex"] * (host != unmapped)]
+        cloud.settings[host] += [f"ovn-encap-type={tunnel}", *[f"ovn-bridge-mappings={cloud.mapping(host, 'br-ex')}"] * (host != unmapped)]
     if cloud.chance(0.05):
         cloud.run("set NB_Global . options:always_tunnel=true")
     return cloud

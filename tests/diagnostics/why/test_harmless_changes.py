@@ -69,7 +69,7 @@ CASES = {
 def test_change_of_a_port_is_refused_only_if_it_may_cut_off_the_vm(net, setup, commands, status):
     type_in(net, setup)
     outcome = gate(net, "must vm1 vm2", commands)
-    assert (outcome.status, "UNCLEAR" in outcome.err) == (status, bool(status)), outcome.err
+    assert (outcome.status, "would newly fail" in outcome.err) == (status, bool(status)), outcome.err
 
 
 def test_answer_is_unknown_if_classless_routes_lack_the_default_route(net):

@@ -139,8 +139,10 @@ def _physical(question: Question, leg: Leg) -> Iterator[Cause]:
     needed += _crossings(question, leg)
     needed += [(leg.tables[-1].host, [leg.departed])] if leg.arrived and leg.departed and leg.departed.kind == "localnet" else []
     for host, ports in needed:
-        if not any(_has_bridge(question, host, port) for port in question.network.localnets(ports[0].datapath)):
-            yield _unmapped(question, ports[0], host_name(question, host), bridge_mappings(question.network.chassis(host)))
+        localnets, mapped = question.network.localnets(ports[0].datapath), bridge_mappings(question.network.chassis(host))
+        if not any(_has_bridge(question, host, port) for port in localnets):
+            wanted = [port for port in localnets if PortOptions.network_name(port.options) in mapped] or localnets
+            yield (_unmapped if len(wanted) == 1 else _no_segment)(question, wanted[0], host_name(question, host), mapped)
 
 
 def _has_bridge(question: Question, host: int, port: LogicalPort) -> bool:
@@ -172,6 +174,14 @@ def _unmapped(question: Question, port: LogicalPort, host: str, mapped: dict[str
         return Cause(f"{fact}, only to {name}", Row("Logical_Switch_Port", port.name, "options"), (remedy,))
     wanted = ",".join(f"{name}:{own}" for name, own in {**mapped, network: bridge or "br-ex"}.items())
     return Cause(fact, decided, (_setting(host, MAPPINGS, wanted),))
+
+
+def _no_segment(question: Question, port: LogicalPort, host: str, mapped: dict[str, str]) -> Cause:
+    """Like `_unmapped`, for a switch with several localnet ports. The databases do not show which one the host is cabled to."""
+    names = sorted({PortOptions.network_name(each.options) for each in question.network.localnets(port.datapath)})
+    fact = f"{host} maps no bridge to any physical network of {place(question.network.datapath(port.datapath))}: {some_of(names)}"
+    wanted = ",".join(f"{name}:{own}" for name, own in {**mapped, "NETWORK": "br-ex"}.items())
+    return Cause(fact, Row("Chassis", host, "other_config"), (_setting(host, MAPPINGS, wanted),))
 
 
 def _setting(host: str, key: str, value: str) -> str:

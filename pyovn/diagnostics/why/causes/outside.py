@@ -201,6 +201,9 @@ def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
     is_near = any(ip_address(each) in address.network for each in (source, leg.seen_destination) for _, address in routers)
     if not is_private(source) or not routers or is_near or leg.is_understood:
         return
+    if leg.port.datapath == leg.departed.datapath and question.back and question.back.next_hop == source:
+        # The VM's subnet has a physical router, which may translate its address.
+        return
     passed = {table.datapath.uuid for table in leg.tables}
     port, own = max(routers, key=lambda each: each[0].datapath in passed)
     router = question.network.datapath(port.datapath)

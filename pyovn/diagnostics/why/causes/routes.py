@@ -123,6 +123,8 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
             return Cause(f"{fact}, and the databases do not show whether a router there has a route to {address}", certain=False)
         hint = f"`pyovn why internet {address} {question.traffic}`"
         return Cause(f"{fact}, and would not arrive even if a router there had a route to {address}; {hint} shows the way in")
+    if not routed and leg.next_hop != leg.destination and leg.seen_destination not in ips_of(port):
+        return _to_next_hop(leg, port, f"{what} goes to {where}")
     if not routed or leg.seen_destination in ips_of(port):
         return Cause(f"it arrives at {where} instead", decided)
     chosen = _chosen(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])
@@ -134,6 +136,14 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
         fact = f"{called(routed[-1].datapath)} has no better route to {leg.seen_destination} than to {where}"
         return _missing(question, leg, routed[-1], fact)
     return replace(chosen, sentence=f"{what} goes to {where} instead: to {chosen.sentence}")
+
+
+def _to_next_hop(leg: Leg, port: LogicalPort, fact: str) -> Cause:
+    """The cause for a packet that a VM sends to a router outside, or to another VM."""
+    fact = f"{fact}, because {leg.source} uses the router {leg.next_hop}"
+    if port.kind in PHYSICAL:
+        return Cause(f"{fact}, which is assumed to have no route to {leg.seen_destination}")
+    return Cause(f"{fact}, and that VM would have to forward it", certain=False)
 
 
 def _nowhere_translated(question: Question, tables: list[TraceStep], address: str) -> Cause | None:

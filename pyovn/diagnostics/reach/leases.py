@@ -1,0 +1,74 @@
+"""The subnets and routes that DHCPv4 gives to VMs."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.trace.network import LogicalPort, Row
+from pyovn.logical.sets import Range, merge
+
+ROUTES = ("classless_static_route", "ms_classless_static_route")
+ON_LINK = 0
+"""The next hop of a route that needs no router."""
+
+
+class Lease(NamedTuple):
+    """The routing table of the VMs that have the same DHCP options."""
+
+    subnet: PortAddress
+    routes: list[tuple[PortAddress, int]]
+    """The prefixes, longest first, each with its next hop."""
+    ports: Sequence[Range]
+    """The numbers of the VMs' ports."""
+
+
+def default_routes(options: Mapping[str, str]) -> list[tuple[str, str]]:
+    """The routes of the option `router`, as prefixes and next hops."""
+    return [("0.0.0.0/0", hop) for hop in _words(options, "router")]
+
+
+def routing_tables(options: Mapping[str, str]) -> list[list[tuple[str, str]]]:
+    """The prefixes and next hops that a client may install. One that gets classless routes ignores `router` (RFC 3442)."""
+    return [list(zip(words[::2], words[1::2])) for key in ROUTES if (words := _words(options, key))] or [default_routes(options)]
+
+
+def _words(options: Mapping[str, str], key: str) -> list[str]:
+    return re.findall(r"[\d./]+", options.get(key, ""))
+
+
+def clients(network: ReadNetwork, switch: str, number: int | None) -> Iterator[tuple[LogicalPort, Row]]:
+    """Like `with_options`, for the port with this number. Without a number, for all ports of a switch."""
+    if number is not None:
+        return with_options(network, filter(None, [network.port_at(number)]))
+    return with_options(network, network.ports(switch) if network.northbound.where("DHCP_Options", columns="") else ())
+
+
+def with_options(network: ReadNetwork, ports: Iterable[LogicalPort]) -> Iterator[tuple[LogicalPort, Row]]:
+    """The VM ports that have DHCPv4 options, each with its `DHCP_Options` row."""
+    by_name = {port.name: port for port in ports if port.kind == ""}
+    for row in network.northbound.among("Logical_Switch_Port", "name", list(by_name), columns="name dhcpv4_options"):
+        if (uuid := only(row["dhcpv4_options"])) and (options := network.northbound.row("DHCP_Options", uuid)):
+            yield by_name[row["name"]], options
+
+
+@remembered
+def leases(network: ReadNetwork, switch: str, number: int | None = None) -> list[Lease]:
+    """The leases of a switch's VMs, or that of the port with this number."""
+    users: dict[str, tuple[Row, list[int]]] = {}
+    for port, row in clients(network, switch, number):
+        users.setdefault(row["_uuid"], (row, []))[1].append(network.port_number(port.name))
+    found = []
+    for row, numbers in users.values():
+        masks = _words(row["options"], "netmask")
+        subnet = parse_address(f"{row['cidr'].partition('/')[0]}/{masks[0]}" if masks else row["cidr"])
+        if subnet and not subnet.ipv6:
+            parsed = ((parse_address(prefix), parse_address(hop)) for prefix, hop in routing_tables(row["options"])[0])
+            routes = [(subnet, ON_LINK), *((prefix, hop.ip) for prefix, hop in parsed if prefix and hop)]
+            found.append(Lease(subnet, sorted(routes, key=lambda route: -route[0].mask), merge((each, each) for each in numbers)))
+    return found

@@ -1,0 +1,135 @@
+"""Tests for subnets with several routers, and for a physical router between the subnets of one provider network."""
+
+from __future__ import annotations
+
+import pytest
+
+from pyovn.lab import load
+from tests.diagnostics.why.test_across_hosts import change
+from tests.diagnostics.why.test_segments import NO, UNKNOWN, YES, answers, commits, configure, passes
+
+PLAN = """
+hosts: 2
+switch:
+  red: {subnet: 10.0.1.0/24}
+  blue: {subnet: 10.0.2.0/24}
+vm:
+  a: {switch: red, host: node1, address: 10.0.1.2}
+  b: {switch: blue, host: node2, address: 10.0.2.2}
+router:
+  r1: {switches: [red], outside: 172.16.0.10/24, gateway: node1}
+  r2: {switches: [blue], outside: 172.16.0.11/24, gateway: node2}
+"""
+SECOND_ROUTER = "lrp-add r2 r2-red 02:00:00:00:09:01 10.0.1.254/24 -- lsp-add-router-port red red-r2 r2-red"
+ROUTE = "lr-route-add r1 10.0.2.0/24 10.0.1.254"
+
+
+@pytest.fixture
+def lab():
+    return load(PLAN)
+
+
+@pytest.fixture
+def two_subnets(lab):
+    """The provider network has a second subnet, with the VM `q` and the floating IP of `a`. The VM `p` is in the first subnet."""
+    lab.must("outside", "ip addr add 172.16.1.1/24 dev eth0 && sysctl -w net.ipv4.ip_forward=1")
+    for name, subnet, last in (("p", 0, 41), ("q", 1, 42)):
+        lab.vm(name, "outside", host="node2", address=f"172.16.0.{last}")
+        own = f"{lab.vms[name].mac} 172.16.{subnet}.{last}"
+        change(lab, f"lsp-set-addresses {name} '{own}' -- lsp-set-port-security {name} '{own}'")
+        configure(lab, name, f"172.16.{subnet}.{last}", f"172.16.{subnet}.1")
+    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.1.21 10.0.1.2")
+    return lab
+
+
+@pytest.mark.parametrize("commands", ["sync", ROUTE])
+def test_vm_uses_the_router_of_its_dhcp_options(lab, commands):
+    change(lab, f"{SECOND_ROUTER} -- {commands}")
+    configure(lab, "a", "10.0.1.2", "10.0.1.1")
+    for pair in (("a", "10.0.2.2"), ("b", "10.0.1.2")):
+        assert passes(lab, *pair) == (commands == ROUTE)
+        assert answers(lab, *pair) == {YES if commands == ROUTE else NO}
+
+
+def test_vm_uses_the_classless_routes_of_its_dhcp_options(lab):
+    change(lab, SECOND_ROUTER)
+    configure(lab, "a", "10.0.1.2", "10.0.1.1", """classless_static_route='"{0.0.0.0/0,10.0.1.1, 10.0.2.0/24,10.0.1.254}"'""")
+    assert "switch red → router r2 → switch blue" in lab.must("node1", "pyovn why a b")
+    assert "switch red → router r1" in lab.must("node1", "pyovn why a internet")
+
+
+def test_classless_route_through_a_vm_makes_the_answer_unknown(lab):
+    change(lab, f"{SECOND_ROUTER} -- {ROUTE}")
+    lab.vm("hop", "red", address="10.0.1.9")
+    configure(lab, "a", "10.0.1.2", "10.0.1.1", """classless_static_route='"{0.0.0.0/0,10.0.1.1, 10.0.2.0/24,10.0.1.9}"'""")
+    assert answers(lab, "a", "b") == {UNKNOWN}
+
+
+@pytest.mark.parametrize("has_dhcp", [True, False])
+def test_check_refuses_a_change_after_which_a_vm_would_need_its_other_router(lab, has_dhcp):
+    change(lab, f"{SECOND_ROUTER} -- {ROUTE}")
+    if has_dhcp:
+        configure(lab, "a", "10.0.1.2", "10.0.1.1")
+    for line in ("must a b", "must b a"):
+        assert not commits(lab, line, "lr-route-del r1 10.0.2.0/24")
+    assert commits(lab, "must a b", "lr-route-add r1 10.0.3.0/24 10.0.1.254")
+
+
+@pytest.mark.parametrize("has_dhcp", [True, False])
+def test_vm_on_a_provider_network_is_not_assumed_to_have_a_route_to_tenants(lab, has_dhcp):
+    lab.vm("p", "outside", address="172.16.0.41")
+    if has_dhcp:
+        configure(lab, "p", "172.16.0.41", "172.16.0.1")
+        assert not passes(lab, "p", "10.0.1.2")
+        assert answers(lab, "p", "10.0.1.2") == {NO}
+    else:
+        assert "a route of 172.16.0.41 via 172.16.0.10" in lab.must("node1", "pyovn why p a")
+    assert answers(lab, "a", "p") == {YES}
+    assert not commits(lab, "must a p", "lr-nat-del r1 snat")
+
+
+def test_vm_in_a_subnet_without_an_ovn_router_and_the_internet_reach_each_other(two_subnets):
+    assert answers(two_subnets, "q", "internet") == answers(two_subnets, "internet", "q") == {YES}
+
+
+@pytest.mark.parametrize(
+    ("line", "commands", "is_committed"),
+    [
+        ("must a internet", "lr-policy-add r1 9 'ip4.src == 10.0.1.2' drop", False),
+        ("must internet a", "lr-nat-del r1 dnat_and_snat 172.16.0.22", False),
+        ("must internet a", "lr-nat-del r1 dnat_and_snat 172.16.0.22 -- lr-nat-add r1 dnat_and_snat 172.16.0.24 10.0.1.2", True),
+        ("must a internet", "lr-policy-add r1 9 'ip4.src == 10.0.1.2 && tcp' drop", True),
+    ],
+)
+def test_check_protects_each_working_address_of_a_vm(lab, line, commands, is_committed):
+    change(lab, f"lsp-set-addresses a '{lab.vms['a'].mac} 10.0.1.2 10.0.1.3' -- lsp-set-port-security a")
+    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.2 -- lr-nat-add r1 dnat_and_snat 172.16.0.23 10.0.1.3")
+    assert commits(lab, line, commands) == is_committed
+
+
+def test_physical_router_is_followed_between_the_subnets_of_a_provider_network(two_subnets):
+    pairs = [("b", "172.16.1.42"), ("p", "172.16.1.42"), ("q", "172.16.1.21"), ("a", "172.16.0.41"), ("b", "172.16.1.21")]
+    for pair in pairs:
+        # Ask before and after the routers have learned the physical router's MAC address.
+        assert (answers(two_subnets, *pair), passes(two_subnets, *pair), answers(two_subnets, *pair)) == ({YES}, True, {YES}), pair
+    assert "a machine with the address 172.16.1.1 behind outside-wire" in two_subnets.must("node1", "pyovn why b q")
+
+
+@pytest.mark.parametrize(
+    ("line", "commands"),
+    [
+        ("must b q", """acl-add outside to-lport 1 'outport == "q" && ip' drop"""),
+        ("must b q", "lr-route-del r2 0.0.0.0/0"),
+        ("must b 172.16.1.21", "lr-nat-del r1 dnat_and_snat"),
+    ],
+)
+def test_check_protects_traffic_between_the_subnets_of_a_provider_network(two_subnets, line, commands):
+    assert not commits(two_subnets, line, commands)
+
+
+def test_answer_is_unknown_if_no_physical_router_is_known_in_the_subnet_of_the_target(two_subnets):
+    change(two_subnets, "clear Logical_Switch_Port q dhcpv4_options")
+    for pair in (("b", "172.16.1.42"), ("a", "172.16.0.41"), ("b", "172.16.1.21")):
+        assert passes(two_subnets, *pair)
+        assert answers(two_subnets, *pair) == {UNKNOWN}, pair
+    assert not commits(two_subnets, "must b 172.16.1.21", "lr-nat-del r1 dnat_and_snat")
