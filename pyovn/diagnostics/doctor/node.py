@@ -411,8 +411,19 @@ class Node:
     @cached_property
     def gateway_ports(self) -> list[tuple[Row, list[Row]]]:
         """The router ports on physical networks for which this host is the gateway, each with the localnet ports of its peer switch."""
-        redirected = (PortOptions.distributed_port(row["options"]) for row in self.bound_ports if row["type"] == "chassisredirect")
-        ports = [*self.bindings("logical_port", redirected), *(row for row in self.bound_ports if row["type"] == "l3gateway")]
+        return self._on_physical_networks(self.bound_ports)
+
+    @cached_property
+    def standby_ports(self) -> list[tuple[Row, list[Row]]]:
+        """Like `gateway_ports`, for the ports whose HA chassis group has this host."""
+        own = {row["_uuid"] for row in self.rows(SOUTHBOUND, "HA_Chassis", "chassis", "chassis", [["uuid", self.chassis["_uuid"]]])}
+        groups = self.rows(SOUTHBOUND, "HA_Chassis_Group", "ha_chassis") if own else []
+        asked = (["uuid", row["_uuid"]] for row in groups if not own.isdisjoint(as_list(row["ha_chassis"])))
+        return self._on_physical_networks(self.bindings("ha_chassis_group", asked))
+
+    def _on_physical_networks(self, bindings: list[Row]) -> list[tuple[Row, list[Row]]]:
+        redirected = (PortOptions.distributed_port(row["options"]) for row in bindings if row["type"] == "chassisredirect")
+        ports = [*self.bindings("logical_port", redirected), *(row for row in bindings if row["type"] == "l3gateway")]
         peers = self.bindings("logical_port", (PortOptions.peer(row["options"]) for row in ports))
         switches = {row["logical_port"]: row["datapath"] for row in peers}
         return [(row, found) for row in ports if (found := self.localnets.get(switches.get(PortOptions.peer(row["options"]), "")))]

@@ -52,8 +52,9 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
 
     with suppress(CannotCheck):
         for check in CHECKS:
-            host = _host_name(node)
-            yield from (LocalFault(host, check, finding) for finding in result_of(check, (HOST | BOTH)[check], node).findings)
+            host, result = _host_name(node), result_of(check, (HOST | BOTH)[check], node)
+            # The path of an answer can show that the host needs an uplink after all.
+            yield from (LocalFault(host, check, each) for each in (*result.findings, *(result.notes if check == "uplinks" else ())))
 
 
 def _host_name(node: Node) -> str:

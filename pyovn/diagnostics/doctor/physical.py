@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
-from pyovn.diagnostics.doctor.system import Finding
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.doctor.tunnels import tunnels
 from pyovn.diagnostics.reach.addresses import addresses_in, parse_address
 from pyovn.diagnostics.reach.network import bridge_mappings
@@ -104,12 +104,29 @@ def _missing_uplinks(node: Node) -> Iterator[Finding]:
             fix = _mapping(node, network, meant[0]) if meant else vsctl("add-br", bridge, "--", *add_port)
             yield Finding(problem, f"the bridges are {some_of(sorted(node.bridges))}", fix)
             continue
-        links = uplinks_of(node, bridge)
-        if not links and not _has_address(node, bridge):
+        findings = list(_down_uplinks(node, bridge))
+        if not uplinks_of(node, bridge) and not _has_address(node, bridge):
             evidence = f"its interfaces are {some_of(sorted(row['name'] for row in node.bridges[bridge]))}"
-            yield Finding(f"the bridge {bridge} has no uplink to the physical network {network}", evidence, vsctl(*add_port))
-        else:
-            yield from _down_uplinks(node, bridge)
+            findings = [Finding(f"the bridge {bridge} has no uplink to the physical network {network}", evidence, vsctl(*add_port))]
+        for finding in findings:
+            note = Note(f"{finding.problem}, but this host does not need that network now", finding.evidence, finding.fix)
+            yield finding if _may_need(node, network, bridge) else note
+
+
+def _may_need(node: Node, network: str, bridge: str) -> bool:
+    """Whether the host may use a provider bridge: for its own addresses, for its ports, or as a standby gateway."""
+
+    def is_on_network(localnets: list[Row]) -> bool:
+        return network in map(network_of, localnets)
+
+    if any(_has_address(node, name) for name in (bridge, *(row["name"] for row in node.bridges[bridge]))):
+        return True
+    try:
+        is_bound = any(row["type"] in ("l2gateway", "external") for row in node.bound_ports)
+        return is_bound or any(_needed_localnets(node, is_on_network)) or any(is_on_network(rows) for _, rows in node.standby_ports)
+    except CannotCheck:
+        # The dead uplink may be the reason why the southbound database does not answer.
+        return True
 
 
 def _down_uplinks(node: Node, bridge: str) -> Iterator[Finding]:

@@ -68,3 +68,28 @@ def test_source_of_a_finished_live_migration_is_only_a_note(ids, holder, is_faul
     node = with_interface(ids, [], {}, {"Port_Binding": [binding]}, all_chassis=hosts, chassis=hosts[0])
     result = result_of("port bindings", ports.bindings, node)
     assert (len(result.findings), len(result.notes)) == (is_fault, not is_fault)
+
+
+DEAD = {"name": "eth1", "type": "", "options": {}, "error": [], "link_state": "down", "port": {"tag": [], "trunks": []}}
+
+
+@pytest.mark.parametrize("bridges", [{"br-ex": []}, {"br-ex": [DEAD]}], ids=["no uplink", "dead uplink"])
+@pytest.mark.parametrize("need", ["none", "vm", "standby", "unknown"])
+def test_provider_bridge_that_the_host_does_not_need_is_only_a_note(bridges, need):
+    node = on_segments("seg1:br-ex")
+    rows = [
+        {"logical_port": "cr-gw", "type": "chassisredirect", "options": {"distributed-port": "gw"}, "ha_chassis_group": "group"},
+        {"logical_port": "gw", "type": "patch", "options": {"peer": "side"}, "ha_chassis_group": []},
+        {"logical_port": "side", "type": "patch", "datapath": "routed", "ha_chassis_group": []},
+    ]
+    node.system.state |= {
+        "Port_Binding": rows,
+        "HA_Chassis": [{"_uuid": "member", "chassis": "h1" if need == "standby" else "h2"}],
+        "HA_Chassis_Group": [{"_uuid": "group", "ha_chassis": "member"}],
+    }
+    vars(node).update(bridges=bridges, devices={}, bound_ports=node.bound_ports * (need == "vm"), chassis={"_uuid": "h1"})
+    if need == "unknown":
+        del node.chassis
+        node.all_chassis = []
+    result = result_of("uplinks", physical.uplinks, node)
+    assert (len(result.findings), len(result.notes), result.not_checked) == (need != "none", need == "none", "")
