@@ -188,6 +188,8 @@ def _keeps_vms_connected(after: Store, network: ReadNetwork, change: Change, key
         return False
     if key == "options:requested-chassis":
         return _keeps_host(network, change.old, change.new)
+    if key == "options:localnet_learn_fdb":
+        return _is_only_way_out(network, change.new.name)
     if key not in ("dhcpv4_options", "dhcpv6_options"):
         return key.removeprefix("options:") in NOT_CUTTING_OFF.split()
     rows: Mapping[Any, Any] = after.rows(nb.DHCPOptions)
@@ -195,6 +197,15 @@ def _keeps_vms_connected(after: Store, network: ReadNetwork, change: Change, key
     if new is not None and old is None:
         return fits_switch(network, change.new.name, new)
     return new is not None and old in rows and is_equivalent(rows[old], new)
+
+
+def _is_only_way_out(network: ReadNetwork, name: str) -> bool:
+    """Whether no other port of a port's switch is a localnet port or has `unknown` addresses. Frames for a MAC address that is learned on
+    the port then go where flooding would send them.
+    """
+    port = network.port(name)
+    others = (each for each in network.ports(port.datapath) if each.name != name) if port else ()
+    return port is not None and not any(each.kind == "localnet" or "unknown" in each.addresses for each in others)
 
 
 def _keeps_host(network: ReadNetwork, old: Any, row: nb.LogicalSwitchPort) -> bool:

@@ -76,3 +76,22 @@ def test_answer_is_unknown_if_classless_routes_lack_the_default_route(net):
     type_in(net, dhcp(f"""{ROUTED} 'options:classless_static_route="{{169.254.169.254/32,10.0.1.9}}"'"""))
     routed, direct = (net.sh("node1", f"pyovn why --no-preview vm1 {target}") for target in ("vm2", "vm3"))
     assert (routed.status, direct.status) == (2, 0) and "without a default route" in routed.out
+
+
+LEARN = "set Logical_Switch_Port outside-physical options:localnet_learn_fdb={}".format
+
+
+@pytest.mark.parametrize(
+    ("setup", "value", "status"),
+    [
+        ("", "true", 0),
+        (LEARN("true"), "false", 0),
+        ("lsp-add outside vnf -- lsp-set-addresses vnf unknown", "true", 1),
+    ],
+)
+def test_learning_on_a_localnet_port_is_accepted_if_it_alone_gets_unknown_destinations(net, setup, value, status):
+    type_in(net, setup)
+    outcome = gate(net, "must vm1 internet", LEARN(value))
+    assert (outcome.status, "localnet_learn_fdb" in outcome.err) == (status, True), outcome.err
+    type_in(net, "")
+    assert net.sh("node1", "ip netns exec vm1 ping -c 2 -W 1 1.1.1.1").status == 0
