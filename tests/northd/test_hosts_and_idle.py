@@ -92,3 +92,21 @@ def test_provider_network_with_two_subnets_segments_and_tenant_routers_has_no_pr
     ovn-nbctl lsp-set-addresses vm1 '02:00:00:00:01:01 10.0.1.10 10.0.9.10'
     """
     assert found(commands) == {}
+
+
+@pytest.mark.parametrize(
+    ("commands", "row"),
+    [
+        ("lrp-add r2 gw MAC 172.16.0.9/24 -- lsp-add-router-port public side gw -- lrp-set-gateway-chassis gw hv2", "side"),
+        ("lrp-add r2 gw MAC 172.16.0.9/24 -- lsp-add-router-port public side gw -- set Logical_Router r2 options:chassis=hv2", "side"),
+        ("lrp-add r2 gw MAC 172.16.0.9/24 -- lsp-add-router-port web side gw -- lrp-set-gateway-chassis gw hv2", ""),
+        ("lsp-add public guest -- lsp-set-addresses guest MAC\novn-sbctl lsp-bind guest hv2", "guest"),
+        ("lsp-add public guest -- lsp-set-addresses guest MAC", ""),
+        ("lsp-add public guest vm1 5 -- lsp-set-addresses guest MAC\novn-sbctl lsp-bind guest hv1", ""),
+    ],
+)
+def test_gateway_or_running_vm_with_the_mac_address_of_a_floating_ip_on_its_switch_is_reported(commands, row):
+    floating = "ovn-nbctl lr-add r2 -- lr-nat-add r1 dnat_and_snat 172.16.0.77 10.0.1.10 vm1 MAC"
+    problems = found(f"{floating} -- {commands}".replace("MAC", "02:00:00:00:09:0A"))
+    reported = [name for name, (fact, _) in problems.items() if "floating IP 172.16.0.77" in fact]
+    assert reported == [f"Logical_Switch_Port {row}"] * bool(row)

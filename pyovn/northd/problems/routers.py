@@ -10,6 +10,7 @@ from pyovn.northd.addresses import parse_addresses, parse_network
 from pyovn.northd.ageing import NEVER, parse_thresholds
 from pyovn.northd.copp import PROTOCOLS
 from pyovn.northd.flow import Problem, nbctl, quoted
+from pyovn.northd.problems.hosts import is_bound
 from pyovn.northd.router.advertisements import MODES
 from pyovn.northd.router.nat import contradiction, nat
 from pyovn.northd.router.policies import chain_number, hops, router_of_policy
@@ -255,6 +256,26 @@ def shared_mac(db: Engine, ref: str) -> Iterator[Problem]:
             fact = f"external_mac {key[1]} is already used by the floating IP {min(others)[0]}; either VM's host may get its frames"
             yield Problem("NAT", f"{row.type} {row.external_ip} {row.logical_ip}", fact, nbctl("set", "NAT", ref, "external_mac=MAC"))
 
+
+def floating_mac(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports a running VM or a gateway whose MAC address is the `external_mac` of another VM's floating IP on its provider switch."""
+    port = topology.switch_port(db, ref)
+    if port is None or not port.enabled or not topology.wires(db, port.switch):
+        return
+    if peer := topology.router_port(db, port.peer) if port.peer else None:
+        macs = [peer.mac] if peer.enabled and (peer.redirect or topology.gateway_chassis(db, peer.router)) else []
+        remedy = nbctl("set", PORT, peer.name, "mac=MAC")
+    else:
+        macs = [each.mac for each in port.addresses] if port.is_vif and is_bound(db, port.name) else []
+        remedy = nbctl("lsp-set-addresses", port.name, "MAC IP")
+    for mac in dict.fromkeys(macs):
+        if others := [address for address, vm in _BY_EXTERNAL_MAC(db, (port.switch, mac)) if vm != (port.parent or port.name)]:
+            fact = f"the MAC address {mac} is also the external_mac of the floating IP {min(others)}; either host may get its frames"
+            yield Problem("Logical_Switch_Port", port.name, fact, remedy)
+
+
+SHOWN_PARTS = ((LogicalSwitchPort, floating_mac),)
+"""The checks that depend on the hosts, and that ovn-northd therefore does not log."""
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalRouterPolicy, policy), (LogicalRouterStaticRoute, route), (ROUTES_TO, discarding), (BFD, session),
