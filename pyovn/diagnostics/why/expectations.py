@@ -10,7 +10,6 @@ from typing import NamedTuple
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER
-from pyovn.diagnostics.reach.hosts import behind, is_compiled
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.ranges import Undecidable
@@ -22,7 +21,7 @@ from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_groups, grouped
 from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_families
 from pyovn.diagnostics.why.next_hops import all_remote_ports, vms_on_routes
-from pyovn.diagnostics.why.notes import NOT_COMPILED, not_following
+from pyovn.diagnostics.why.notes import outdated, used_by
 from pyovn.diagnostics.why.result import Answer, Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.why.unknown import is_stranger, may_be_outside, undecided, unexamined
@@ -176,17 +175,16 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
 @remembered
 def _outdated(network: ReadNetwork, expected: Expectation) -> str:
     """A warning if ovn-northd is behind, or if the expectation depends on hosts that are behind, down or absent. Otherwise empty."""
-    if not is_compiled(network):
-        return NOT_COMPILED
-    late, groups = behind(network), groups_of(network, expected)
-    if late and expected.must:
-        terms = SurveyTerms(expected.traffic, absent=late)
-        late = late if any(part.missing for part in survey(network, groups[0], groups[1], terms)) else frozenset()
-    elif late and OUTSIDE not in groups[0] | groups[1]:
-        late &= {network.host_of(end.port) for group in groups for end in ends_in(group) if end.port}
-    if late:
-        return not_following(network, late)
-    return "" if expected.must else old_flows(network, ends_in(groups[0]), ends_in(groups[1]))
+    senders, targets = groups_of(network, expected)
+
+    def relevant(late: frozenset[int]) -> frozenset[int]:
+        if not expected.must:
+            return used_by(network, ends_in(senders) | ends_in(targets), late)
+        parts = survey(network, senders, targets, SurveyTerms(expected.traffic, absent=late))
+        return late if any(part.missing for part in parts) else frozenset()
+
+    warning = next(outdated(network, relevant), "")
+    return warning if warning or expected.must else old_flows(network, ends_in(senders), ends_in(targets))
 
 
 def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachability], *, on_hosts: bool) -> CheckResult:

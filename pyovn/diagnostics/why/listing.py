@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
 from itertools import accumulate
 from operator import or_
 from typing import Protocol, TypeVar
 
 from pyovn.core.value import Value
-from pyovn.diagnostics.reach.hosts import behind, is_compiled
+from pyovn.diagnostics.reach.hosts import behind
 from pyovn.diagnostics.reach.network import NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, members, subtract, to_others
-from pyovn.diagnostics.reach.traffic import ALL, describe
+from pyovn.diagnostics.reach.traffic import ALL, as_traffic, describe
+from pyovn.diagnostics.reach.values import HOST, having
 from pyovn.diagnostics.why.answer import explain
 from pyovn.diagnostics.why.endpoints import End
 from pyovn.diagnostics.why.entry import aliases
 from pyovn.diagnostics.why.groups import find_groups, grouped, machines_on
-from pyovn.diagnostics.why.notes import NOT_COMPILED, not_following
+from pyovn.diagnostics.why.notes import outdated, used_by
 from pyovn.diagnostics.why.question import PacketKind, Question, kind_of
 from pyovn.diagnostics.why.result import Answer
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
@@ -87,6 +89,7 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
     """Follow all packets from one group to another. Raises `Unclear`."""
     parts = survey(network, *find_groups(network, source, destination), terms)
     doubts = {part: unexamined(network, part) + undecided(network, part) for part in parts}
+    doubts = {part: found + (_dropped_on_late_hosts(network, part) if terms.on_hosts else []) for part, found in doubts.items()}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     passes = lines(network, parts, lambda part: subtract(part.reliable, unknown[part]))
     sometimes = lines(network, parts, lambda part: subtract(part.answered, [*part.reliable, *unknown[part]]) if part.at_risk else [])
@@ -103,19 +106,20 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
         source, destination, describe(terms.traffic), reached, passes, sometimes,
         lines(network, parts, lambda part: subtract(part.one_way, unknown[part])), lines(network, parts, blocked.__getitem__),
         example, tuple(in_order(unbound)), lines(network, parts, unknown.__getitem__), reached or example is None or example.certain,
-        *single_families(network, parts), tuple(_outdated(network, ends)),
+        *single_families(network, parts), tuple(outdated(network, partial(used_by, network, ends)) if ends else ()),
     )  # fmt: skip
 
 
-def _outdated(network: ReadNetwork, ends: Collection[End]) -> Iterator[str]:
-    """Warnings if ovn-northd or a host of these endpoints is behind. An endpoint without a port may use any host."""
-    if ends and not is_compiled(network):
-        yield NOT_COMPILED
-    late = behind(network) if ends else frozenset()
-    if all(end.port for end in ends):
-        late &= {network.host_of(end.port) for end in ends if end.port}
-    if late:
-        yield not_following(network, late)
+def _dropped_on_late_hosts(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box], Answer]]:
+    """The packets that a host which is behind should drop, or whose replies it should. Each set has an example answer."""
+    results, late = [], behind(network)
+    for journey in (each for passage in part.passages for each in passage.journeys) if late else ():
+        drops = (step for step in journey.steps if not step.uuid)
+        lost = (box for step in drops for host in late for box in having(step.fields[HOST], host, -1, step.boxes)[0])
+        boxes = to_others(subtract(as_traffic(lost), part.answered))
+        if boxes and not (answer := explained(network, part, min(boxes), on_hosts=True)).certain:
+            results.append((boxes, answer))
+    return results
 
 
 def single_families(network: ReadNetwork, parts: Sequence[Reachability]) -> tuple[tuple[TrafficLine, ...], tuple[TrafficLine, ...]]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Collection, Iterator
 
 from pyovn.core.number import whole_number
 from pyovn.diagnostics.reach.hosts import behind, is_compiled, reported
@@ -12,7 +12,7 @@ from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.trace.network import LogicalPort, Row
 from pyovn.diagnostics.why.causes.hosts import own_tunnel, tunnels
 from pyovn.diagnostics.why.dhcp import without_lease
-from pyovn.diagnostics.why.endpoints import INTERNET
+from pyovn.diagnostics.why.endpoints import INTERNET, End
 from pyovn.diagnostics.why.path import host_name
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.words import in_order, nbctl, some_of
@@ -42,17 +42,25 @@ def notes(question: Question) -> Iterator[str]:
 
 
 def doubts(question: Question) -> Iterator[str]:
-    """Warnings about daemons that have not applied the latest `nb_cfg`, so that older flows are in effect."""
-    if question.on_hosts and not is_compiled(question.network):
+    """The `outdated` warnings for the path of a question."""
+    if question.on_hosts:
+        yield from outdated(question.network, lambda late: late & {table.host for leg in question.legs for table in leg.tables})
+
+
+def outdated(network: ReadNetwork, relevant: Callable[[frozenset[int]], frozenset[int]]) -> Iterator[str]:
+    """Warnings about daemons that have not applied the latest `nb_cfg`, so that older flows are in effect. If any hosts are behind,
+    `relevant` selects those that matter.
+    """
+    if not is_compiled(network):
         yield NOT_COMPILED
-    if question.on_hosts and (late := behind(question.network) & {table.host for leg in question.legs for table in leg.tables}):
-        yield not_following(question.network, late)
+    if (late := behind(network)) and (late := relevant(late)):
+        names = in_order(str(row["hostname"] or row["name"]) for row in map(network.chassis, late) if row)
+        yield f"{some_of(names)} {'has' if len(names) == 1 else 'have'} not applied the latest changes; is ovn-controller running there?"
 
 
-def not_following(network: ReadNetwork, hosts: Iterable[int]) -> str:
-    """The warning for hosts that are behind."""
-    names = in_order(str(row["hostname"] or row["name"]) for row in map(network.chassis, hosts) if row)
-    return f"{some_of(names)} {'has' if len(names) == 1 else 'have'} not applied the latest changes; is ovn-controller running there?"
+def used_by(network: ReadNetwork, ends: Collection[End], hosts: frozenset[int]) -> frozenset[int]:
+    """Those of the hosts that have one of these endpoints. An endpoint without a port may use any host."""
+    return hosts & {network.host_of(end.port) for end in ends if end.port} if all(end.port for end in ends) else hosts
 
 
 def _reports(question: Question) -> Iterator[str]:

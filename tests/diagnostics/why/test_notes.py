@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 from pyovn.diagnostics.why.answer import explain
 from pyovn.diagnostics.why.endpoints import INTERNET, find_end
 from pyovn.diagnostics.why.question import PacketKind, Question
@@ -55,8 +57,14 @@ def test_drop_on_a_host_that_is_behind_is_unknown(net):
         net.sh("node1", line) for line in ("ip netns exec vm1 ping -c 2 -W 1 10.0.2.2", "pyovn why vm1 vm2", "pyovn why vm1 vm2 udp/53")
     )
     tables = [net.sh("node1", f"pyovn why --from vm1 --to {target} icmp").out for target in ("any", "vm2,vm3")]
+    questions = "vm1,vm3 vm2 icmp", "vm1 vm2,vm3 udp/53"
+    on_late, on_current = (json.loads(net.sh("node1", f"pyovn why --json {words}").out) for words in questions)
     net.start("node2", "ovn-controller")
     assert all("the table may not hold yet: node2 has not applied" in table for table in tables), tables
+    assert [(bool(each["unknown"]), bool(each["nothing"]), each["certain"]) for each in (on_late, on_current)] == [
+        (True, False, False),
+        (False, True, True),
+    ]
     assert (ping.status, behind.status, current.status) == (0, 2, 1), behind.out
     assert behind.out.startswith("unknown: ACL to-lport 1") and "node2 has not applied the latest changes" in behind.out
 
