@@ -227,21 +227,28 @@ def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
 
 def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
     """Send packets by the routes that their sender has from DHCP. Without such a route, send them by the addresses of the switch."""
-    inport, left = packets.fields[INPORT], packets.boxes
-    by_hop: dict[int, list[Box]] = {}
-    for lease in () if packets.ipv6 else leases(context.network, packets.datapath.uuid, inport if isinstance(inport, int) else None):
-        boxes = _within(packets.source, [lease.subnet], within(inport, lease.ports, left)[0])[0]
-        for prefix, hop in lease.routes:
-            routed, boxes = _within(packets.destination, [prefix], boxes)
-            by_hop.setdefault(hop, []).extend(routed)
-    if _kind(context, inport) == "localnet":
-        by_hop[ON_LINK] = _beyond_routers(context, packets)
-    for hop, boxes in by_hop.items():
-        if boxes:
-            left = subtract(left, boxes)
-            yield from _to_hop(context, packets.copy(tidy(boxes)), packets.destination if hop == ON_LINK else hop, arrived)
+    left, routers = packets.boxes, [own for _, own in context.network.routers(packets.datapath.uuid)]
+    is_external = _kind(context, packets.fields[INPORT]) == "localnet"
+    by_hop = {ON_LINK: _beyond_routers(context, packets)} if is_external else _by_next_hop(context.network, packets)
+    for hop, boxes in ((hop, tidy(boxes)) for hop, boxes in by_hop.items() if boxes):
+        for sending in _to_hop(context, packets.copy(boxes), packets.destination if hop == ON_LINK else hop, arrived):
+            # Clouds name a router in DHCP even for a subnet that has none. The cause is then the missing router, and not the route.
+            if sending.is_resolved or hop == ON_LINK or _within(packets.source, routers, sending.packets.boxes)[0]:
+                left = subtract(left, sending.packets.boxes)
+                yield sending
     if left or not packets.boxes:
         yield from _by_subnets(context, packets.copy(left), arrived)
+
+
+def _by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box]]:
+    """The packets for which their sender has a route from DHCP, by the route's next hop."""
+    inport, found = packets.fields[INPORT], dict[int, list[Box]]()
+    for lease in () if packets.ipv6 else leases(network, packets.datapath.uuid, inport if isinstance(inport, int) else None):
+        boxes = _within(packets.source, [lease.subnet], within(inport, lease.ports, packets.boxes)[0])[0]
+        for prefix, hop in lease.routes:
+            routed, boxes = _within(packets.destination, [prefix], boxes)
+            found.setdefault(hop, []).extend(routed)
+    return found
 
 
 def _beyond_routers(context: WalkContext, packets: PacketSet) -> list[Box]:

@@ -89,12 +89,13 @@ def _for_external_router(stray: Stray) -> list[Box]:
 
 def _ways_back(network: ReadNetwork, receiver: Party, sender_mac: Bits) -> dict[str, dict[int, int | None]]:
     """For each switch with a physical network, the receivers to which external routers may have a route there, each with the MAC address
-    of its OVN router, or None if it has several. Omits the VMs behind the router that has sent the packets out.
+    of its OVN router, or None if it has several. Omits the VMs that are only behind the router that has sent the packets out.
     """
     found: dict[str, dict[int, int | None]] = {}
     for at, member in receiver.members.items():
-        if (gateways := _gateways_of(network, member)) and (member.is_virtual or all(mac != sender_mac for _, mac in gateways)):
-            switch, mac = min(gateways)
+        gateways = _gateways_of(network, member)
+        if others := [(switch, mac) for switch, mac in gateways if member.is_virtual or mac != sender_mac]:
+            switch, mac = min(others)
             found.setdefault(switch, {})[at] = mac if len(gateways) == 1 else None
     return found
 

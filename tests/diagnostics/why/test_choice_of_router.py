@@ -133,3 +133,17 @@ def test_answer_is_unknown_if_no_physical_router_is_known_in_the_subnet_of_the_t
         assert passes(two_subnets, *pair)
         assert answers(two_subnets, *pair) == {UNKNOWN}, pair
     assert not commits(two_subnets, "must b 172.16.1.21", "lr-nat-del r1 dnat_and_snat")
+
+
+def test_public_subnet_of_the_other_router_on_a_switch_may_be_reached_through_the_physical_router(lab):
+    change(lab, "lrp-add r1 r1-blue 02:00:00:00:09:01 10.0.3.1/24 -- lsp-add-router-port blue blue-r1 r1-blue")
+    change(lab, f"lsp-set-addresses b '{lab.vms['b'].mac} 198.51.100.2' -- lsp-set-port-security b")
+    change(lab, "add Logical_Router_Port r2-blue networks 198.51.100.1/24")
+    assert answers(lab, "a", "b") == {UNKNOWN}
+
+
+def test_subnet_without_a_router_is_isolated_although_dhcp_names_one(lab):
+    configure(lab, "a", "10.0.1.2", "10.0.1.1")
+    change(lab, "lrp-del r1-red -- lsp-del red-r1")
+    assert answers(lab, "a", "internet") == {NO}
+    assert "switch red has no router" in lab.sh("node1", "pyovn why --no-preview a internet").out
