@@ -13,23 +13,25 @@ from itertools import groupby
 from typing import Any, NamedTuple
 
 from pyovn.diagnostics.reach import exchange, headers
-from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, mac_in
+from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, mac_in, parse_address
 from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flows import TableId
 from pyovn.diagnostics.reach.headers import DESTINATION, DIMENSIONS, ETH_DST, ETH_SRC, IP_DST, IP_SRC
+from pyovn.diagnostics.reach.inward import routes_into
 from pyovn.diagnostics.reach.matches import match_predicate
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.reach.output import on_wire
-from pyovn.diagnostics.reach.outside import physical_ports, routed_to
+from pyovn.diagnostics.reach.outside import physical_ports, routed_to, subnets
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.parties import Party, PartyMember
-from pyovn.diagnostics.reach.physical import distributed_addresses, is_foreign
+from pyovn.diagnostics.reach.physical import attachments, distributed_addresses, is_foreign
 from pyovn.diagnostics.reach.ranges import NOTHING, RangeSet, Undecidable, exactly
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, Divided, divide, members, spread, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, having, is_chosen, number_at, within
 from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, merged
 from pyovn.diagnostics.trace.network import LogicalPort, Row
+from pyovn.logical.sets import Range, contains
 from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
 
@@ -39,6 +41,10 @@ MAX_STEPS = 20_000_000
 IPV6_FRAGMENT = 44
 EQUAL_PRIORITY = "which of two ACLs, policies or other flows with the same priority applies is undefined"
 OUTSIDE_ROUTER = "a router outside may send it back in"
+_UNROUTED = {
+    ipv6: subnets(map(parse_address, ("169.254.0.0/16", "fe80::/10")), ipv6=ipv6) | headers.MULTICAST[ipv6] for ipv6 in (False, True)
+}
+"""The link-local and multicast addresses, keyed by whether they are IPv6."""
 
 
 class Spoofer(NamedTuple):
@@ -234,6 +240,7 @@ class Attack:
         self.delivered: list[PacketSet] = []
         self.reflected: list[PacketSet] = []
         self._returned: dict[tuple[Any, ...], list[Box]] = {}
+        self._known_routes: dict[str, dict[int, Sequence[Range]]] = {}
         self._watched = frozenset(watch.ports)
         self._entries = {(each.outsider, each.member.port): each for each in spoofers.values() if each.outsider is not None}
         self._outsiders = sum(1 << element for element, each in spoofers.items() if each.outsider is not None)
@@ -291,20 +298,24 @@ class Attack:
         if port is None or port.kind != "localnet":
             return
         network, mac, outsiders = self.network, packets.fields[slot.ETH_DST], self._able_to_send(packets)
+        is_inside = isinstance(mac, int) and any(contains(each.macs, mac) for each in attachments(network, network.segment(port)))
+        is_routed = self.watch.through_external_routers and not is_inside
         for other in (each for ports in physical_ports(network).values() for each in ports):
             boxes = self._not_sent_directly(other, outsiders, packets.boxes)
             if other.kind == "localnet" and network.segment(other) == network.segment(port) and not is_foreign(network, other, mac):
                 # Always follow frames that a router has addressed to some other VM, which may forward them.
                 beside = boxes if is_chosen(mac) or mac in _listeners(network, other.datapath, self._watched) else packets.boxes
                 yield from [self._entering(packets, other, beside)] if beside else []
-            if not boxes or other is port or not self.watch.through_external_routers:
-                continue
-            routable = routed_to(network, other.datapath, self.watch.ipv6) & self.watch.destinations
-            routed = within(packets.destination, routable.ranges(), boxes)[0]
-            for listener in _listeners(network, other.datapath, self._watched) if routed else ():
-                again = self._entering(packets, other, routed)
-                again.fields[slot.ETH_SRC], again.fields[slot.ETH_DST], again.doubt = UNKNOWN_MAC, listener, OUTSIDE_ROUTER
-                yield again
+            for listener, routable in self._routes(other.datapath).items() if boxes and is_routed else ():
+                if routed := within(packets.destination, routable, boxes)[0]:
+                    again = self._entering(packets, other, routed)
+                    again.fields[slot.ETH_SRC], again.fields[slot.ETH_DST], again.doubt = UNKNOWN_MAC, listener, OUTSIDE_ROUTER
+                    yield again
+
+    def _routes(self, switch: str) -> dict[int, Sequence[Range]]:
+        if switch not in self._known_routes:
+            self._known_routes[switch] = {mac: some.ranges() for mac, some in routes_toward(self.network, switch, self.watch).items()}
+        return self._known_routes[switch]
 
     def _able_to_send(self, packets: PacketSet) -> dict[Hashable, int]:
         """Of the packets' senders outside, those that can produce the packets' present IP headers themselves, each with its elements."""
@@ -346,9 +357,18 @@ class Attack:
         return on_wire(entered)
 
 
+def routes_toward(network: ReadNetwork, switch: str, watch: Watch) -> dict[int, RangeSet]:
+    """For each MAC address of a switch, the destinations that an external router may send there and that may lead to a watched port."""
+    routes, known = dict(routes_into(network, switch, watch.ipv6)), routed_to(network, switch, watch.ipv6)
+    for port in (each for each in network.ports(switch) if each.name in watch.ports and each.kind in MACHINES):
+        mac = mac_in(port.addresses)
+        routes[mac] = routes.get(mac, NOTHING) | known | watch.ports[port.name] - _UNROUTED[watch.ipv6]
+    return {mac: some for mac in sorted(routes) if (some := routes[mac] & watch.destinations)}
+
+
 @remembered
 def _listeners(network: ReadNetwork, switch: str, watched: frozenset[str]) -> list[int]:
-    """The MAC addresses on a switch through which an external router can reach a watched port."""
+    """The MAC addresses on a switch through which a frame can reach a watched port."""
     macs = {own.mac for _, own in network.routers(switch)}
     macs |= {mac_in(port.addresses) for port in network.ports(switch) if port.name in watched and port.kind not in PAIRED}
     routers = {port.datapath for port, _ in network.routers(switch)}

@@ -19,6 +19,10 @@ def subnets(addresses: Iterable[PortAddress | None], *, ipv6: bool) -> RangeSet:
     return RangeSet.of((each.ip & each.mask, each.ip | ones & ~each.mask) for each in addresses if each and each.ipv6 == ipv6)
 
 
+def union(sets: Iterable[RangeSet]) -> RangeSet:
+    return RangeSet.of(each for some in sets for each in some.ranges())
+
+
 PUBLIC = {ipv6: ANY_ADDRESS[ipv6] - subnets([*PRIVATE, *map(parse_address, NO_UNICAST)], ipv6=ipv6) for ipv6 in (False, True)}
 """The public addresses, keyed by whether they are IPv6."""
 

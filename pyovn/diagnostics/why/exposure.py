@@ -8,12 +8,12 @@ from typing import NamedTuple
 
 from pyovn.diagnostics.reach import headers
 from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, allowed_by, mac_in, parse_address
-from pyovn.diagnostics.reach.forging import MAX_STEPS, Attack, Spoofer, Watch
+from pyovn.diagnostics.reach.forging import MAX_STEPS, Attack, Spoofer, Watch, routes_toward
 from pyovn.diagnostics.reach.headers import ANY_ADDRESS, ANY_MAC, IP_DST, MULTICAST, UNICAST
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, ReadNetwork
-from pyovn.diagnostics.reach.outside import PUBLIC, routed_to, subnets
+from pyovn.diagnostics.reach.outside import PUBLIC, routed_to, subnets, union
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.ranges import RangeSet, exactly
@@ -137,6 +137,9 @@ def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms
         on_link = subnets((address for _, address in network.routers(port.datapath)), ipv6=ipv6)
         is_far = end == INTERNET or not (span - PUBLIC[ipv6] or span & on_link)
         destinations = routed_to(network, port.datapath, ipv6) if is_far else ANY_ADDRESS[ipv6]
+        if is_far and end != INTERNET:
+            # A named subnet may be the operator's own, with routes to the private addresses that are used outside.
+            destinations = union([destinations, *routes_toward(network, port.datapath, watch).values()])
         sources = ANY_ADDRESS[ipv6] if end == INTERNET and not terms.well_behaved else span
         usual = own or PortAddress(span.nearest(on_link[-1] - 2 if on_link else 1), ipv6, -1)
         macs, source_macs = (UNICAST, _source_macs(network)) if is_far else (ANY_MAC, UNICAST)

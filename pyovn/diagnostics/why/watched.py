@@ -16,7 +16,7 @@ from pyovn.diagnostics.reach.forging import Watch
 from pyovn.diagnostics.reach.headers import ANY_ADDRESS, MULTICAST
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, PHYSICAL, ReadNetwork
-from pyovn.diagnostics.reach.outside import PUBLIC, physical_ports, subnets
+from pyovn.diagnostics.reach.outside import PUBLIC, physical_ports, subnets, union
 from pyovn.diagnostics.reach.ranges import NOTHING, RangeSet, exactly
 from pyovn.diagnostics.reach.walk import MULTICAST_BIT
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
@@ -98,17 +98,13 @@ def watch_of(network: ReadNetwork, targets: EndSet, ipv6: bool) -> Watch:
     owned = dict.fromkeys(ports, NOTHING) | {port.name: addresses_of(network, port, ipv6=ipv6) for port in machines}
     owned |= {port.name: owned[port.name] | _link_local(port) for port in machines if ipv6}
     named = [span_of(end, ipv6=ipv6) for end in targets]
-    addresses = _union([*named, *(own for own in owned.values() if own != ANY_ADDRESS[ipv6])])
-    resolved = _union([addresses, *owned.values(), *_by_mac(network, machines, ipv6=ipv6)])
+    addresses = union([*named, *(own for own in owned.values() if own != ANY_ADDRESS[ipv6])])
+    resolved = union([addresses, *owned.values(), *_by_mac(network, machines, ipv6=ipv6)])
     is_transit = _diverts(network) or bool(_next_hops(network, ipv6) & resolved) or any("unknown" in port.addresses for port in machines)
     destinations = ANY_ADDRESS[ipv6] if is_transit else _leading_to(network, resolved, ipv6=ipv6) | MULTICAST[ipv6]
     virtual = {*balanced(network), *external_addresses(network)}
     translated = _parsed((each for end in targets if end.port is None for each in end.addresses if each in virtual), ipv6=ipv6)
     return Watch(ipv6, owned, _near(network, ports.values()), destinations, addresses, translated, _relays(network))
-
-
-def _union(sets: Iterable[RangeSet]) -> RangeSet:
-    return RangeSet.of(each for some in sets for each in some.ranges())
 
 
 def _link_local(port: LogicalPort) -> RangeSet:

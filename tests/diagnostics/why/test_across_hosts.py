@@ -73,7 +73,8 @@ def test_to_lport_acl_that_matches_inport_applies_on_another_host_only_over_gene
     assert verdicts(lab, "a", "10.0.1.3") == (True, True, True)
     change(lab, """acl-add red to-lport 1000 'inport == "a" && outport == "c" && ip' drop -- lr-policy-add r1 1 ip drop""")
     assert verdicts(lab, "a", "10.0.1.3") == (passes,) * 3
-    assert lab.sh("node1", "echo never a c tcp/80 | pyovn check --well-behaved -").status == passes
+    # A missing bridge mapping does not satisfy a `never` line, and a physical router on the VLAN could return the packet.
+    assert lab.sh("node1", "echo never a c tcp/80 | pyovn check --well-behaved -").status == (2 if way == "unmapped vlan" else passes)
 
 
 @pytest.mark.parametrize("senders", ["inport == @tenants", "(inport == @tenants || udp)"])
