@@ -238,9 +238,9 @@ def _virtual_ends(network: ReadNetwork) -> EndSet:
 
 def _affected_traffic(changes: list[Change], flows: list[dict[FlowText, set[str]]]) -> tuple[Box, ...]:
     """The protocols that a change can affect. If only flows have changed, and each of them requires TCP, UDP or SCTP, these are the
-    protocols that they require. Otherwise all.
+    protocols that they require. Otherwise all, and also if DHCP replies have changed, because they have the VMs' routes.
     """
-    required = {_protocol_of(flow.match) for side in flows for flow in side}
+    required = {None if "put_dhcp_opts" in flow.actions else _protocol_of(flow.match) for side in flows for flow in side}
     if not required or None in required or any(change.table not in (sb.LogicalFlow, sb.LogicalDPGroup) for change in changes):
         return ALL
     return tuple(with_ports(number) for name, number in PROTOCOLS.items() if name in required)

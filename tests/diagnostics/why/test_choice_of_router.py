@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from pyovn.lab import load
@@ -147,3 +149,11 @@ def test_subnet_without_a_router_is_isolated_although_dhcp_names_one(lab):
     change(lab, "lrp-del r1-red -- lsp-del red-r1")
     assert answers(lab, "a", "internet") == {NO}
     assert "switch red has no router" in lab.sh("node1", "pyovn why --no-preview a internet").out
+
+
+def test_preview_of_another_router_in_dhcp_covers_all_protocols(lab):
+    change(lab, SECOND_ROUTER)
+    configure(lab, "a", "10.0.1.2", "10.0.1.254")
+    row = lab.must("node1", "ovn-nbctl get Logical_Switch_Port a dhcpv4_options").strip()
+    output = lab.must("node1", f"ovn-nbctl --preview set DHCP_Options {row} options:router=10.0.1.1")
+    assert re.search(r"lost +a +→ .*\bb\b.* all\n", output), output
