@@ -11,12 +11,13 @@ from pyovn.core.value import Value, replace
 from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, tracking
 from pyovn.diagnostics.reach.addresses import PRIVATE, UNKNOWN_MAC, PortAddress, addresses_in, macs_in
 from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
-from pyovn.diagnostics.reach.leases import ON_LINK, leases
+from pyovn.diagnostics.reach.leases import NO_ROUTE, ON_LINK, leases
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
+from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.parties import Party, PartyMember, on_segments
-from pyovn.diagnostics.reach.physical import has_disabled_gateway, physical_routers, vm_addresses
+from pyovn.diagnostics.reach.physical import floating_addresses, has_disabled_gateway, physical_routers, vm_addresses
 from pyovn.diagnostics.reach.physical_router import external_gateways
 from pyovn.diagnostics.reach.space import (
     PORT,
@@ -230,6 +231,9 @@ def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet
     left, routers = packets.boxes, [own for _, own in context.network.routers(packets.datapath.uuid)]
     is_external = _kind(context, packets.fields[INPORT]) == "localnet"
     by_hop = {ON_LINK: _beyond_routers(context, packets)} if is_external else _by_next_hop(context.network, packets)
+    if unrouted := by_hop.pop(NO_ROUTE, []):
+        left = subtract(left, unrouted)
+        yield Sending(packets.copy(tidy(unrouted)))
     for hop, boxes in ((hop, tidy(boxes)) for hop, boxes in by_hop.items() if boxes):
         for sending in _to_hop(context, packets.copy(boxes), packets.destination if hop == ON_LINK else hop, arrived):
             # Clouds name a router in DHCP even for a subnet that has none. The cause is then the missing router, and not the route.
@@ -252,13 +256,18 @@ def _by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box
 
 
 def _beyond_routers(context: WalkContext, packets: PacketSet) -> list[Box]:
-    """The packets from a physical network for a VM on it whose subnet has a physical router, but no OVN router."""
+    """The packets that a physical router sends directly, although no OVN router is in their subnet. They are for a subnet of that router,
+    a distributed floating IP, or the public address of a VM on the physical network.
+    """
     network, receiver, switch = context.network, context.receiver, packets.datapath.uuid
+    beyond = _within(packets.destination, [own for _, own in network.routers(switch)], packets.boxes)[1]
+    if not beyond:
+        return []
+    on_link = subnets([*external_gateways(network, switch), *floating_addresses(network)], ipv6=packets.ipv6)
+    known, others = within(packets.destination, on_link.ranges(), beyond)
     machines = sum({bits for port, bits in on_segments(network, receiver).items() if port.datapath == switch})
-    boxes = equal(packets.destination, receiver.ip, divide(packets.boxes, receiver.dimension, machines)[0])[0] if machines else []
-    boxes = _within(packets.destination, [own for _, own in network.routers(switch)], boxes)[1] if boxes else []
-    private, public = _within(packets.destination, PRIVATE, boxes)
-    return public + (_within(packets.destination, external_gateways(network, switch), private)[0] if private else [])
+    direct = equal(packets.destination, receiver.ip, divide(others, receiver.dimension, machines)[0])[0]
+    return known + _within(packets.destination, PRIVATE, direct)[1]
 
 
 def _by_subnets(

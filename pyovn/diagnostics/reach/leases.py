@@ -14,8 +14,8 @@ from pyovn.diagnostics.trace.network import LogicalPort, Row
 from pyovn.logical.sets import Range, merge
 
 ROUTES = ("classless_static_route", "ms_classless_static_route")
-ON_LINK = 0
-"""The next hop of a route that needs no router."""
+ON_LINK, NO_ROUTE = 0, -1
+"""The next hops for destinations that need no router, and for those that the VM has no route to."""
 
 
 class Lease(NamedTuple):
@@ -70,5 +70,6 @@ def leases(network: ReadNetwork, switch: str, number: int | None = None) -> list
         if subnet and not subnet.ipv6:
             parsed = ((parse_address(prefix), parse_address(hop)) for prefix, hop in routing_tables(row["options"])[0])
             routes = [(subnet, ON_LINK), *((prefix, hop.ip) for prefix, hop in parsed if prefix and hop)]
+            routes += [] if default_routes(row["options"]) else [(PortAddress(0, False, 0), NO_ROUTE)]
             found.append(Lease(subnet, sorted(routes, key=lambda route: -route[0].mask), merge((each, each) for each in numbers)))
     return found

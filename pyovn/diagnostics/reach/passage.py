@@ -37,6 +37,8 @@ class Passage:
         """Requests and replies that leave the network by a port other than their receiver's."""
         self.arrivals: list[PacketSet] = []
         """The requests as they arrive."""
+        self.returns: list[PacketSet] = []
+        """The replies as they arrive."""
         self.journeys: list[Journey] = []
         self.routers: list[tuple[str, PortAddress, bool]] = []
         """The routers through which packets arrive, each with the switch of their sender, and with `Sending.is_guessed`."""
@@ -61,6 +63,7 @@ class Passage:
                 self._note_risk(back)
                 self._note_router(back)
                 self.strayed += back.strays()
+                self.returns += back.arrivals
                 answered = answered + [box for reply in back.arrivals for box in self._established(sending, reply)]
             # Exclude packets whose source and destination are equal, because a VM ignores packets from its own address.
             answered = subtract(answered, equal(arrival.source, arrival.destination, arrival.boxes)[0])

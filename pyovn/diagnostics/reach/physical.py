@@ -183,6 +183,13 @@ def external_macs(network: ReadNetwork) -> list[int]:
 
 
 @remembered
+def floating_addresses(network: ReadNetwork) -> list[PortAddress | None]:
+    """The external address of each distributed floating IP."""
+    rows = network.northbound.where("NAT", "type", "dnat_and_snat", columns="external_ip external_mac")
+    return [parse_address(row["external_ip"]) for row in rows if as_list(row["external_mac"])]
+
+
+@remembered
 def _floating_macs(network: ReadNetwork) -> Sequence[Range]:
     return merge((mac, mac) for mac in external_macs(network))
 

@@ -25,7 +25,7 @@ def external_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
     """The addresses, with their netmasks, of the machines outside that a switch's routers or VMs use as their default gateway."""
     routers, offers = [own for _, own in network.routers(switch)], leases(network, switch)
     found = {replace(hop, mask=own.mask) for hop in physical_routers(network, switch) for own in routers if own.covers(hop)}
-    offered = {replace(each.subnet, ip=hop) for each in offers for prefix, hop in each.routes if not prefix.mask and hop != ON_LINK}
+    offered = {replace(each.subnet, ip=hop) for each in offers for prefix, hop in each.routes if not prefix.mask and hop > ON_LINK}
     inside = {own.ip for own in routers} | {own.ip for port in network.ports(switch) if offered for own in addresses_in(port.addresses)}
     return sorted(found | {each for each in offered if each.ip not in inside}, key=lambda each: (each.ip, each.mask))
 

@@ -13,6 +13,7 @@ from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, subnets
 from pyovn.diagnostics.reach.parties import Party
 from pyovn.diagnostics.reach.passage import Passage
+from pyovn.diagnostics.reach.physical_router import external_gateways
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, intersect, members, spread, subtract, to_others
 from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.dhcp import without_lease
@@ -94,8 +95,12 @@ class Assumptions:
             yield from (f"{address} would no longer lead to its port" for address in sorted(new - old))
 
     def _next_hops(self, traffic: _Traffic) -> Iterator[str]:
-        known = {(ip, _behind(self._before, port)) for ip, port in traffic.old_hops}
-        needed = ((ip, port) for ip, port in sorted(traffic.hops) if (ip, _behind(self._after, port)) not in known)
+        old, new = traffic.both(Reachability.assumed_by_replies)
+        # The replies of a new router may use the default gateway of the others. Replies to a sender outside need no further machine.
+        senders = {ip for part in traffic.after for end in part.senders.values() for ip in end.addresses}
+        new = {(ip, port) for ip, port in new if ip not in senders and not _is_default_gateway(self._before, ip, port)}
+        known = {(ip, _behind(self._before, port)) for ip, port in traffic.old_hops | old}
+        needed = ((ip, port) for ip, port in sorted(traffic.hops | new) if (ip, _behind(self._after, port)) not in known)
         yield from (f"it would need a machine with the address {ip} behind {port}" for ip, port in needed)
 
     def _external_addresses(self, traffic: _Traffic) -> Iterator[str]:
@@ -261,6 +266,12 @@ def _behind(network: ReadNetwork, name: str) -> tuple[str, int] | str:
     """The physical network and VLAN of a localnet port, which other ports may share. For any other port, its name."""
     port = network.port(name)
     return network.segment(port) if port and port.kind == "localnet" else name
+
+
+def _is_default_gateway(network: ReadNetwork, address: str, name: str) -> bool:
+    """Whether routers or VMs use an address behind a localnet port as their default gateway."""
+    port = network.port(name)
+    return port is not None and address in map(str, external_gateways(network, port.datapath))
 
 
 def _is_on_link(network: ReadNetwork, text: str) -> bool:

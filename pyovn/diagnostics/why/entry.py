@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable
+from itertools import chain
 
 from pyovn.diagnostics.reach.addresses import PortAddress, is_private, parse_address
 from pyovn.diagnostics.reach.balancers import vips_of, without_port
@@ -90,7 +91,9 @@ def _entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
         near = [*translating(network, str(asked)), *physical_ports(network)]
     found = next(filter(None, (_nearest_outside(network, datapath) for datapath in near)), [])
     on_link = (port for port in found for _, own in network.routers(port.datapath) if asked and own.covers(asked))
-    return next(on_link, found[0]) if found else None
+    # A tenant's VLAN can be as near to a router as its provider network.
+    providers = (port for port in found if len(found) == 1 or not is_routed_only_by_ovn(network, port.datapath))
+    return next(chain(on_link, providers, found), None)
 
 
 @remembered

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
 from itertools import product
 from typing import NamedTuple
@@ -129,8 +129,7 @@ class Reachability:
         """The addresses that are assumed to exist, each with the port that leads to it: next hops, and targets behind VMs or in
         other availability zones.
         """
-        found = ((hop, each.ipv6) for passage in self.passages for each in passage.arrivals for hop in each.assumed)
-        hops = {(text_of(address, ipv6=ipv6), port) for (address, port), ipv6 in found if isinstance(address, int)}
+        hops = _next_hops(each for passage in self.passages for each in passage.arrivals)
         for passage, each, port in self._leaving_by((*MACHINES, "remote")):
             if port.kind == "remote":
                 # Leave out the backends of a VIP.
@@ -140,6 +139,10 @@ class Reachability:
                 boxes = owned(passage.context, port, each.copy(divide(each.boxes, TARGET, passage.context.receiver.portless)[0]))[1]
             hops |= {(text_of(address, ipv6=each.ipv6), port.name) for address, _ in cases(each.destination, boxes)}
         return hops
+
+    def assumed_by_replies(self) -> set[tuple[str, str]]:
+        """The next hops that the replies need, each with the port that leads to it."""
+        return _next_hops(each for passage in self.passages for each in passage.returns)
 
     def crosses_zones(self) -> bool:
         """Whether some of the traffic comes from or goes to another availability zone."""
@@ -215,6 +218,10 @@ class Reachability:
         """The sender and the target, each reduced to the one address that it uses in `passage`."""
         source, destination = passage.context.sender.members[sender].address, passage.context.receiver.members[target].address
         return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(addresses=(str(destination),))
+
+
+def _next_hops(arrivals: Iterable[PacketSet]) -> set[tuple[str, str]]:
+    return {(text_of(address, ipv6=each.ipv6), port) for each in arrivals for address, port in each.assumed if isinstance(address, int)}
 
 
 def _real(boxes: list[Box]) -> list[Box]:

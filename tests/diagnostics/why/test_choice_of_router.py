@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 
 import pytest
@@ -157,3 +158,28 @@ def test_preview_of_another_router_in_dhcp_covers_all_protocols(lab):
     row = lab.must("node1", "ovn-nbctl get Logical_Switch_Port a dhcpv4_options").strip()
     output = lab.must("node1", f"ovn-nbctl --preview set DHCP_Options {row} options:router=10.0.1.1")
     assert re.search(r"lost +a +→ .*\bb\b.* all\n", output), output
+
+
+def test_vm_without_a_default_route_reaches_only_the_prefixes_of_its_classless_routes(lab):
+    change(lab, f"{SECOND_ROUTER} -- {ROUTE}")
+    configure(lab, "a", "10.0.1.2", "10.0.1.1", """classless_static_route='"{10.0.2.0/24,10.0.1.254}"'""")
+    change(lab, f"remove DHCP_Options {lab.must('node1', 'ovn-nbctl get Logical_Switch_Port a dhcpv4_options').strip()} options router")
+    assert (answers(lab, "a", "b"), answers(lab, "a", "internet")) == ({YES}, {NO})
+    lab.must("node1", json.loads(lab.sh("node1", "pyovn why --json --no-preview a internet").out)["remedy"][0])
+    change(lab, "sync")
+    assert answers(lab, "a", "b") == answers(lab, "a", "internet") == {YES}
+
+
+@pytest.mark.parametrize("where", ["", "a 02:00:00:00:09:21"], ids=["central", "distributed"])
+def test_floating_ip_of_a_second_subnet_is_reached_by_the_provider_network_and_not_by_a_tenant_vlan(lab, where):
+    lab.must("outside", "ip addr add 198.51.100.1/24 dev eth0 && ip addr add 192.0.2.7/32 dev lo")
+    change(lab, "lsp-add-localnet-port red a-vlan outside -- set Logical_Switch_Port a-vlan tag_request=7")
+    change(lab, f"lr-nat-add r1 dnat_and_snat 198.51.100.21 10.0.1.2 {where}")
+    for pair in (("internet", "198.51.100.21"), ("a", "internet")):
+        assert (passes(lab, *pair), answers(lab, *pair)) == (True, {YES}), pair
+
+
+@pytest.mark.parametrize("line", ["must q 172.16.0.22", "must internet b"])
+def test_check_refuses_a_new_next_hop_that_only_the_replies_need(two_subnets, line):
+    change(two_subnets, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
+    assert not commits(two_subnets, line, "lr-route-del r2 -- lr-route-add r2 0.0.0.0/0 172.16.0.9")

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.diagnostics.reach.addresses import mac_in, parse_address
+from pyovn.diagnostics.reach.addresses import mac_in
 from pyovn.diagnostics.reach.network import PAIRED
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
@@ -203,20 +203,5 @@ def duplicate_addresses(question: Question) -> Iterator[Cause]:
         yield Cause(sentence, Row("Logical_Switch_Port", other.name, "addresses"), remedy, certain=False)
 
 
-def no_dhcp_router(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """The cause if the port's DHCP options have no router, so that the VM gets no default route."""
-    ref, end = only(row["dhcpv4_options"]), question.goal if port is question.start.port else question.start
-    options = question.northbound.row("DHCP_Options", ref) if ref else None
-    subnet = parse_address(options["cidr"]) if options else None
-    others = filter(None, map(parse_address, end.family(ipv6=False)))
-    far = [each for each in others if subnet and not subnet.covers(each)]
-    if options is not None and far and not {"router", "classless_static_route"} & options["options"].keys():
-        switch = question.network.datapath(port.datapath)
-        router = next((str(address.ip) for _, address in question.routers(switch) if address.version == 4), "ROUTER")
-        remedy = nbctl("set", "DHCP_Options", options["_uuid"], f"options:router={router}")
-        decided = Row("DHCP_Options", options["cidr"], "options", options["_uuid"])
-        yield Cause(f"DHCP gives {port.name} no router, so it has no route to {far[0]}", decided, (remedy,))
-
-
-CHECKS = (disabled, missing_type, no_addresses, unbound, missing_tag, not_up, wrong_mac, no_dhcp_router)
+CHECKS = (disabled, missing_type, no_addresses, unbound, missing_tag, not_up, wrong_mac)
 """The checks that `port_faults` runs, in order of precedence."""

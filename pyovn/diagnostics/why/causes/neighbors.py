@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 
-from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, mac_in
+from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, is_within, mac_in
+from pyovn.diagnostics.reach.leases import default_routes, routing_tables, with_options
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
+from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.causes.attachments import (
     disabled_router,
     lacks_localnet,
@@ -19,7 +21,7 @@ from pyovn.diagnostics.why.endpoints import ips_of
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
-from pyovn.diagnostics.why.words import called, nbctl, place, some_of
+from pyovn.diagnostics.why.words import atom, called, nbctl, place, some_of
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
@@ -27,10 +29,30 @@ from pyovn.schemas.sb_settings import PortOptions
 
 
 def no_router(question: Question, leg: Leg) -> Cause:
-    """The cause for a sender whose subnet has no router."""
+    """The cause for a sender whose subnet has no router, or that has no route."""
+    for _, row in with_options(question.network, [leg.port]):
+        if is_within(leg.source, row["cidr"]) and not any(is_within(leg.destination, prefix) for prefix in _prefixes(row)):
+            return _without_route(question, leg, row)
     if ip_address(leg.destination) in subnet_of(leg.source):
         return _not_beside(question, leg, leg.destination)
     return without_router(question, leg.port, leg.source)
+
+
+def _prefixes(row: Columns) -> list[str]:
+    """The destinations to which DHCP options may give a route."""
+    return [row["cidr"], *(prefix for prefix, _ in (*routing_tables(row["options"])[0], *default_routes(row["options"])))]
+
+
+def _without_route(question: Question, leg: Leg, row: Columns) -> Cause:
+    """The cause if DHCP options have no default route."""
+    routers = question.routers(question.network.datapath(leg.port.datapath))
+    router = next((str(own.ip) for _, own in routers if is_within(str(own.ip), row["cidr"])), "ROUTER")
+    settings = [f"options:router={router}"]
+    if classless := routing_tables(row["options"])[0]:
+        routes = ", ".join(map(",".join, [*classless, ("0.0.0.0/0", router)]))
+        settings.append(f"options:classless_static_route={atom(f'{{{routes}}}')}")
+    decided, remedy = Row("DHCP_Options", row["cidr"], "options", row["_uuid"]), nbctl("set", "DHCP_Options", row["_uuid"], *settings)
+    return Cause(f"DHCP gives {leg.port.name} no router, so it has no route to {leg.destination}", decided, (remedy,))
 
 
 def unanswered(question: Question, leg: Leg) -> Cause:
