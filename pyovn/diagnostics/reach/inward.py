@@ -29,7 +29,6 @@ _COLUMNS = {
     "Load_Balancer": None,
     "NAT": None,
 }
-_CONDITIONS = "_uuid", "match", "allowed_ext_ips", "exempted_ext_ips", "gateway_port"
 _OUTPORT = re.compile(r'\s*outport *== *"([^"]*)"\s*')
 
 
@@ -111,24 +110,17 @@ def _router(network: ReadNetwork, datapath: str, ipv6: bool) -> _Router | None:
 
 def _snat_rules(network: ReadNetwork, nat: list[Row], networks: dict[str, RangeSet], *, ipv6: bool) -> Iterator[_Snat]:
     for row in nat:
-        terms, external = _snat_conditions(network).get(row["_uuid"]), parse_address(row["external_ip"])
-        if terms is None or external is None or external.ipv6 != ipv6:
+        external = parse_address(row["external_ip"])
+        if row["type"] != "snat" or external is None or external.ipv6 != ipv6:
             continue
-        outport = _OUTPORT.fullmatch(terms["match"] or "")
-        if (terms["match"] and not outport) or terms["allowed_ext_ips"] or terms["exempted_ext_ips"]:
+        outport = _OUTPORT.fullmatch(row["match"] or "")
+        if (row["match"] and not outport) or row["allowed_ext_ips"] or row["exempted_ext_ips"]:
             continue
-        named = [outport[1]] if outport else [port["name"] for port in _rows(network, "Logical_Router_Port", terms["gateway_port"])]
+        named = [outport[1]] if outport else [port["name"] for port in _rows(network, "Logical_Router_Port", row["gateway_port"])]
         # Of several distributed gateway ports, a rule belongs to the one in whose subnet its external address is.
         near = (network.port(name) for name, some in networks.items() if some.has(external.ip))
         named = named or [port.name for port in near if port and PortOptions.chassis_redirect_port in port.options]
         yield _Snat(subnets([parse_address(row["logical_ip"])], ipv6=ipv6), named[0] if named else "")
-
-
-@remembered
-def _snat_conditions(network: ReadNetwork) -> dict[str, Row]:
-    """The columns that limit each SNAT rule. `FetchedRows` does not keep them, so they are fetched again whenever a NAT rule changes."""
-    has_rules = any(row["type"] == "snat" for row in _by_uuid(network, "NAT").values())
-    return {row["_uuid"]: row for row in network.northbound.fetch("NAT", [["type", "==", "snat"]], _CONDITIONS)[0]} if has_rules else {}
 
 
 @remembered

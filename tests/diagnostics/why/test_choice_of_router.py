@@ -7,7 +7,10 @@ import re
 
 import pytest
 
+from pyovn.cli.why.check import WatchedNetwork
+from pyovn.diagnostics.why.expectations import check, parse_expectations
 from pyovn.lab import load
+from tests.diagnostics.reach.networks import read, servers
 from tests.diagnostics.why.test_across_hosts import change
 from tests.diagnostics.why.test_segments import NO, UNKNOWN, YES, answers, commits, configure, passes
 
@@ -183,3 +186,20 @@ def test_floating_ip_of_a_second_subnet_is_reached_by_the_provider_network_and_n
 def test_check_refuses_a_new_next_hop_that_only_the_replies_need(two_subnets, line):
     change(two_subnets, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
     assert not commits(two_subnets, line, "lr-route-del r2 -- lr-route-add r2 0.0.0.0/0 172.16.0.9")
+
+
+def test_watched_network_follows_changes_of_routers_snat_conditions_and_dhcp_routes(lab):
+    change(lab, f"{SECOND_ROUTER} -- lb-add web 198.51.100.9:80 10.0.2.2:80 -- lr-lb-add r2 web")
+    configure(lab, "a", "10.0.1.2", "10.0.1.254")
+    lab.vm("p", "outside", address="172.16.0.41")
+    configure(lab, "p", "172.16.0.41", "172.16.0.1")
+    lines = parse_expectations("-", "must internet 198.51.100.9 tcp/80\nnever p b tcp/22\nmust a b")
+    watched = WatchedNetwork(*servers(lab))
+    before = [check(watched, line, False).result for line in lines]
+    snat = lab.must("node1", "ovn-nbctl --bare --columns=nat list Logical_Router r2").strip()
+    offer = lab.must("node1", "ovn-nbctl get Logical_Switch_Port a dhcpv4_options").strip()
+    change(lab, f"lr-lb-del r2 -- set NAT {snat} match=udp -- set DHCP_Options {offer} options:router=10.0.1.1")
+    watched.follow(0)
+    known, now = ([check(network, line, False).result for line in lines] for network in (watched, read(lab)))
+    assert known == now
+    assert (before[::2], now[2]) == (["ok", "ok"], "failed")
