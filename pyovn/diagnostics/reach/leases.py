@@ -65,11 +65,11 @@ def leases(network: ReadNetwork, switch: str, number: int | None = None) -> list
         users.setdefault(row["_uuid"], (row, []))[1].append(network.port_number(port.name))
     found = []
     for row, numbers in users.values():
-        masks = _words(row["options"], "netmask")
-        subnet = parse_address(f"{row['cidr'].partition('/')[0]}/{masks[0]}" if masks else row["cidr"])
-        if subnet and not subnet.ipv6:
+        if (subnet := parse_address(row["cidr"])) and not subnet.ipv6:
             parsed = ((parse_address(prefix), parse_address(hop)) for prefix, hop in routing_tables(row["options"])[0])
-            routes = [(subnet, ON_LINK), *((prefix, hop.ip) for prefix, hop in parsed if prefix and hop)]
+            # With this netmask, a VM sends everything to its router, as on Incus's `l3only` networks.
+            routes = [] if _words(row["options"], "netmask") == ["255.255.255.255"] else [(subnet, ON_LINK)]
+            routes += ((prefix, hop.ip) for prefix, hop in parsed if prefix and hop)
             routes += [] if default_routes(row["options"]) else [(PortAddress(0, False, 0), NO_ROUTE)]
             found.append(Lease(subnet, sorted(routes, key=lambda route: -route[0].mask), merge((each, each) for each in numbers)))
     return found

@@ -203,3 +203,15 @@ def test_watched_network_follows_changes_of_routers_snat_conditions_and_dhcp_rou
     known, now = ([check(network, line, False).result for line in lines] for network in (watched, read(lab)))
     assert known == now
     assert (before[::2], now[2]) == (["ok", "ok"], "failed")
+
+
+@pytest.mark.parametrize("has_dhcp", [True, False])
+def test_vms_use_a_router_port_that_has_no_subnet(lab, has_dhcp):
+    lab.vm("c", "red", address="10.0.1.3")
+    if has_dhcp:
+        configure(lab, "a", "10.0.1.2", "10.0.1.1", "netmask=255.255.255.255")
+    routes = " -- ".join(f"lr-route-add r1 {address} {address} r1-red" for address in ("10.0.1.2", "10.0.1.3"))
+    change(lab, f"set Logical_Router_Port r1-red networks=10.0.1.1/32 -- {routes}")
+    assert (passes(lab, "a", "172.16.0.1"), answers(lab, "a", "172.16.0.1")) == (True, {YES})
+    assert not commits(lab, "must a internet", "lr-route-del r1 10.0.1.2")
+    assert commits(lab, "must a c", "lr-route-del r1 10.0.1.3") != has_dhcp
