@@ -116,7 +116,7 @@ def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
 def replies(context: WalkContext, arrival: PacketSet) -> Iterator[Sending]:
     """Send the receiver's replies to the packets in `arrival`."""
     port = arrival.fields[OUTPORT]
-    host = ANY_HOST if _kind(context, port) == "localnet" else arrival.fields[HOST]
+    host = ANY_HOST if kind_of_port(context, port) == "localnet" else arrival.fields[HOST]
     packets = entering(arrival.datapath, port, host, arrival.boxes)
     packets.connections, packets.choices = arrival.connections, arrival.choices
     put_ends(packets.fields, turned(ends_of(arrival.fields)))
@@ -176,7 +176,7 @@ def _with_headers(packets: PacketSet, mac: Bits, flags: Bits, *, ipv6: bool) -> 
     return packets
 
 
-def _kind(context: WalkContext, number: Bits) -> str:
+def kind_of_port(context: WalkContext, number: Bits) -> str:
     """The type of the port with this number; empty if the port is unknown or the number is symbolic."""
     port = context.network.port_at(number) if isinstance(number, int) else None
     return port.kind if port else ""
@@ -229,7 +229,7 @@ def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
 def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
     """Send packets by the routes that their sender has from DHCP. Without such a route, send them by the addresses of the switch."""
     left, routers = packets.boxes, [own for _, own in context.network.routers(packets.datapath.uuid)]
-    is_external = _kind(context, packets.fields[INPORT]) == "localnet"
+    is_external = kind_of_port(context, packets.fields[INPORT]) == "localnet"
     by_hop = {ON_LINK: _beyond_routers(context, packets)} if is_external else _by_next_hop(context.network, packets)
     if unrouted := by_hop.pop(NO_ROUTE, []):
         left = subtract(left, unrouted)
@@ -276,7 +276,7 @@ def _by_subnets(
     """Send packets directly if their receiver is in the sender's subnet. Otherwise try each router of the subnet until they arrive."""
     routers = [address for _, address in context.network.routers(packets.datapath.uuid) if address.ipv6 == packets.ipv6]
     # A VM can use only the routers in its own subnet, whereas an external router can use every router on the switch.
-    forwards = forwards or _kind(context, packets.fields[INPORT]) in OUTWARD
+    forwards = forwards or kind_of_port(context, packets.fields[INPORT]) in OUTWARD
     routed, alone = (packets.boxes, []) if forwards and routers else _within(packets.source, routers, packets.boxes)
     if context.answering and routers and alone:
         routed, alone, forwards = packets.boxes, [], True
@@ -284,7 +284,7 @@ def _by_subnets(
         others, alone = divide(alone, context.sender.dimension, _with_router(context.sender, routers))
         yield from _by_subnets(context, packets.copy(others), arrived, forwards=True) if others else ()
     near, far = _on_link(packets, routers, routed, forwards=forwards)
-    if _kind(context, packets.fields[INPORT]) in PHYSICAL and not context.tracing:
+    if kind_of_port(context, packets.fields[INPORT]) in PHYSICAL and not context.tracing:
         # Drop packets from the internet to private addresses, to which it has no routes. When tracing, send them anyway, because their
         # path shows which NAT rule is missing.
         far = subtract(far, _within(packets.destination, PRIVATE, _from_internet(context, packets.copy(far), routers))[0])
@@ -361,7 +361,7 @@ def _beside(context: WalkContext, packets: PacketSet) -> Divided:
 def _to_hop(context: WalkContext, packets: PacketSet, hop: Bits, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
     """Resolve the MAC address of the next hop, and send the packets to it."""
     asker = packets.copy()
-    if not packets.ipv6 and _kind(context, packets.fields[INPORT]) in OUTWARD:
+    if not packets.ipv6 and kind_of_port(context, packets.fields[INPORT]) in OUTWARD:
         # Send an external router's ARP request from an address in the next hop's subnet, because OVN routers answer no others.
         asker.fields[slot.NW_SRC] = _neighbor_of(hop, packets.boxes)
     resolution = neighbors.Resolution(context, asker, hop)

@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pyovn.diagnostics.reach.addresses import PortAddress
-from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, acknowledgment, replies, requests, understood
+from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, acknowledgment, kind_of_port, replies, requests, understood
 from pyovn.diagnostics.reach.flows import TableId
 from pyovn.diagnostics.reach.forging import Attack
 from pyovn.diagnostics.reach.matches import match_predicate
-from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.network import OUTWARD, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.rows import RowChange
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, holds, subtract, tidy
 from pyovn.diagnostics.reach.traffic import as_echo, as_traffic, is_ping
-from pyovn.diagnostics.reach.values import Bits, dimension_of, equal, number_at
+from pyovn.diagnostics.reach.values import INPORT, Bits, dimension_of, equal, number_at
 from pyovn.diagnostics.reach.walk import WalkContext
+from pyovn.diagnostics.trace.network import Datapath
 from pyovn.packet import slot
 
 
@@ -40,8 +41,8 @@ class Passage:
         self.returns: list[PacketSet] = []
         """The replies as they arrive."""
         self.journeys: list[Journey] = []
-        self.routers: list[tuple[str, PortAddress, bool]] = []
-        """The routers through which packets arrive, each with the switch of their sender, and with `Sending.is_guessed`."""
+        self.routers: list[tuple[Datapath, PortAddress, bool]] = []
+        """The routers through which the packets of VMs arrive, each with the VMs' switch, and with `Sending.is_guessed`."""
         self._hops: list[tuple[Bits, list[Box]]] = []
         pings = [as_echo(ipv6=context.sender.ipv6) for box in traffic if is_ping(box)]
         for boxes in filter(None, ([box for box in traffic if not is_ping(box)], pings)):
@@ -79,8 +80,9 @@ class Passage:
 
     def _note_router(self, sending: Sending) -> None:
         packets, hop = sending.packets, sending.next_hop
-        if sending.arrivals and isinstance(hop, int) and hop != packets.destination:
-            self.routers.append((packets.datapath.name, PortAddress(hop, packets.ipv6, -1), sending.is_guessed))
+        is_routed = hop != packets.destination and kind_of_port(self.context, packets.fields[INPORT]) not in OUTWARD
+        if sending.arrivals and isinstance(hop, int) and is_routed:
+            self.routers.append((packets.datapath, PortAddress(hop, packets.ipv6, -1), sending.is_guessed))
 
     def _note_risk(self, sending: Sending) -> None:
         for last in (*sending.walk.lost, *sending.walk.delivered) if sending.walk and sending.arrivals else ():

@@ -27,7 +27,7 @@ NORTHBOUND = {
     "Load_Balancer_Group": "load_balancer",
     "Logical_Router": "name enabled nat static_routes policies ports options load_balancer load_balancer_group",
     "Logical_Router_Policy": "priority match action nexthop nexthops chain",
-    "Logical_Router_Port": "name enabled mac networks peer options gateway_chassis ha_chassis_group",
+    "Logical_Router_Port": "name enabled mac networks peer options gateway_chassis ha_chassis_group ipv6_ra_configs",
     "Logical_Router_Static_Route": "ip_prefix nexthop output_port policy route_table bfd",
     "Logical_Switch": "name ports acls load_balancer load_balancer_group other_config",
     "Logical_Switch_Port": "name type addresses dynamic_addresses enabled up options external_ids parent_name tag dhcpv4_options",

@@ -76,7 +76,8 @@ class Assumptions:
         traffic = _Traffic(self._before, self._after, expected)
         finders = (
             self._meanings, self._next_hops, self._external_addresses, _ways_out, _routes_of_vms, self._receivers_outside, _backend_ports,
-            self._segments, self._dependencies, _families, _lost_addresses, self._leases, self._faults_of_hosts, self._stopped_receivers,
+            self._segments, self._dependencies, _families, _lost_addresses, self._leases, self._advertisements, self._faults_of_hosts,
+            self._stopped_receivers,
         )  # fmt: skip
         yield from (sentence for find in finders for sentence in find(traffic))
 
@@ -140,6 +141,14 @@ class Assumptions:
         after = without_lease(self._after, filter(None, map(self._after.port, names)))
         losing = after - without_lease(self._before, filter(None, map(self._before.port, after)))
         yield from (f"{name} would get no DHCP reply" for name in sorted(losing))
+
+    def _advertisements(self, traffic: _Traffic) -> Iterator[str]:
+        """The switches whose VMs need an IPv6 router, and would learn other routers or prefixes from advertisements than they do now."""
+        switches = {switch for part in traffic.after for each in part.passages for switch, hop, _ in each.routers if hop.ipv6}
+        for switch in sorted(switches, key=lambda each: each.name):
+            old, new = (_advertised(network, switch.uuid) for network in (self._before, self._after))
+            if old and old != new:
+                yield f"the VMs of switch {switch.name} would get other router advertisements, or none"
 
     def _faults_of_hosts(self, traffic: _Traffic) -> Iterator[str]:
         """The reasons why traffic that passes now would be lost on the hosts as they are, for example at an unbound port."""
@@ -213,7 +222,8 @@ def _ways_out(traffic: _Traffic) -> Iterator[str]:
 def _routes_of_vms(traffic: _Traffic) -> Iterator[str]:
     """The routers that VMs would newly have to prefer to another one in their subnet."""
     old, new = traffic.both(lambda part: (each for passage in part.passages for each in passage.routers))
-    guessed = {(switch, str(hop)) for switch, hop, is_guessed in new if is_guessed} - {(switch, str(hop)) for switch, hop, _ in old}
+    guessed = {(switch.name, str(hop)) for switch, hop, is_guessed in new if is_guessed}
+    guessed -= {(switch.name, str(hop)) for switch, hop, _ in old}
     yield from (f"the VMs of switch {switch} would need a route via {hop}" for switch, hop in sorted(guessed))
 
 
@@ -266,6 +276,14 @@ def _behind(network: ReadNetwork, name: str) -> tuple[str, int] | str:
     """The physical network and VLAN of a localnet port, which other ports may share. For any other port, its name."""
     port = network.port(name)
     return network.segment(port) if port and port.kind == "localnet" else name
+
+
+def _advertised(network: ReadNetwork, switch: str) -> set[tuple[str, int, int]]:
+    """The IPv6 prefixes that routers advertise on a switch: each router's northbound uuid, with the prefix and its mask."""
+    prefixes = [(port, own) for port, own in network.routers(switch) if own.ipv6]
+    rows = network.northbound.among("Logical_Router_Port", "name", [port.name for port, _ in prefixes], columns="name ipv6_ra_configs")
+    names = {row["name"] for row in rows if "address_mode" in row["ipv6_ra_configs"]}
+    return {(network.datapath(port.datapath).northbound, own.ip & own.mask, own.mask) for port, own in prefixes if port.name in names}
 
 
 def _is_default_gateway(network: ReadNetwork, address: str, name: str) -> bool:

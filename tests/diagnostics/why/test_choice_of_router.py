@@ -215,3 +215,21 @@ def test_vms_use_a_router_port_that_has_no_subnet(lab, has_dhcp):
     assert (passes(lab, "a", "172.16.0.1"), answers(lab, "a", "172.16.0.1")) == (True, {YES})
     assert not commits(lab, "must a internet", "lr-route-del r1 10.0.1.2")
     assert commits(lab, "must a c", "lr-route-del r1 10.0.1.3") != has_dhcp
+
+
+@pytest.mark.parametrize(
+    ("commands", "is_committed"),
+    [
+        (f"{SECOND_ROUTER} -- set Logical_Router_Port r2-red networks='\"fd00:9::1/64\"' ipv6_ra_configs:address_mode=slaac", False),
+        ("add Logical_Router_Port r1-red networks '\"fd00:9::1/64\"'", False),
+        (f"{SECOND_ROUTER} -- set Logical_Router_Port r2-red networks='\"fd00:9::1/64\"'", True),
+    ],
+)
+def test_check_refuses_other_router_advertisements_for_vms_that_need_an_ipv6_router(lab, commands, is_committed):
+    change(lab, f"lsp-set-addresses a '{lab.vms['a'].mac} fd00:1::2' -- lsp-set-port-security a")
+    change(
+        lab, """add Logical_Router_Port r1-red networks '"fd00:1::1/64"' -- add Logical_Router_Port r1-outside networks '"fd00:2::1/64"'"""
+    )
+    change(lab, "set Logical_Router_Port r1-red ipv6_ra_configs:address_mode=slaac")
+    assert answers(lab, "a", "fd00:2::1") == {YES}
+    assert commits(lab, "must a fd00:2::1", commands) == is_committed
