@@ -17,8 +17,9 @@ from itertools import chain
 from operator import itemgetter
 from typing import NamedTuple
 
-from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, is_within, mac_in, parse_address, text_of
+from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, mac_in, parse_address, text_of
 from pyovn.diagnostics.reach.hosts import is_mapped
+from pyovn.diagnostics.reach.leases import ON_LINK, leases
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, PAIRED, ReadNetwork, segment_of
 from pyovn.diagnostics.reach.packets import PacketSet
@@ -303,21 +304,28 @@ def physical_routers(network: ReadNetwork, switch: str) -> list[PortAddress]:
     rows = northbound.among("Logical_Router", "_uuid", list(filter(None, dict.fromkeys(owners))), columns="static_routes")
     own = {uuid for row in rows for uuid in as_list(row["static_routes"])}
     routes = (row for row in northbound.among("Logical_Router_Static_Route", "ip_prefix", _DEFAULT_ROUTES) if row["_uuid"] in own)
-    inside = {(address.ip, address.ipv6) for port in network.ports(switch) for address in addresses_in(port.addresses)}
-    inside |= {(address.ip, address.ipv6) for _, address in routers}
-    hops = filter(None, map(parse_address, sorted({row["nexthop"] for row in routes})))
-    return [hop for hop in hops if (hop.ip, hop.ipv6) not in inside and any(address.covers(hop) for _, address in routers)]
+    hops, inside = filter(None, map(parse_address, sorted({row["nexthop"] for row in routes}))), own_addresses(network, switch)
+    return [hop for hop in hops if hop.ip not in inside and any(address.covers(hop) for _, address in routers)]
+
+
+def is_provider_network(network: ReadNetwork, switch: str) -> bool:
+    """Whether a switch with a physical network is an uplink of its routers, and not a tenant's VLAN."""
+    return any(has_gateway(port) for port, _ in network.routers(switch)) or bool(physical_routers(network, switch))
 
 
 @remembered
 def is_routed_only_by_ovn(network: ReadNetwork, switch: str) -> bool:
-    """Whether the VMs of a switch send their replies to an OVN router: it is no provider network, and DHCP names no other router."""
-    routers = network.routers(switch)
-    if physical_routers(network, switch) or any(has_gateway(port) for port, _ in routers):
+    """Whether the VMs of a switch send their replies to an OVN router: it is no provider network, and DHCP names no router outside."""
+    if is_provider_network(network, switch):
         return False
-    own = {str(address) for _, address in routers}
-    offers = (row["options"] for row in network.northbound.where("DHCP_Options") if any(is_within(each, row["cidr"]) for each in own))
-    return not any("classless_static_route" in each or ("router" in each and each["router"] not in own) for each in offers)
+    hops = {hop for lease in leases(network, switch) for _, hop in lease.routes if hop > ON_LINK}
+    return not hops or hops <= own_addresses(network, switch)
+
+
+def own_addresses(network: ReadNetwork, switch: str) -> set[int]:
+    """The IP addresses of a switch's ports and routers."""
+    routers = {own.ip for _, own in network.routers(switch)}
+    return routers | {own.ip for port in network.ports(switch) for own in addresses_in(port.addresses)}
 
 
 def has_gateway(port: LogicalPort) -> bool:

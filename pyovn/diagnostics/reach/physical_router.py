@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in
+from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress
 from pyovn.diagnostics.reach.leases import ON_LINK, leases
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.neighbors import Resolution
 from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.packets import PacketSet, entering
-from pyovn.diagnostics.reach.physical import next_hops, physical_routers
+from pyovn.diagnostics.reach.physical import next_hops, own_addresses, physical_routers
 from pyovn.diagnostics.reach.values import having, within
 from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -26,7 +26,7 @@ def external_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
     routers, offers = [own for _, own in network.routers(switch)], leases(network, switch)
     found = {replace(hop, mask=own.mask) for hop in physical_routers(network, switch) for own in routers if own.covers(hop)}
     offered = {replace(each.subnet, ip=hop) for each in offers for prefix, hop in each.routes if not prefix.mask and hop > ON_LINK}
-    inside = {own.ip for own in routers} | {own.ip for port in network.ports(switch) if offered for own in addresses_in(port.addresses)}
+    inside = own_addresses(network, switch) if offered else set()
     return sorted(found | {each for each in offered if each.ip not in inside}, key=lambda each: (each.ip, each.mask))
 
 

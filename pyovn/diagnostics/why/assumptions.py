@@ -119,7 +119,7 @@ class Assumptions:
         yield from (f"it would send packets for {ip} to a physical network, and need a machine there" for ip in sorted(new))
 
     def _segments(self, traffic: _Traffic) -> Iterator[str]:
-        """The segments of a switch that traffic to or from the outside would no longer use. The other segments need not reach its host."""
+        """The segments of a switch that the traffic would no longer use. The other segments need not reach its hosts."""
         old, new = traffic.both(Reachability.localnets)
         kept = {self._after.segment(port) for port in new}
         lost = (port for port in old if len(self._before.localnets(port.datapath)) > 1 and self._before.segment(port) not in kept)

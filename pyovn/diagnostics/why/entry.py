@@ -12,7 +12,7 @@ from pyovn.diagnostics.reach.links import distances, links
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, toward_outside
-from pyovn.diagnostics.reach.physical import distributed_addresses, is_routed_only_by_ovn, physical_routers
+from pyovn.diagnostics.reach.physical import distributed_addresses, is_provider_network, is_routed_only_by_ovn, physical_routers
 from pyovn.diagnostics.reach.segments import segment_at, segments_of
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of
 from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, gateways_of_one_host, ips_of, plain_address
@@ -92,7 +92,7 @@ def _entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
     found = next(filter(None, (_nearest_outside(network, datapath) for datapath in near)), [])
     on_link = (port for port in found for _, own in network.routers(port.datapath) if asked and own.covers(asked))
     # A tenant's VLAN can be as near to a router as its provider network.
-    providers = (port for port in found if len(found) == 1 or not is_routed_only_by_ovn(network, port.datapath))
+    providers = (port for port in found if len(found) == 1 or is_provider_network(network, port.datapath))
     return next(chain(on_link, providers, found), None)
 
 

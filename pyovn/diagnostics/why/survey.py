@@ -160,9 +160,13 @@ class Reachability:
                 yield passage, each, port
 
     def localnets(self) -> set[LogicalPort]:
-        """The localnet ports by which requests from the outside enter and get replies, or by which requests leave for the outside."""
+        """The localnet ports by which requests from the outside enter and get replies, by which requests leave for the outside, or
+        behind which a next hop is assumed. A port without the address `unknown` carries only broadcasts to the outside, and is left out.
+        """
         entries = (member.port for each in self.passages if each.answered for member in each.context.sender.members.values())
-        return {port for port in entries if port and port.kind == "localnet"} | {port for _, _, port in self._leaving_by(("localnet",))}
+        hops = (self._network.port(name) for _, name in self.assumed() | self.assumed_by_replies())
+        leaving = (port for _, _, port in self._leaving_by(("localnet",)))
+        return {port for port in (*entries, *hops, *leaving) if port and port.kind == "localnet" and "unknown" in port.addresses}
 
     def physical_targets(self) -> set[str]:
         """The addresses for which some of the traffic goes to a physical network."""

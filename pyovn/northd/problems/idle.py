@@ -108,6 +108,8 @@ def routed(db: Engine, ref: str) -> Iterator[Problem]:
     sides = [topology.switch_port(db, side) for side in topology.sides_towards_routers(db, port.switch)]
     routers = [found for side in sides if side and side.peer and (found := topology.router_port(db, side.peer))]
     networks = [network for router in routers for network in router.ipv4]
+    # A router port without a subnet reaches its VMs by host routes.
+    networks = [] if any(network.cidr.endswith("/32") for network in networks) else networks
     for address in (each for addresses in port.addresses for each in addresses.ipv4):
         if networks and not any(is_within(address, network) for network in networks):
             there = ", ".join(network.cidr for network in networks)

@@ -177,6 +177,7 @@ def test_vm_without_a_default_route_reaches_only_the_prefixes_of_its_classless_r
 def test_floating_ip_of_a_second_subnet_is_reached_by_the_provider_network_and_not_by_a_tenant_vlan(lab, where):
     lab.must("outside", "ip addr add 198.51.100.1/24 dev eth0 && ip addr add 192.0.2.7/32 dev lo")
     change(lab, "lsp-add-localnet-port red a-vlan outside -- set Logical_Switch_Port a-vlan tag_request=7")
+    configure(lab, "a", "10.0.1.2", "10.0.1.1", """classless_static_route='"{10.9.0.0/16,10.0.1.7, 0.0.0.0/0,10.0.1.1}"' """)
     change(lab, f"lr-nat-add r1 dnat_and_snat 198.51.100.21 10.0.1.2 {where}")
     for pair in (("internet", "198.51.100.21"), ("a", "internet")):
         assert (passes(lab, *pair), answers(lab, *pair)) == (True, {YES}), pair
@@ -213,6 +214,8 @@ def test_vms_use_a_router_port_that_has_no_subnet(lab, has_dhcp):
     routes = " -- ".join(f"lr-route-add r1 {address} {address} r1-red" for address in ("10.0.1.2", "10.0.1.3"))
     change(lab, f"set Logical_Router_Port r1-red networks=10.0.1.1/32 -- {routes}")
     assert (passes(lab, "a", "172.16.0.1"), answers(lab, "a", "172.16.0.1")) == (True, {YES})
+    assert "r2 has no better route to 10.0.1.2" in lab.sh("node1", "pyovn why --no-preview b a").out
+    assert "outside the networks" not in lab.sh("node1", "ovn-nbctl problems").out
     assert not commits(lab, "must a internet", "lr-route-del r1 10.0.1.2")
     assert commits(lab, "must a c", "lr-route-del r1 10.0.1.3") != has_dhcp
 

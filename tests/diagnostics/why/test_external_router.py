@@ -10,7 +10,9 @@ from pyovn.lab import load
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
 
 DROP = """acl-add blue to-lport 1 'outport == "b" && ip' drop"""
-OTHER_ROUTER = "create DHCP_Options cidr=10.0.2.0/24 options:router=10.0.2.254"
+OFFER = "-- --id=@row create DHCP_Options cidr=10.0.2.0/24 {} -- set Logical_Switch_Port b dhcpv4_options=@row"
+OTHER_ROUTER = OFFER.format("options:router=10.0.2.254")
+OWN_ROUTES = OFFER.format("""options:classless_static_route='"{169.254.169.254/32,10.0.2.2, 0.0.0.0/0,10.0.2.1}"'""")
 UNKNOWN_ADDRESSES = "lsp-add outside open -- lsp-set-addresses open '02:00:00:00:09:09 172.16.0.99' unknown"
 NO, UNKNOWN = 1, 2
 
@@ -31,6 +33,7 @@ def lab():
         pytest.param(f"lr-nat-del r2 -- {DROP}", "udp/53", NO, id="an ACL drops the request"),
         pytest.param("lr-nat-del r2 -- lr-nat-del r1", "udp/53", NO, id="no route leads back to the sender"),
         pytest.param(OTHER_ROUTER, "udp/53", UNKNOWN, id="DHCP names another router"),
+        pytest.param(OWN_ROUTES, "udp/53", NO, id="DHCP has routes through the switch's own ports"),
         pytest.param("lrp-set-gateway-chassis r2-blue node2", "udp/53", UNKNOWN, id="the VLAN is a provider network"),
         pytest.param("set Logical_Switch blue other_config:vlan-passthru=true", "udp/53", UNKNOWN, id="an unverified feature"),
         pytest.param(UNKNOWN_ADDRESSES, "udp/53", NO, id="a VM ignores a flooded copy"),

@@ -102,7 +102,7 @@ def test_check_protects_the_localnet_port_in_use_and_no_other(lab, line):
     assert [cut for cut in reversed(CUTS) if not commits(lab, line, cut.format(port="wire1"))] == []
 
 
-@pytest.mark.parametrize("line", ["must internet b", "must b internet"])
+@pytest.mark.parametrize("line", ["must internet b", "must b internet", "must a b"])
 def test_check_protects_every_localnet_port_if_the_hosts_are_unknown(lab, line):
     cuts = [cut.format(port=port) for cut in CUTS for port in ("wire1", "wire2")]
     assert [cut for cut in cuts if commits(lab, line, cut, "OVN_SB_DB=unix:/absent")] == []

@@ -35,7 +35,9 @@ def _faulty(question: Question, switch: Datapath, option: str) -> Cause | None:
 def cut_off(question: Question, leg: Leg) -> Cause | None:
     """The cause if the receiver's subnet has no router, so that no route can lead to it."""
     port, address = question.receiver(leg), leg.seen_destination
-    if port is None or any(ip_address(address) in own.network for _, own in question.routers(question.network.datapath(port.datapath))):
+    networks = [own.network for _, own in question.routers(question.network.datapath(port.datapath))] if port else []
+    # A router port without a subnet serves all VMs of its switch.
+    if port is None or any(ip_address(address) in each or each.num_addresses == 1 for each in networks):
         return None
     return without_router(question, port, address)
 
