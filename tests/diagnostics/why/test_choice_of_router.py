@@ -236,3 +236,11 @@ def test_check_refuses_other_router_advertisements_for_vms_that_need_an_ipv6_rou
     change(lab, "set Logical_Router_Port r1-red ipv6_ra_configs:address_mode=slaac")
     assert answers(lab, "a", "fd00:2::1") == {YES}
     assert commits(lab, "must a fd00:2::1", commands) == is_committed
+
+
+def test_routed_address_with_a_load_balancer_for_one_port_may_have_dnat_for_the_others(lab):
+    change(lab, "lb-add web 198.51.100.9:80 10.0.2.2:8080 -- lr-lb-add r2 web -- lr-nat-add r2 dnat 198.51.100.9 10.0.2.2")
+    assert answers(lab, "a", "198.51.100.9 tcp/443") == {UNKNOWN}
+    change(lab, "lr-nat-del r2 dnat")
+    assert answers(lab, "a", "198.51.100.9 tcp/443") == {NO}
+    assert "has 198.51.100.9 for tcp/80, not for tcp/443" in lab.sh("node1", "pyovn why --no-preview a 198.51.100.9 tcp/443").out

@@ -107,15 +107,16 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
         return
     traffic, address = question.traffic, question.goal.addresses[0]
     rows = [row for row in question.northbound.where("Load_Balancer") if _vips(question, row)]
+    is_outside = leg.departed is not None and leg.departed.kind in PHYSICAL
+    back = routed_back(leg.stray) if rows and is_outside and leg.stray else RoutedBack([], [])
     if fitting := [row for row in rows if _services(question, row) & {"all", str(traffic)}]:
-        is_outside = leg.departed is not None and leg.departed.kind in PHYSICAL
-        back, cause = routed_back(leg.stray) if is_outside and leg.stray else RoutedBack([], []), _unmet(question, leg, fitting[0])
+        cause = _unmet(question, leg, fitting[0])
         if back.possible and {table.datapath.uuid for table in leg.tables} & set(translating(question.network, address)):
             sentence = f"{cause.sentence}, so it arrives only if a physical router sends it back"
             yield replace(cause, sentence=sentence, certain=False)
         elif not any(back):
             yield cause
-    elif rows and not (leg.arrived and leg.departed and leg.departed.kind in MACHINES):
+    elif rows and not back.possible and not (leg.arrived and leg.departed and leg.departed.kind in MACHINES):
         # A VM that gets the packet may serve other ports of the address, as a node of ovn-kubernetes does behind its management port.
         row = max(rows, key=lambda row: _protocol(row) == traffic.protocol)
         name = _name(question, row)
