@@ -11,7 +11,7 @@ equal. `assignments`, `lookups`, `neighbors`, `output` and `tracking` implement 
 tables that only test and set registers. `physical.py` models tunnels and physical networks, with `segments.py` and
 `physical_router.py`. There are two kinds of senders:
 
-- Ordinary VMs (`exchange.py`) choose a route (`leases.py`), resolve their next hop, send, and reply. `passage.py` collects the result.
+- Ordinary VMs (`exchange.py`) choose a route (`routing.py`), resolve their next hop, send, and reply. `passage.py` collects the result.
 - Spoofing VMs (`forging.py`) choose every header field (`headers.py`), and replies are not followed.
 
 `network.py` fetches rows when a packet needs them. `memory.py` invalidates results when these rows change. A flow that does not

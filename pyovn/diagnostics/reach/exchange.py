@@ -8,17 +8,16 @@ from functools import partial
 from typing import NamedTuple
 
 from pyovn.core.value import Value, replace
-from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, tracking
-from pyovn.diagnostics.reach.addresses import PRIVATE, UNKNOWN_MAC, PortAddress, addresses_in, macs_in
+from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, routing, tracking
+from pyovn.diagnostics.reach.addresses import PRIVATE, UNKNOWN_MAC, PortAddress, macs_in
 from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
-from pyovn.diagnostics.reach.leases import NO_ROUTE, ON_LINK, leases
+from pyovn.diagnostics.reach.leases import NO_ROUTE, ON_LINK
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
-from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.packets import PacketSet, entering
-from pyovn.diagnostics.reach.parties import Party, PartyMember, on_segments
-from pyovn.diagnostics.reach.physical import floating_addresses, has_disabled_gateway, physical_routers, vm_addresses
-from pyovn.diagnostics.reach.physical_router import external_gateways
+from pyovn.diagnostics.reach.parties import Party, PartyMember
+from pyovn.diagnostics.reach.physical import physical_routers, vm_addresses
+from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import (
     PORT,
     PROTOCOL,
@@ -230,44 +229,18 @@ def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet
     """Send packets by the routes that their sender has from DHCP. Without such a route, send them by the addresses of the switch."""
     left, routers = packets.boxes, [own for _, own in context.network.routers(packets.datapath.uuid)]
     is_external = kind_of_port(context, packets.fields[INPORT]) == "localnet"
-    by_hop = {ON_LINK: _beyond_routers(context, packets)} if is_external else _by_next_hop(context.network, packets)
+    by_hop = {ON_LINK: routing.beyond_routers(context, packets)} if is_external else routing.by_next_hop(context.network, packets)
     if unrouted := by_hop.pop(NO_ROUTE, []):
         left = subtract(left, unrouted)
         yield Sending(packets.copy(tidy(unrouted)))
     for hop, boxes in ((hop, tidy(boxes)) for hop, boxes in by_hop.items() if boxes):
         for sending in _to_hop(context, packets.copy(boxes), packets.destination if hop == ON_LINK else hop, arrived):
             # Clouds name a router in DHCP even for a subnet that has none. The cause is then the missing router, and not the route.
-            if sending.is_resolved or hop == ON_LINK or _within(packets.source, routers, sending.packets.boxes)[0]:
+            if sending.is_resolved or hop == ON_LINK or in_networks(packets.source, routers, sending.packets.boxes)[0]:
                 left = subtract(left, sending.packets.boxes)
                 yield sending
     if left or not packets.boxes:
         yield from _by_subnets(context, packets.copy(left), arrived)
-
-
-def _by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box]]:
-    """The packets for which their sender has a route from DHCP, by the route's next hop."""
-    inport, found = packets.fields[INPORT], dict[int, list[Box]]()
-    for lease in () if packets.ipv6 else leases(network, packets.datapath.uuid, inport if isinstance(inport, int) else None):
-        boxes = _within(packets.source, [lease.subnet], within(inport, lease.ports, packets.boxes)[0])[0]
-        for prefix, hop in lease.routes:
-            routed, boxes = _within(packets.destination, [prefix], boxes)
-            found.setdefault(hop, []).extend(routed)
-    return found
-
-
-def _beyond_routers(context: WalkContext, packets: PacketSet) -> list[Box]:
-    """The packets that a physical router sends directly, although no OVN router is in their subnet. They are for a subnet of that router,
-    a distributed floating IP, or the public address of a VM on the physical network.
-    """
-    network, receiver, switch = context.network, context.receiver, packets.datapath.uuid
-    beyond = _within(packets.destination, [own for _, own in network.routers(switch)], packets.boxes)[1]
-    if not beyond:
-        return []
-    on_link = subnets([*external_gateways(network, switch), *floating_addresses(network)], ipv6=packets.ipv6)
-    known, others = within(packets.destination, on_link.ranges(), beyond)
-    machines = sum({bits for port, bits in on_segments(network, receiver).items() if port.datapath == switch})
-    direct = equal(packets.destination, receiver.ip, divide(others, receiver.dimension, machines)[0])[0]
-    return known + _within(packets.destination, PRIVATE, direct)[1]
 
 
 def _by_subnets(
@@ -277,18 +250,18 @@ def _by_subnets(
     routers = [address for _, address in context.network.routers(packets.datapath.uuid) if address.ipv6 == packets.ipv6]
     # A VM can use only the routers in its own subnet, whereas an external router can use every router on the switch.
     forwards = forwards or kind_of_port(context, packets.fields[INPORT]) in OUTWARD
-    routed, alone = (packets.boxes, []) if forwards and routers else _within(packets.source, routers, packets.boxes)
+    routed, alone = (packets.boxes, []) if forwards and routers else in_networks(packets.source, routers, packets.boxes)
     if context.answering and routers and alone:
         routed, alone, forwards = packets.boxes, [], True
     elif routers and alone:
-        others, alone = divide(alone, context.sender.dimension, _with_router(context.sender, routers))
+        others, alone = divide(alone, context.sender.dimension, routing.with_router(context.sender, routers))
         yield from _by_subnets(context, packets.copy(others), arrived, forwards=True) if others else ()
-    near, far = _on_link(packets, routers, routed, forwards=forwards)
+    near, far = routing.on_link(packets, routers, routed, forwards=forwards)
     if kind_of_port(context, packets.fields[INPORT]) in PHYSICAL and not context.tracing:
         # Drop packets from the internet to private addresses, to which it has no routes. When tracing, send them anyway, because their
         # path shows which NAT rule is missing.
-        far = subtract(far, _within(packets.destination, PRIVATE, _from_internet(context, packets.copy(far), routers))[0])
-    beside, alone = _beside(context, packets.copy(alone)) if alone else ([], [])
+        far = subtract(far, in_networks(packets.destination, PRIVATE, routing.from_internet(context, packets.copy(far), routers))[0])
+    beside, alone = routing.beside(context, packets.copy(alone)) if alone else ([], [])
     if near or beside:
         yield from _to_hop(context, packets.copy(tidy(near + beside)), packets.destination, arrived)
     if alone and any(router.mask.bit_count() == (128 if router.ipv6 else 32) for router in routers):
@@ -299,63 +272,15 @@ def _by_subnets(
     gateways = physical_routers(context.network, packets.datapath.uuid) if far and not forwards else []
     for gateway in gateways:
         # On a provider network, send packets for public addresses to the physical router, which is the VMs' default gateway.
-        private, public = _within(packets.destination, PRIVATE, far) if gateway.ipv6 == packets.ipv6 else (far, [])
+        private, public = in_networks(packets.destination, PRIVATE, far) if gateway.ipv6 == packets.ipv6 else (far, [])
         yield from _to_hop(context, packets.copy(public), gateway.ip, arrived) if public else ()
         far = private
     for router in routers if far else ():
-        boxes = far if forwards else _within(packets.source, [router], far)[0]
+        boxes = far if forwards else in_networks(packets.source, [router], far)[0]
         is_guessed = not forwards and any(each is not router and router.covers(each) for each in (*routers, *gateways))
         for sending in _to_hop(context, packets.copy(boxes), router.ip, arrived) if boxes else ():
             yield replace(sending, is_guessed=is_guessed)
             far = [] if router is routers[-1] else subtract(far, (box for each in sending.arrivals for box in each.boxes))
-
-
-def _with_router(senders: Party, routers: list[PortAddress]) -> int:
-    """The bit set of the VMs that have an address in a router's subnet. They use that router from their other addresses too."""
-    listed = ((element, own) for element, each in senders.members.items() if each.port for own in addresses_in(each.port.addresses))
-    return sum({1 << element for element, own in listed if any(router.covers(own) for router in routers)})
-
-
-def _from_internet(context: WalkContext, packets: PacketSet, routers: list[PortAddress]) -> list[Box]:
-    """The packets that come from the internet: requests from the `internet` endpoint, and replies from public addresses beyond the physical
-    network.
-    """
-    if context.answering:
-        return _within(packets.source, [*PRIVATE, *routers], packets.boxes)[1]
-    return divide(packets.boxes, context.sender.dimension, context.sender.internet)[0]
-
-
-def _within(address: Bits, networks: Sequence[PortAddress], boxes: list[Box]) -> Divided:
-    """Split packets by whether an address is in one of the networks."""
-    ipv6 = address >> 32 > 0 if isinstance(address, int) else sum(piece.bits for piece in address) > 32
-    inside: list[Box] = []
-    for network in (each for each in networks if each.ipv6 == ipv6):
-        more, boxes = having(address, network.ip & network.mask, network.mask, boxes)
-        inside += more
-    return inside, boxes
-
-
-def _on_link(packets: PacketSet, routers: list[PortAddress], boxes: list[Box], *, forwards: bool) -> Divided:
-    """Split packets by whether source and destination are in the same subnet of a router."""
-    near: list[Box] = []
-    for router in routers:
-        own, others = (boxes, []) if forwards else _within(packets.source, [router], boxes)
-        more, far = _within(packets.destination, [router], own)
-        near, boxes = near + more, others + far
-    return near, boxes
-
-
-def _beside(context: WalkContext, packets: PacketSet) -> Divided:
-    """Split the packets of VMs without a router by whether their receiver may be in the same L2 domain."""
-    ports, peers = context.network.ports(packets.datapath.uuid), context.network.peers(packets.datapath.uuid)
-    leads_outside = any(port.kind in PHYSICAL for port in ports) and not has_disabled_gateway(context.network, packets.datapath.uuid)
-    if leads_outside or not all(context.network.datapath(peer.datapath).is_router for peer in peers):
-        return packets.boxes, []
-    on_link: list[Box] = []
-    for port in (each for each in ports if each.kind not in PHYSICAL):
-        more, packets.boxes = neighbors.owned(context, port, packets)
-        on_link += more
-    return on_link, packets.boxes
 
 
 def _to_hop(context: WalkContext, packets: PacketSet, hop: Bits, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:

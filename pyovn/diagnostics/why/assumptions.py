@@ -10,15 +10,14 @@ from typing import TypeVar
 
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.network import ReadNetwork
-from pyovn.diagnostics.reach.outside import physical_ports, subnets
 from pyovn.diagnostics.reach.parties import Party
 from pyovn.diagnostics.reach.passage import Passage
 from pyovn.diagnostics.reach.physical_router import external_gateways
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, intersect, members, spread, subtract, to_others
+from pyovn.diagnostics.why.claims import Claims, is_on_link
 from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.dhcp import without_lease
-from pyovn.diagnostics.why.duplicates import routers_by_address
-from pyovn.diagnostics.why.endpoints import INTERNET, gateways_of_one_host
+from pyovn.diagnostics.why.endpoints import INTERNET
 from pyovn.diagnostics.why.entry import is_inside_address
 from pyovn.diagnostics.why.expectations import Expectation, groups_of
 from pyovn.diagnostics.why.groups import EndSet, ends_in
@@ -27,8 +26,6 @@ from pyovn.diagnostics.why.preview import Preview, hiding
 from pyovn.diagnostics.why.result import Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.why.unknown import is_stranger, undecided
-from pyovn.northd.vip_sets import VIP_SETS
-from pyovn.schemas import nb, sb
 
 T = TypeVar("T")
 
@@ -58,8 +55,8 @@ class Assumptions:
     def __init__(self, preview: Preview, networks: Sequence[ReadNetwork], needs: Sequence[Dependency], up: Collection[str]) -> None:
         """`up` has the names of the ports that are up, if the preview lacks the hosts' state."""
         (self._before, self._after), self._up = networks, up
-        self._shared = _newly_shared(self._before, self._after) if _claims_addresses(preview) else set()
-        self._routed = [each for each in needs if each.column == "external_ip" and not _is_on_link(self._after, each.row)]
+        self._claims = Claims(preview, self._before, self._after)
+        self._routed = [each for each in needs if each.column == "external_ip" and not is_on_link(self._after, each.row)]
         self._doubtful = [(each, self._without(preview, each.ports)) for each in needs if each.ports]
 
     def _without(self, preview: Preview, names: Collection[str]) -> ReadNetwork:
@@ -108,7 +105,7 @@ class Assumptions:
         """The addresses that machines outside would have to route to OVN, or for which several routers would answer."""
         old, new = traffic.both(Reachability.external_addresses)
         yield from (_depending(need) for need in self._routed if str(parse_address(need.row)) in new - old)
-        yield from (f"several routers would have the address {address}" for address in sorted(self._shared & (new | traffic.addresses)))
+        yield from self._claims.conflicts(new | traffic.addresses)
 
     def _receivers_outside(self, traffic: _Traffic) -> Iterator[str]:
         """The addresses, such as deleted VIPs and mistyped backends, for which packets would newly go to a physical network. The
@@ -290,23 +287,3 @@ def _is_default_gateway(network: ReadNetwork, address: str, name: str) -> bool:
     """Whether routers or VMs use an address behind a localnet port as their default gateway."""
     port = network.port(name)
     return port is not None and address in map(str, external_gateways(network, port.datapath))
-
-
-def _is_on_link(network: ReadNetwork, text: str) -> bool:
-    """Whether an address is in the subnet of a physical network, where external routers find it without a route."""
-    address = parse_address(text)
-    own = [each for switch in physical_ports(network) for _, each in network.routers(switch)]
-    return address is not None and subnets(own, ipv6=address.ipv6).has(address.ip)
-
-
-def _claims_addresses(preview: Preview) -> bool:
-    """Whether a change may give a router a new address."""
-    has_vips = any(isinstance(each.new, sb.AddressSet) and each.new.name.startswith(VIP_SETS) for each in preview.southbound)
-    return has_vips or any(each.new and each.table in (nb.NAT, nb.LogicalRouterPort) for each in preview.northbound)
-
-
-def _newly_shared(before: ReadNetwork, after: ReadNetwork) -> set[str]:
-    """The addresses on physical networks that a further router gets although another one has them. Either may then answer ARP."""
-    old, new = routers_by_address(before), routers_by_address(after)
-    shared = (address for address, routers in new.items() if len(routers) > max(len(old.get(address, ())), 1))
-    return {each for each in shared if _is_on_link(after, each) and len(gateways_of_one_host(after, each)) < len(new[each])}

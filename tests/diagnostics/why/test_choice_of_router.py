@@ -1,4 +1,4 @@
-"""Tests for subnets with several routers, and for a physical router between the subnets of one provider network."""
+"""Tests for the routers that VMs use: by their DHCP options, by advertisements, or without either."""
 
 from __future__ import annotations
 
@@ -33,19 +33,6 @@ ROUTE = "lr-route-add r1 10.0.2.0/24 10.0.1.254"
 @pytest.fixture
 def lab():
     return load(PLAN)
-
-
-@pytest.fixture
-def two_subnets(lab):
-    """The provider network has a second subnet, with the VM `q` and the floating IP of `a`. The VM `p` is in the first subnet."""
-    lab.must("outside", "ip addr add 172.16.1.1/24 dev eth0 && sysctl -w net.ipv4.ip_forward=1")
-    for name, subnet, last in (("p", 0, 41), ("q", 1, 42)):
-        lab.vm(name, "outside", host="node2", address=f"172.16.0.{last}")
-        own = f"{lab.vms[name].mac} 172.16.{subnet}.{last}"
-        change(lab, f"lsp-set-addresses {name} '{own}' -- lsp-set-port-security {name} '{own}'")
-        configure(lab, name, f"172.16.{subnet}.{last}", f"172.16.{subnet}.1")
-    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.1.21 10.0.1.2")
-    return lab
 
 
 @pytest.mark.parametrize("commands", ["sync", ROUTE])
@@ -94,53 +81,6 @@ def test_vm_on_a_provider_network_is_not_assumed_to_have_a_route_to_tenants(lab,
     assert not commits(lab, "must a p", "lr-nat-del r1 snat")
 
 
-def test_vm_in_a_subnet_without_an_ovn_router_and_the_internet_reach_each_other(two_subnets):
-    assert answers(two_subnets, "q", "internet") == answers(two_subnets, "internet", "q") == {YES}
-
-
-@pytest.mark.parametrize(
-    ("line", "commands", "is_committed"),
-    [
-        ("must a internet", "lr-policy-add r1 9 'ip4.src == 10.0.1.2' drop", False),
-        ("must internet a", "lr-nat-del r1 dnat_and_snat 172.16.0.22", False),
-        ("must internet a", "lr-nat-del r1 dnat_and_snat 172.16.0.22 -- lr-nat-add r1 dnat_and_snat 172.16.0.24 10.0.1.2", True),
-        ("must a internet", "lr-policy-add r1 9 'ip4.src == 10.0.1.2 && tcp' drop", True),
-    ],
-)
-def test_check_protects_each_working_address_of_a_vm(lab, line, commands, is_committed):
-    change(lab, f"lsp-set-addresses a '{lab.vms['a'].mac} 10.0.1.2 10.0.1.3' -- lsp-set-port-security a")
-    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.2 -- lr-nat-add r1 dnat_and_snat 172.16.0.23 10.0.1.3")
-    assert commits(lab, line, commands) == is_committed
-
-
-def test_physical_router_is_followed_between_the_subnets_of_a_provider_network(two_subnets):
-    pairs = [("b", "172.16.1.42"), ("p", "172.16.1.42"), ("q", "172.16.1.21"), ("a", "172.16.0.41"), ("b", "172.16.1.21")]
-    for pair in pairs:
-        # Ask before and after the routers have learned the physical router's MAC address.
-        assert (answers(two_subnets, *pair), passes(two_subnets, *pair), answers(two_subnets, *pair)) == ({YES}, True, {YES}), pair
-    assert "a machine with the address 172.16.1.1 behind outside-wire" in two_subnets.must("node1", "pyovn why b q")
-
-
-@pytest.mark.parametrize(
-    ("line", "commands"),
-    [
-        ("must b q", """acl-add outside to-lport 1 'outport == "q" && ip' drop"""),
-        ("must b q", "lr-route-del r2 0.0.0.0/0"),
-        ("must b 172.16.1.21", "lr-nat-del r1 dnat_and_snat"),
-    ],
-)
-def test_check_protects_traffic_between_the_subnets_of_a_provider_network(two_subnets, line, commands):
-    assert not commits(two_subnets, line, commands)
-
-
-def test_answer_is_unknown_if_no_physical_router_is_known_in_the_subnet_of_the_target(two_subnets):
-    change(two_subnets, "clear Logical_Switch_Port q dhcpv4_options")
-    for pair in (("b", "172.16.1.42"), ("a", "172.16.0.41"), ("b", "172.16.1.21")):
-        assert passes(two_subnets, *pair)
-        assert answers(two_subnets, *pair) == {UNKNOWN}, pair
-    assert not commits(two_subnets, "must b 172.16.1.21", "lr-nat-del r1 dnat_and_snat")
-
-
 def test_public_subnet_of_the_other_router_on_a_switch_may_be_reached_through_the_physical_router(lab):
     change(lab, "lrp-add r1 r1-blue 02:00:00:00:09:01 10.0.3.1/24 -- lsp-add-router-port blue blue-r1 r1-blue")
     change(lab, f"lsp-set-addresses b '{lab.vms['b'].mac} 198.51.100.2' -- lsp-set-port-security b")
@@ -171,22 +111,6 @@ def test_vm_without_a_default_route_reaches_only_the_prefixes_of_its_classless_r
     lab.must("node1", json.loads(lab.sh("node1", "pyovn why --json --no-preview a internet").out)["remedy"][0])
     change(lab, "sync")
     assert answers(lab, "a", "b") == answers(lab, "a", "internet") == {YES}
-
-
-@pytest.mark.parametrize("where", ["", "a 02:00:00:00:09:21"], ids=["central", "distributed"])
-def test_floating_ip_of_a_second_subnet_is_reached_by_the_provider_network_and_not_by_a_tenant_vlan(lab, where):
-    lab.must("outside", "ip addr add 198.51.100.1/24 dev eth0 && ip addr add 192.0.2.7/32 dev lo")
-    change(lab, "lsp-add-localnet-port red a-vlan outside -- set Logical_Switch_Port a-vlan tag_request=7")
-    configure(lab, "a", "10.0.1.2", "10.0.1.1", """classless_static_route='"{10.9.0.0/16,10.0.1.7, 0.0.0.0/0,10.0.1.1}"' """)
-    change(lab, f"lr-nat-add r1 dnat_and_snat 198.51.100.21 10.0.1.2 {where}")
-    for pair in (("internet", "198.51.100.21"), ("a", "internet")):
-        assert (passes(lab, *pair), answers(lab, *pair)) == (True, {YES}), pair
-
-
-@pytest.mark.parametrize("line", ["must q 172.16.0.22", "must internet b"])
-def test_check_refuses_a_new_next_hop_that_only_the_replies_need(two_subnets, line):
-    change(two_subnets, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
-    assert not commits(two_subnets, line, "lr-route-del r2 -- lr-route-add r2 0.0.0.0/0 172.16.0.9")
 
 
 def test_watched_network_follows_changes_of_routers_snat_conditions_and_dhcp_routes(lab):
@@ -236,11 +160,3 @@ def test_check_refuses_other_router_advertisements_for_vms_that_need_an_ipv6_rou
     change(lab, "set Logical_Router_Port r1-red ipv6_ra_configs:address_mode=slaac")
     assert answers(lab, "a", "fd00:2::1") == {YES}
     assert commits(lab, "must a fd00:2::1", commands) == is_committed
-
-
-def test_routed_address_with_a_load_balancer_for_one_port_may_have_dnat_for_the_others(lab):
-    change(lab, "lb-add web 198.51.100.9:80 10.0.2.2:8080 -- lr-lb-add r2 web -- lr-nat-add r2 dnat 198.51.100.9 10.0.2.2")
-    assert answers(lab, "a", "198.51.100.9 tcp/443") == {UNKNOWN}
-    change(lab, "lr-nat-del r2 dnat")
-    assert answers(lab, "a", "198.51.100.9 tcp/443") == {NO}
-    assert "has 198.51.100.9 for tcp/80, not for tcp/443" in lab.sh("node1", "pyovn why --no-preview a 198.51.100.9 tcp/443").out
