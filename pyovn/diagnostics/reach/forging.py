@@ -17,7 +17,7 @@ from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, mac_in, 
 from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flows import TableId
 from pyovn.diagnostics.reach.headers import DESTINATION, DIMENSIONS, ETH_DST, ETH_SRC, IP_DST, IP_SRC
-from pyovn.diagnostics.reach.inward import routes_into
+from pyovn.diagnostics.reach.inward import routes_into, routes_into_vm
 from pyovn.diagnostics.reach.matches import match_predicate
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, OUTWARD, PAIRED, ReadNetwork
@@ -84,6 +84,8 @@ class Watch(NamedTuple):
     """Ports to which logical switches divert packets that are addressed to other ports."""
     through_external_routers: bool = True
     """Whether to follow the packets that an external router may send back in."""
+    next_hops: Collection[str] = ()
+    """The watched ports to which static routes send further prefixes."""
 
 
 class ForgedWalk(SetWalk):
@@ -363,6 +365,9 @@ def routes_toward(network: ReadNetwork, switch: str, watch: Watch) -> dict[int, 
     for port in (each for each in network.ports(switch) if each.name in watch.ports and each.kind in MACHINES):
         mac = mac_in(port.addresses)
         routes[mac] = routes.get(mac, NOTHING) | known | watch.ports[port.name] - _UNROUTED[watch.ipv6]
+    for port in filter(None, map(network.port, watch.next_hops)):
+        for mac, prefixes in routes_into_vm(network, switch, port, ipv6=watch.ipv6):
+            routes[mac] = routes.get(mac, NOTHING) | prefixes
     return {mac: some for mac in sorted(routes) if (some := routes[mac] & watch.destinations)}
 
 

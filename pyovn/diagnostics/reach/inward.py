@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator
+from itertools import product
 from typing import NamedTuple
 
 from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, parse_address
@@ -62,6 +63,34 @@ def routes_into(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, Rang
         taken = _taken_in(network, router, port, switch, ipv6=ipv6)
         for mac, addresses in ((own[0].mac, taken), *((each.mac, _hosts([each], ipv6=ipv6)) for each in floating)):
             found[mac] = found.get(mac, NOTHING) | addresses
+    return found
+
+
+def routed_to_vm(network: ReadNetwork, port: LogicalPort, *, ipv6: bool) -> RangeSet:
+    """The prefixes of the static routes whose next hop is a VM, except for default routes."""
+    prefixes = _prefixes_by_next_hop(network, port.datapath)
+    return subnets((prefix for own in addresses_in(port.addresses) for prefix in prefixes.get(str(own), ())), ipv6=ipv6)
+
+
+def routes_into_vm(network: ReadNetwork, switch: str, port: LogicalPort, *, ipv6: bool) -> Iterator[tuple[int, RangeSet]]:
+    """Like `routes_into`, for the prefixes that are routed to one VM."""
+    if routed := routed_to_vm(network, port, ipv6=ipv6):
+        islands = {_islands(network)[side.datapath] for side, _ in network.routers(port.datapath)}
+        for (side, own), island in product(network.routers(switch), islands):
+            if side.datapath in island and own.ipv6 == ipv6:
+                yield own.mac, routed - _behind(network, island, ipv6)[1]
+
+
+@remembered
+def _prefixes_by_next_hop(network: ReadNetwork, switch: str) -> dict[str, list[PortAddress]]:
+    """The prefixes of the destination routes of a switch's routers, without default routes."""
+    owners = (network.datapath(port.datapath).northbound for port, _ in network.routers(switch))
+    routes = [uuid for router in _rows(network, "Logical_Router", list(set(owners))) for uuid in as_list(router["static_routes"])]
+    found: dict[str, list[PortAddress]] = {}
+    for row in _rows(network, "Logical_Router_Static_Route", routes):
+        prefix, hop = parse_address(row["ip_prefix"]), parse_address(row["nexthop"])
+        if prefix and prefix.mask and hop and "src-ip" not in as_list(row["policy"]):
+            found.setdefault(str(hop), []).append(prefix)
     return found
 
 

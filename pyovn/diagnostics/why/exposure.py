@@ -10,6 +10,7 @@ from pyovn.diagnostics.reach import headers
 from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, allowed_by, mac_in, parse_address
 from pyovn.diagnostics.reach.forging import MAX_STEPS, Attack, Spoofer, Watch, routes_toward
 from pyovn.diagnostics.reach.headers import ANY_ADDRESS, ANY_MAC, IP_DST, MULTICAST, UNICAST
+from pyovn.diagnostics.reach.inward import routed_to_vm
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, ReadNetwork
@@ -211,7 +212,9 @@ def _for_end(attack: Attack, end: End, port: LogicalPort, packets: PacketSet, te
         inside, others = within(packets.destination, wanted.ranges(), packets.boxes)
         return inside + (divide(others, IP_DST, wanted)[0] if end.port else [])
     if terms.well_behaved:
-        return within(packets.destination, addresses_of(attack.network, port, ipv6=ipv6).ranges(), packets.boxes)[0]
+        own = addresses_of(attack.network, port, ipv6=ipv6)
+        own |= routed_to_vm(attack.network, port, ipv6=ipv6) if port.name in attack.watch.next_hops else RangeSet()
+        return within(packets.destination, own.ranges(), packets.boxes)[0]
     return packets.boxes
 
 

@@ -14,6 +14,7 @@ from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresse
 from pyovn.diagnostics.reach.balancers import without_port
 from pyovn.diagnostics.reach.forging import Watch
 from pyovn.diagnostics.reach.headers import ANY_ADDRESS, MULTICAST
+from pyovn.diagnostics.reach.inward import routed_to_vm
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.outside import PUBLIC, physical_ports, subnets, union
@@ -104,7 +105,8 @@ def watch_of(network: ReadNetwork, targets: EndSet, ipv6: bool) -> Watch:
     destinations = ANY_ADDRESS[ipv6] if is_transit else _leading_to(network, resolved, ipv6=ipv6) | MULTICAST[ipv6]
     virtual = {*balanced(network), *external_addresses(network)}
     translated = _parsed((each for end in targets if end.port is None for each in end.addresses if each in virtual), ipv6=ipv6)
-    return Watch(ipv6, owned, _near(network, ports.values()), destinations, addresses, translated, _relays(network))
+    hops = frozenset(port.name for port in machines if is_transit and routed_to_vm(network, port, ipv6=ipv6))
+    return Watch(ipv6, owned, _near(network, ports.values()), destinations, addresses, translated, _relays(network), next_hops=hops)
 
 
 def _link_local(port: LogicalPort) -> RangeSet:

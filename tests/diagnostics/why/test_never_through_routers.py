@@ -52,6 +52,8 @@ CASES = {
     "behind a second router": (f"{PEERING} -- {NO_SNAT} -- lrp-del r2-outside", "b", UNCLEAR),
     "SNAT, and a tenant's VLAN": (SECOND_GATEWAY, "b", OK),
     "a second gateway without SNAT": (f"{SECOND_GATEWAY} -- lrp-set-gateway-chassis r2-office node2", "b", UNCLEAR),
+    "a private prefix that is routed to the target": ("lr-route-add r2 192.168.5.0/29 10.0.2.2", "b", UNCLEAR),
+    "a routed prefix behind SNAT": ("lr-route-add r2 192.168.5.0/29 10.0.2.2 -- lr-nat-add r2 snat 172.16.0.11 192.168.0.0/16", "b", OK),
     "a third tenant routes the address to a VM": (APPLIANCE, "b", OK),
 }  # fmt: skip
 
@@ -73,6 +75,11 @@ def test_never_line_holds_for_a_target_behind_snat_or_an_acl(lab, option):
 def test_check_refuses_a_change_after_which_a_physical_router_may_have_a_route_to_the_target(lab, commands, target, result):
     done = lab.sh("node1", f"echo never a {target} tcp/80 | ovn-nbctl --check=- --dry-run {' '.join(commands.split())}")
     assert (done.status, "UNCLEAR" in done.err and OUTSIDE_ROUTER in done.err) == ((0, False) if result == OK else (1, True)), done
+
+
+def test_well_behaved_senders_reach_a_vm_at_the_prefixes_that_are_routed_to_it(lab):
+    line = "echo never internet b | ovn-nbctl --check=- --well-behaved --dry-run lr-route-add r2 {} 10.0.2.2"
+    assert [lab.sh("node1", line.format(prefix)).status for prefix in ("172.16.0.128/29", "192.168.5.0/29")] == [1, 0]
 
 
 @pytest.mark.parametrize(("sender", "status"), [("9.9.9.0/24", 1), ("internet", 0)])
