@@ -75,7 +75,7 @@ def _entries_of_one_host(network: ReadNetwork, goal: End) -> list[LogicalPort]:
 @remembered
 def _owner_counts(network: ReadNetwork) -> Counter[int]:
     """The number of router ports that have each address."""
-    return Counter(own.ip for _, own in _router_addresses(network))
+    return Counter(own.ip for _, own in router_addresses(network))
 
 
 def _entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
@@ -159,7 +159,7 @@ def _users(network: ReadNetwork) -> dict[str, list[Datapath]]:
 
 def _router_port_for(network: ReadNetwork, address: PortAddress) -> list[str]:
     """The router port that has an address, or else a router port in its subnet. Prefers a router that has the address as a VIP."""
-    ports = sorted((own.ip != address.ip, name) for name, own in _router_addresses(network) if own.covers(address))
+    ports = sorted((own.ip != address.ip, name) for name, own in router_addresses(network) if own.covers(address))
     names = [name for _, name in ports]
     if len(ports) > 1 and ports[0][0] and str(address) in balanced(network):
         owners = _balancers_by_address(network)[str(address)]
@@ -191,7 +191,8 @@ def _balancers_by_router_port(network: ReadNetwork) -> dict[str, set[str]]:
 
 
 @remembered
-def _router_addresses(network: ReadNetwork) -> list[tuple[str, PortAddress]]:
+def router_addresses(network: ReadNetwork) -> list[tuple[str, PortAddress]]:
+    """The addresses of all router ports, each with the name of its port."""
     rows = network.northbound.where("Logical_Router_Port", columns="name networks")
     return [(row["name"], own) for row in rows for text in as_list(row["networks"]) if (own := parse_address(text))]
 
@@ -282,7 +283,7 @@ def is_inside_address(network: ReadNetwork, end: End) -> bool:
 @remembered
 def _addresses_of_routers(network: ReadNetwork) -> set[str]:
     translated = (plain_address(row["external_ip"]) for row in network.northbound.where("NAT", columns="external_ip"))
-    return {*translated, *(str(own) for _, own in _router_addresses(network))}
+    return {*translated, *(str(own) for _, own in router_addresses(network))}
 
 
 @remembered

@@ -17,12 +17,14 @@ from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, ReadNetwork
 from pyovn.diagnostics.reach.outside import PUBLIC, routed_to, subnets, union
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import PartyMember
+from pyovn.diagnostics.reach.physical import vm_addresses
 from pyovn.diagnostics.reach.ranges import RangeSet, exactly
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, Box, divide, members, spread, tidy
 from pyovn.diagnostics.reach.traffic import ANY_PORT, OTHERS, PROTOCOLS, is_ping
 from pyovn.diagnostics.reach.values import OUTPORT, is_chosen, number_at, within
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
+from pyovn.diagnostics.why.entry import router_addresses
 from pyovn.diagnostics.why.groups import EndSet
 from pyovn.diagnostics.why.watched import addresses_of, children, is_whole, ports_of, span_of, watch_of
 from pyovn.logical.port_security import entries_in_effect
@@ -141,10 +143,16 @@ def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms
         if is_far and end != INTERNET:
             # A named subnet may be the operator's own, with routes to the private addresses that are used outside.
             destinations = union([destinations, *routes_toward(network, port.datapath, watch).values()])
-        sources = ANY_ADDRESS[ipv6] if end == INTERNET and not terms.well_behaved else span
+        sources = span if end != INTERNET else span - _inside(network, ipv6) if terms.well_behaved else ANY_ADDRESS[ipv6]
         usual = own or PortAddress(span.nearest(on_link[-1] - 2 if on_link else 1), ipv6, -1)
         macs, source_macs = (UNICAST, _source_macs(network)) if is_far else (ANY_MAC, UNICAST)
         yield Spoofer(PartyMember(port, usual), sources, macs, destinations, source_macs, (end.key, is_far))
+
+
+@remembered
+def _inside(network: ReadNetwork, ipv6: bool) -> RangeSet:
+    """The addresses of all VMs and the subnets of all routers."""
+    return RangeSet.of(vm_addresses(network, ipv6)) | subnets((own for _, own in router_addresses(network)), ipv6=ipv6)
 
 
 def _source_macs(network: ReadNetwork) -> RangeSet:

@@ -86,3 +86,10 @@ def test_well_behaved_senders_reach_a_vm_at_the_prefixes_that_are_routed_to_it(l
 def test_public_subnet_may_have_a_route_to_a_tenant_without_snat_but_the_internet_has_none(lab, sender, status):
     lab.must("node1", f"echo never {sender} b | pyovn check -")
     assert lab.sh("node1", f"echo never {sender} b | ovn-nbctl --check=- --dry-run {NO_SNAT}").status == status
+
+
+@pytest.mark.parametrize(("option", "status"), [("", 1), ("--well-behaved", 0)])
+def test_internet_uses_the_public_address_of_a_vm_only_by_forging(lab, option, status):
+    commands = "lsp-add red bastion -- lsp-set-addresses bastion '02:00:00:00:09:08 198.51.100.77'"
+    commands += """ -- acl-add outside to-lport 2 'outport == "p" && ip4.src == 198.51.100.77' allow"""
+    assert lab.sh("node1", f"echo never internet p tcp/22 | ovn-nbctl --check=- {option} --dry-run {commands}").status == status
