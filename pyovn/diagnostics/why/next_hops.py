@@ -8,6 +8,8 @@ from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.why.endpoints import INTERNET, End, ips_of, owners, plain_address
 
+_SHORTEST_OWN = {False: 16, True: 32}
+
 
 def ports_toward_zone(network: ReadNetwork, end: End) -> list[LogicalPort]:
     """The remote ports that lead to an endpoint in another availability zone: those that have its address, and the next hops of the
@@ -34,6 +36,13 @@ def vms_on_routes(network: ReadNetwork, prefix: PortAddress) -> list[LogicalPort
     routes = (route for own in _routes(network).values() for route in own if route[1] and _length(route))
     hops = {hop for routed, hop in routes if routed.covers(prefix) or prefix.covers(routed)}
     return [port for hop in sorted(hops) for port in owners(network, hop)]
+
+
+@remembered
+def published_prefixes(network: ReadNetwork, ipv6: bool) -> list[tuple[PortAddress, LogicalPort]]:
+    """The prefixes that routes send to a VM, each with that VM. Short ones, as for a VPN, are not the VM's own and are left out."""
+    routes = (route for own in _routes(network).values() for route in own if route[1] and route[0].ipv6 == ipv6)
+    return [(route[0], port) for route in routes if _length(route) >= _SHORTEST_OWN[ipv6] for port in owners(network, route[1])]
 
 
 def _length(route: tuple[PortAddress, str]) -> int:

@@ -13,8 +13,9 @@ from pyovn.diagnostics.reach.addresses import PortAddress, parse_address, text_o
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
-from pyovn.diagnostics.reach.outside import subnets
+from pyovn.diagnostics.reach.outside import PUBLIC, subnets
 from pyovn.diagnostics.reach.physical import distributed_addresses
+from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import Box, intersect, subtract
 from pyovn.diagnostics.reach.ties import decision_of
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, equal, within
@@ -22,8 +23,9 @@ from pyovn.diagnostics.reach.walk import DNAT_RANGE, ROUTING, Step
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
 from pyovn.diagnostics.why.contested import contested_addresses
 from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
+from pyovn.diagnostics.why.endpoints import INTERNET
 from pyovn.diagnostics.why.entry import balanced
-from pyovn.diagnostics.why.next_hops import all_remote_ports, ports_on_route
+from pyovn.diagnostics.why.next_hops import all_remote_ports, ports_on_route, published_prefixes
 from pyovn.diagnostics.why.segments import doubtful_segments
 from pyovn.diagnostics.why.stages import ACL_EVAL, stage_named
 from pyovn.diagnostics.why.words import called, place
@@ -50,18 +52,19 @@ _ABOVE_ACLS = 34000
 """Flows from this priority upward are ovn-northd's own."""
 _VIP_REGISTER = slot.REG0 + 4
 """A switch's load balancer keeps the VIP, or the first part of an IPv6 one, in this register until the end of the pipeline."""
+_NAMED_PUBLIC = {ipv6: (PUBLIC[ipv6] - subnets(map(parse_address, INTERNET.addresses), ipv6=ipv6)).ranges() for ipv6 in (False, True)}
+"""The public addresses without those that stand for `internet`, for which the routes of all routers need not be read."""
 _ADDED_TO_MATCH = re.compile(r"(?:reg[078](?:\[[\d.]+\])? == \d+|!?ct\.\w+) && ")
 _NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
 
 
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
-    of_requests = (
-        (_committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, _past_other_zones) if journey.is_request else ()
-    )
+    of_requests = _committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, _past_other_zones, _routed_to_vms
     of_hosts = _replaced_macs, _unreplaced_macs, _not_interconnected, doubtful_segments
     of_addresses = _arp_proxies, contested_addresses
-    for find in (_ports, *of_addresses, _actions, _learned_routes, *of_requests, *of_hosts, _switches, _ties, doubtful_routers):
+    of_routes = _actions, _learned_routes, *(of_requests if journey.is_request else ())
+    for find in (_ports, *of_addresses, *of_routes, *of_hosts, _switches, _ties, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
 
@@ -310,6 +313,19 @@ def _past_other_zones(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]
             if ports_on_route(network, router.northbound, PortAddress(address, ipv6, -1)):
                 fact = f"router {called(router)} has a route to another availability zone for {text_of(address, ipv6=ipv6)}"
                 yield f"{fact}, but sends the packets to a physical network", boxes
+
+
+def _routed_to_vms(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report packets that leave for a physical router, although an OVN router sends their public destination to a VM."""
+    ipv6 = journey.sent.ipv6
+    for step in (each for each in journey.steps if (port := _port_at(network, each.fields[OUTPORT])) and port.kind == "localnet"):
+        destination = step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST]
+        boxes = within(destination, _NAMED_PUBLIC[ipv6], step.boxes)[0]
+        boxes = in_networks(destination, [own for _, own in network.routers(step.datapath.uuid)], boxes)[1] if boxes else []
+        for prefix, port in published_prefixes(network, ipv6) if boxes else ():
+            fact = f"a route sends {prefix}/{prefix.mask.bit_count()} to {port.friendly or port.name}"
+            sentence = f"{fact}, and the databases do not show whether a physical router leads there"
+            yield sentence, in_networks(destination, [prefix], boxes)[0]
 
 
 def _redirect_network(network: ReadNetwork, port: LogicalPort) -> str:

@@ -104,3 +104,10 @@ def test_check_refuses_an_arp_proxy_of_another_uplink_for_an_address_in_use(lab,
     change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.2 -- ls-add uplink -- lsp-add-localnet-port uplink wire outside")
     change(lab, "lr-add r3 -- lrp-add r3 r3-uplink 02:00:00:00:09:03 172.16.0.13/24 -- lsp-add-router-port uplink side r3-uplink")
     assert commits(lab, "must internet a", f"set Logical_Switch_Port side options:arp_proxy={prefix}") == is_committed
+
+
+@pytest.mark.parametrize(("prefix", "status"), [("198.51.100.8/29", UNKNOWN), ("128.0.0.0/1", YES)])
+def test_public_prefix_that_another_tenant_routes_to_a_vm_is_not_taken_for_the_internet(lab, prefix, status):
+    change(lab, f"lr-route-add r2 {prefix} 10.0.2.2")
+    assert answers(lab, "a", "198.51.100.9") == {status}
+    assert answers(lab, "a", "internet") == {YES}
