@@ -174,10 +174,13 @@ class Reachability:
         return {text_of(address, ipv6=each.ipv6) for each in leaving for address, _ in cases(each.destination, each.boxes)}
 
     def sources_for_other_zones(self) -> set[str]:
-        """The addresses that SNAT gives to the traffic for other availability zones."""
-        crossing = self._leaving_by(("remote",))
-        leaving = ((each, equal(each.source, passage.context.sender.ip, each.boxes)[1]) for passage, each, _ in crossing)
-        return {text_of(address, ipv6=each.ipv6) for each, boxes in leaving if boxes for address, _ in cases(each.source, boxes)}
+        """The sources of the traffic for other availability zones, except for the VMs' own addresses."""
+        found: set[str] = set()
+        for passage, each, _ in self._leaving_by(("remote",)):
+            is_outside = any(self.senders[number].port is None for number in passage.context.sender.members)
+            boxes = each.boxes if is_outside else equal(each.source, passage.context.sender.ip, each.boxes)[1]
+            found |= {text_of(address, ipv6=each.ipv6) for address, _ in cases(each.source, boxes)} if boxes else set()
+        return found
 
     def external_addresses(self) -> set[str]:
         """The addresses to which machines outside send this traffic or its replies. Includes all that are the result of NAT."""

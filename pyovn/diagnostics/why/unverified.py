@@ -63,7 +63,7 @@ def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     of_requests = _committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, _past_other_zones, _routed_to_vms
     of_hosts = _replaced_macs, _unreplaced_macs, _not_interconnected, doubtful_segments
     of_addresses = _arp_proxies, contested_addresses
-    of_routes = _actions, _learned_routes, *(of_requests if journey.is_request else ())
+    of_routes = _actions, _learned_routes, *((*of_requests, _untranslated_for_other_zones) if journey.is_request else ())
     for find in (_ports, *of_addresses, *of_routes, *of_hosts, _switches, _ties, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
@@ -313,6 +313,18 @@ def _past_other_zones(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]
             if ports_on_route(network, router.northbound, PortAddress(address, ipv6, -1)):
                 fact = f"router {called(router)} has a route to another availability zone for {text_of(address, ipv6=ipv6)}"
                 yield f"{fact}, but sends the packets to a physical network", boxes
+
+
+def _untranslated_for_other_zones(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report packets from a physical network that a gateway router passes to another availability zone without SNAT. In ovn-kubernetes,
+    their replies leave by that zone's own gateway router.
+    """
+    sent, entry = journey.sent, _port_at(network, journey.sent.fields[INPORT])
+    steps = [(step, _port_at(network, step.fields[OUTPORT])) for step in journey.steps] if entry and entry.kind == "localnet" else []
+    if any(port and port.kind == "l3gateway" for _, port in steps):
+        for step in (step for step, port in steps if port and port.kind == "remote"):
+            boxes = equal(step.fields[slot.IPV6_SRC if sent.ipv6 else slot.NW_SRC], sent.source, step.boxes)[0]
+            yield "packets from outside enter another availability zone without SNAT, so their replies may leave by another way", boxes
 
 
 def _routed_to_vms(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
