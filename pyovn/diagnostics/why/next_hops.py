@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, parse_address
+from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, allowed_by, parse_address
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
@@ -36,6 +36,23 @@ def vms_on_routes(network: ReadNetwork, prefix: PortAddress) -> list[LogicalPort
     routes = (route for own in _routes(network).values() for route in own if route[1] and _length(route))
     hops = {hop for routed, hop in routes if routed.covers(prefix) or prefix.covers(routed)}
     return [port for hop in sorted(hops) for port in owners(network, hop)]
+
+
+def ports_before(network: ReadNetwork, address: PortAddress) -> list[LogicalPort]:
+    """The VM ports from which packets with this source may come, although it is not their address: by a route, by their port security,
+    or because they have `unknown` addresses on a switch with its subnet and no physical network.
+    """
+    switches = (each.uuid for each in network.switches() if any(own.covers(address) for _, own in network.routers(each.uuid)))
+    found = vms_on_routes(network, address)
+    for port in (port for switch in switches for port in network.ports(switch, "")):
+        is_open = "unknown" in port.addresses and not network.localnets(port.datapath)
+        found += [port] if is_open or any(_allows(each, address) for each in allowed_by(port.security)) else []
+    return found
+
+
+def _allows(entry: PortAddress, address: PortAddress) -> bool:
+    """Whether an entry of `port_security` has an address. One with host bits stands only for itself."""
+    return entry.ip == address.ip or (not entry.ip & ~entry.mask and entry.covers(address))
 
 
 @remembered

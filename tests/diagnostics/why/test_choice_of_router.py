@@ -160,3 +160,18 @@ def test_check_refuses_other_router_advertisements_for_vms_that_need_an_ipv6_rou
     change(lab, "set Logical_Router_Port r1-red ipv6_ra_configs:address_mode=slaac")
     assert answers(lab, "a", "fd00:2::1") == {YES}
     assert commits(lab, "must a fd00:2::1", commands) == is_committed
+
+
+@pytest.mark.parametrize(
+    ("commands", "source", "hint"),
+    [
+        ("lr-route-add r1 10.77.0.0/24 10.0.1.2", "10.77.0.9", "a@10.77.0.9"),
+        ("lsp-set-port-security a '02:00:0a:00:01:02 10.0.1.2 10.0.1.192/28'", "10.0.1.200", "a@10.0.1.200"),
+        ("lsp-add red bridged -- lsp-set-addresses bridged unknown", "10.0.1.99", "bridged@10.0.1.99"),
+    ],
+)
+def test_source_address_behind_a_port_is_not_taken_for_a_machine_outside(lab, commands, source, hint):
+    lab.vm("c", "red", address="10.0.1.3")
+    change(lab, f"{commands} -- acl-add red to-lport 1 ip allow-related")
+    assert answers(lab, source, "c tcp/80") == {UNKNOWN}
+    assert hint in lab.sh("node1", f"pyovn why --no-preview {source} c tcp/80").out
