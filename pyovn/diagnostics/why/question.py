@@ -15,6 +15,7 @@ from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowe
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NAMES, as_echo, with_ports
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list
 from pyovn.diagnostics.why.endpoints import End, ips_of, owners
+from pyovn.diagnostics.why.entry import translating
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.packet.flow import ICMP
 
@@ -112,7 +113,9 @@ class Question(Value, frozen=True):
         """The VM port that has the packet's final destination address."""
         end = self.start if leg is self.back else self.goal
         if end.port is not None:
-            return end.port if end.is_guessed or leg.seen_destination in ips_of(end.port) else None
+            address = leg.seen_destination
+            is_own = address in ips_of(end.port) or (address in end.addresses and not translating(self.network, address))
+            return end.port if end.is_guessed or is_own else None
         found = owners(self.network, leg.seen_destination) if leg.seen_destination not in ("", leg.destination) else []
         return found[0] if len(found) == 1 else None
 

@@ -68,3 +68,8 @@ def test_never_line_lists_the_paths_through_an_external_router_and_through_a_vm(
 def unknown_targets(lab, targets):
     (result,) = json.loads(lab.sh("node1", f"echo never a {targets} udp/53 | pyovn check --json -").out)["results"]
     return {target for line in result["unknown"] for target in line["targets"]}
+
+
+def test_answer_for_a_further_address_of_a_vm_is_like_that_for_its_own(lab):
+    change(lab, "lsp-set-port-security b")
+    assert {lab.sh("node1", f"pyovn why --no-preview a {target}").status for target in ("b", "b@10.0.2.141")} == {UNKNOWN}
