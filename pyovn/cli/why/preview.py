@@ -105,12 +105,13 @@ def _expectations(trial: Trial) -> list[Expectation]:
 
 def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, up: Collection[str] | None = None) -> tuple[str, str]:
     """The output, and the reason to refuse the commit. Without a southbound database, `up` has the names of the ports that are up."""
-    not_examined = () if up is None else (NO_HOSTS,)
     known = preview.problems() if trial.preview else None
     if (error := preview.transact(trial.operations)) is not None:
         raise ServerError(error)
     needs = preview.dependencies()
-    failing = list(Gate(preview, needs, well_behaved=trial.well_behaved, up=up or ()).newly_failing(expectations))
+    gate = Gate(preview, needs, well_behaved=trial.well_behaved, up=up or ())
+    failing = list(gate.newly_failing(expectations))
+    not_examined = (*([] if up is None else [NO_HOSTS]), *gate.no_longer_covered(expectations))
     refusal = f"{counted(len(failing), 'line')} of {trial.check} would newly fail; nothing was committed" if failing else ""
     if not trial.preview:
         return as_text(_check_lines(failing) if failing else limit_lines("Not examined", [*not_examined, *map(_need, needs)])), refusal

@@ -15,6 +15,7 @@ from pyovn.diagnostics.why.preview import Preview
 from pyovn.diagnostics.why.result import Ambiguous, Unclear
 from pyovn.diagnostics.why.unknown import doubts_of, undecided
 from pyovn.diagnostics.why.unusual import only_in
+from pyovn.diagnostics.why.words import some_of
 
 WITH_UPSTREAM = (
     "it would fail with upstream's ovn-northd; if the network runs pyovn's, repeat the command on the machine where that is active"
@@ -43,6 +44,14 @@ class Gate:
                 yield CheckResult(expected.line, expected.text, UNCLEAR, WITH_UPSTREAM)
             elif expected.must and (doubt := next(self._assumptions.of(expected), "")):
                 yield CheckResult(expected.line, expected.text, UNCLEAR, doubt)
+
+    def no_longer_covered(self, expectations: Sequence[Expectation]) -> Iterator[str]:
+        """A phrase for each line that would stop naming some VMs, although their ports remain."""
+        for expected in expectations:
+            old, new = ({end for ends in ends_of(each, expected) for end in ends if end.port} for each in (self._before, self._after))
+            kept = {end.key for end in new}
+            if names := sorted(end.name for end in old if end.key not in kept and self._after.port(end.key)):
+                yield f"{some_of(names)}, which would no longer be in the groups of line {expected.line}"
 
     def _holds(self, network: ReadNetwork, expected: Expectation) -> bool:
         return check(network, expected, False, self._well_behaved).result == OK

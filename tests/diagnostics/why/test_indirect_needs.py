@@ -87,3 +87,9 @@ def test_answer_claims_no_loss_if_the_other_ecmp_route_is_unknown(lab):
     done = lab.sh("node1", "pyovn why a 198.51.100.9 tcp/80")
     assert done.out.startswith("yes: a reaches 198.51.100.9, at least sometimes\n") and "perhaps not always: " in done.out, done.out
     assert "only sometimes" not in lab.sh("node1", "echo must a 198.51.100.9 tcp/80 | pyovn check -").out
+
+
+def test_check_names_a_vm_that_leaves_the_group_of_a_line(net):
+    net.must("node1", "ovn-nbctl --wait=sb pg-add clients vm1 vm3; printf 'must vm1 vm3\\nnever internet @clients\\n' > expected")
+    done = net.sh("node1", "ovn-nbctl --check=expected pg-set-ports clients vm1")
+    assert done.status == 0 and "vm3, which would no longer be in the groups of line 2" in done.err, done
