@@ -275,12 +275,15 @@ def _behind(network: ReadNetwork, name: str) -> tuple[str, int] | str:
     return network.segment(port) if port and port.kind == "localnet" else name
 
 
-def _advertised(network: ReadNetwork, switch: str) -> set[tuple[str, int, int]]:
-    """The IPv6 prefixes that routers advertise on a switch: each router's northbound uuid, with the prefix and its mask."""
+def _advertised(network: ReadNetwork, switch: str) -> set[tuple[str, int, int, bool]]:
+    """The IPv6 prefixes that routers advertise on a switch: each router's northbound uuid, the prefix, its mask, and whether VMs need
+    DHCPv6 for an address.
+    """
     prefixes = [(port, own) for port, own in network.routers(switch) if own.ipv6]
     rows = network.northbound.among("Logical_Router_Port", "name", [port.name for port, _ in prefixes], columns="name ipv6_ra_configs")
-    names = {row["name"] for row in rows if "address_mode" in row["ipv6_ra_configs"]}
-    return {(network.datapath(port.datapath).northbound, own.ip & own.mask, own.mask) for port, own in prefixes if port.name in names}
+    modes = {row["name"]: row["ipv6_ra_configs"].get("address_mode") for row in rows}
+    advertising = ((network.datapath(port.datapath), own, mode) for port, own in prefixes if (mode := modes.get(port.name)))
+    return {(router.northbound, own.ip & own.mask, own.mask, mode == "dhcpv6_stateful") for router, own, mode in advertising}
 
 
 def _is_default_gateway(network: ReadNetwork, address: str, name: str) -> bool:

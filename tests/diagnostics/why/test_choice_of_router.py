@@ -148,6 +148,7 @@ def test_vms_use_a_router_port_that_has_no_subnet(lab, has_dhcp):
     ("commands", "is_committed"),
     [
         (f"{SECOND_ROUTER} -- set Logical_Router_Port r2-red networks='\"fd00:9::1/64\"' ipv6_ra_configs:address_mode=slaac", False),
+        ("set Logical_Router_Port r1-red ipv6_ra_configs:address_mode=dhcpv6_stateful", False),
         ("add Logical_Router_Port r1-red networks '\"fd00:9::1/64\"'", False),
         (f"{SECOND_ROUTER} -- set Logical_Router_Port r2-red networks='\"fd00:9::1/64\"'", True),
     ],
