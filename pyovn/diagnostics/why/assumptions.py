@@ -123,14 +123,19 @@ class Assumptions:
         yield from (f"it would no longer use the physical network and VLAN of {name}" for name in sorted(port.name for port in lost))
 
     def _dependencies(self, traffic: _Traffic) -> Iterator[str]:
-        """The dependencies without whose ports the line fails, or needs a new next hop. Such a next hop is assumed when a VM with
-        `unknown` addresses stands in for a missing localnet port, which is not a real alternative path.
-        """
+        """The dependencies whose ports the line needs."""
         for need, network in self._doubtful:
-            is_named = not traffic.named.isdisjoint(need.ports)
-            is_needed = is_named or not _passes(network, traffic.expected) or any(self._lost_on_hosts(network, traffic.expected))
-            if is_needed or any(part.assumed() - traffic.hops for part in parts_of(network, traffic.expected)):
+            if not traffic.named.isdisjoint(need.ports) or self._is_worse_in(network, traffic):
                 yield _depending(need)
+
+    def _is_worse_in(self, network: ReadNetwork, traffic: _Traffic) -> bool:
+        """Whether a network without some ports loses any of the traffic or one of its families, or needs a new next hop. Such a next hop
+        is assumed when a VM with `unknown` addresses stands in for a missing localnet port, which is not a real alternative path.
+        """
+        if not _passes(network, traffic.expected) or any(self._lost_on_hosts(network, traffic.expected)):
+            return True
+        without = _Traffic(self._after, network, traffic.expected)
+        return bool(without.hops - traffic.hops) or any(_families(without))
 
     def _leases(self, traffic: _Traffic) -> Iterator[str]:
         """The VMs and backends whose DHCP discovery gets no reply after the change, unless it got none before either."""

@@ -176,3 +176,14 @@ def test_source_address_behind_a_port_is_not_taken_for_a_machine_outside(lab, co
     change(lab, f"{commands} -- acl-add red to-lport 1 ip allow-related")
     assert answers(lab, source, "c tcp/80") == {UNKNOWN}
     assert hint in lab.sh("node1", f"pyovn why --no-preview {source} c tcp/80").out
+
+
+def test_check_refuses_a_dependency_of_a_port_that_only_one_family_needs(lab):
+    lab.vm("c", "blue", address="10.0.2.3")
+    change(lab, f"{SECOND_ROUTER} -- {ROUTE} -- lsp-set-port-security a -- lsp-set-port-security c")
+    for name, switch, number, last in (("a", "red", 1, 2), ("c", "blue", 2, 3)):
+        change(lab, f"lsp-set-addresses {name} '{lab.vms[name].mac} 10.0.{number}.{last} fd00:{number}::{last}'")
+        change(
+            lab, f"lrp-add r1 {switch}6 02:00:00:00:06:0{number} fd00:{number}::1/64 -- lsp-add-router-port {switch} to-{switch}6 {switch}6"
+        )
+    assert not commits(lab, "must a c", """set Logical_Router_Port red6 mac='"02:00:00:00:06:09"'""")
