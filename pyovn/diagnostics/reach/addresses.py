@@ -24,6 +24,11 @@ class PortAddress(Value, frozen=True):
     def __str__(self) -> str:
         return text_of(self.ip, ipv6=self.ipv6)
 
+    @property
+    def has_subnet(self) -> bool:
+        """False for a /32 or /128. A router port with such an address serves all VMs of its switch, as on Incus's `l3only` networks."""
+        return not self.mask & 1
+
     def covers(self, other: PortAddress) -> bool:
         """Whether another address is in this one's network."""
         return self.ipv6 == other.ipv6 and not (self.ip ^ other.ip) & self.mask

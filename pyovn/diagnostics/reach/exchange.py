@@ -264,8 +264,7 @@ def _by_subnets(
     beside, alone = routing.beside(context, packets.copy(alone)) if alone else ([], [])
     if near or beside:
         yield from _to_hop(context, packets.copy(tidy(near + beside)), packets.destination, arrived)
-    if alone and any(router.mask.bit_count() == (128 if router.ipv6 else 32) for router in routers):
-        # A router port without a subnet serves all VMs of its switch, as on Incus's `l3only` networks.
+    if alone and not all(router.has_subnet for router in routers):
         yield from _by_subnets(context, packets.copy(alone), arrived, forwards=True)
     elif alone:
         yield Sending(packets.copy(alone))

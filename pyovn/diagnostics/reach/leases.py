@@ -21,11 +21,15 @@ ON_LINK, NO_ROUTE = 0, -1
 class Lease(NamedTuple):
     """The routing table of the VMs that have the same DHCP options."""
 
+    row: Row
     subnet: PortAddress
     routes: list[tuple[PortAddress, int]]
     """The prefixes, longest first, each with its next hop."""
     ports: Sequence[Range]
     """The numbers of the VMs' ports."""
+
+    def lacks_route(self, destination: PortAddress) -> bool:
+        return next((hop for prefix, hop in self.routes if prefix.covers(destination)), ON_LINK) == NO_ROUTE
 
 
 def default_routes(options: Mapping[str, str]) -> list[tuple[str, str]]:
@@ -71,5 +75,5 @@ def leases(network: ReadNetwork, switch: str, number: int | None = None) -> list
             routes = [] if _words(row["options"], "netmask") == ["255.255.255.255"] else [(subnet, ON_LINK)]
             routes += ((prefix, hop.ip) for prefix, hop in parsed if prefix and hop)
             routes += [] if default_routes(row["options"]) else [(PortAddress(0, False, 0), NO_ROUTE)]
-            found.append(Lease(subnet, sorted(routes, key=lambda route: -route[0].mask), merge((each, each) for each in numbers)))
+            found.append(Lease(row, subnet, sorted(routes, key=lambda route: -route[0].mask), merge((each, each) for each in numbers)))
     return found

@@ -212,19 +212,30 @@ def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequ
     for ip, boxes in bound:
         parts.append(packets.copy(boxes))
         parts[-1].fields[slot.ETH_DST] = symbolic(known[ip], walk.context.receiver.mac, boxes)
-    peer, own = network.peer(port), next((each for each in addresses_in(port.addresses) if each.ipv6 == ipv6), None)
-    if left and peer is not None and own is not None:
-        # A distributed gateway port sends its ARP and ND requests from its gateway chassis.
-        gateway = network.host_of(network.port(PortOptions.chassis_redirect_port(port.options)) or port)
-        resolution = Resolution(walk.context, _asker(walk.context, packets.copy(left), peer, own, gateway), target, gateway)
-        parts, left = [*parts, *resolution.packets(packets)], resolution.left
-        # For a VM with a distributed floating IP, the router sends the request from the VM's chassis, with that IP as its source.
-        for inner, floating, _ in distributed_addresses(network, port.datapath) if left and gateway > NO_HOST else ():
-            boxes, others = equal(packets.source, inner.ip, left) if inner.ipv6 == packets.ipv6 == ipv6 else ([], left)
-            if boxes:
-                resolution = Resolution(walk.context, _asker(walk.context, packets.copy(boxes), peer, floating, ANY_HOST), target)
-                parts, left = [*parts, *resolution.packets(packets)], others + resolution.left
+    resolutions, left = resolve_by_router(walk.context, packets.copy(left), port, target, ipv6=ipv6) if left else ([], [])
+    parts += (ready for resolution in resolutions for ready in resolution.packets(packets))
     return [*parts, packets.copy(tidy(left))] if left else parts
+
+
+def resolve_by_router(
+    context: WalkContext, packets: PacketSet, port: LogicalPort, target: Bits, *, ipv6: bool
+) -> tuple[list[Resolution], list[Box]]:
+    """Send a router port's ARP or ND requests for the next hop of some packets. Also returns the packets that stay unresolved."""
+    network = context.network
+    peer, own = network.peer(port), next((each for each in addresses_in(port.addresses) if each.ipv6 == ipv6), None)
+    if peer is None or own is None:
+        return [], packets.boxes
+    # A distributed gateway port sends its ARP and ND requests from its gateway chassis.
+    gateway = network.host_of(network.port(PortOptions.chassis_redirect_port(port.options)) or port)
+    found = [Resolution(context, _asker(context, packets, peer, own, gateway), target, gateway)]
+    left = found[0].left
+    # For a VM with a distributed floating IP, the router sends the request from the VM's chassis, with that IP as its source.
+    for inner, floating, _ in distributed_addresses(network, port.datapath) if left and gateway > NO_HOST else ():
+        boxes, others = equal(packets.source, inner.ip, left) if inner.ipv6 == packets.ipv6 == ipv6 else ([], left)
+        if boxes:
+            found.append(Resolution(context, _asker(context, packets.copy(boxes), peer, floating, ANY_HOST), target))
+            left = others + found[-1].left
+    return found, left
 
 
 def _asker(context: WalkContext, waiting: PacketSet, side: LogicalPort, source: PortAddress, host: int) -> PacketSet:

@@ -16,7 +16,7 @@ from pyovn.diagnostics.why.causes.machines import duplicate_addresses
 from pyovn.diagnostics.why.causes.ordered import causes
 from pyovn.diagnostics.why.causes.owners import owner_of
 from pyovn.diagnostics.why.depends import depends
-from pyovn.diagnostics.why.endpoints import INTERNET, End, check_sender, find_end, member_of, plain_address, unknown_name
+from pyovn.diagnostics.why.endpoints import INTERNET, End, check_sender, find_end, is_one_vm, member_of, plain_address, unknown_name
 from pyovn.diagnostics.why.entry import aliases, as_target, is_inside_address, ways_in
 from pyovn.diagnostics.why.notes import doubts, notes
 from pyovn.diagnostics.why.packet_trace import packet_traces
@@ -155,7 +155,8 @@ def _is_served(question: Question) -> bool:
 
 def _is_to_own_address(question: Question) -> bool:
     """Whether a VM with several addresses sends to one of them. Such packets do not leave the VM."""
-    return question.start.port is not None and not set(question.start.addresses).isdisjoint(question.goal.addresses)
+    start, goal = question.start, question.goal
+    return start.port is not None and (not set(start.addresses).isdisjoint(goal.addresses) or is_one_vm(question.network, start, goal))
 
 
 def _sent(question: Question) -> list[Question]:

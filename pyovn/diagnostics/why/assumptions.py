@@ -26,6 +26,7 @@ from pyovn.diagnostics.why.preview import Preview, hiding
 from pyovn.diagnostics.why.result import Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.why.unknown import is_stranger, undecided
+from pyovn.schemas.nb_settings import RouterAdvertisements
 
 T = TypeVar("T")
 
@@ -286,7 +287,7 @@ def _advertised(network: ReadNetwork, switch: str) -> set[tuple[str, int, int, b
     """
     prefixes = [(port, own) for port, own in network.routers(switch) if own.ipv6]
     rows = network.northbound.among("Logical_Router_Port", "name", [port.name for port, _ in prefixes], columns="name ipv6_ra_configs")
-    modes = {row["name"]: row["ipv6_ra_configs"].get("address_mode") for row in rows}
+    modes = {row["name"]: RouterAdvertisements.address_mode(row["ipv6_ra_configs"]) for row in rows}
     advertising = ((network.datapath(port.datapath), own, mode) for port, own in prefixes if (mode := modes.get(port.name)))
     return {(router.northbound, own.ip & own.mask, own.mask, mode == "dhcpv6_stateful") for router, own, mode in advertising}
 

@@ -5,13 +5,11 @@ the databases.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import pairwise
 
-from pyovn.diagnostics.reach.addresses import text_of
 from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, PHYSICAL
-from pyovn.diagnostics.reach.values import OUTPORT, number_at, read
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.causes.hosts import tunnels
+from pyovn.diagnostics.why.causes.mac_bindings import used_bindings
 from pyovn.diagnostics.why.causes.permissions import acl_behind
 from pyovn.diagnostics.why.endpoints import ips_of
 from pyovn.diagnostics.why.notes import machine_mtu, overhead
@@ -20,9 +18,7 @@ from pyovn.diagnostics.why.path import host_name
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.segments import crossings
 from pyovn.diagnostics.why.words import called
-from pyovn.logical.symbols import SYMBOLS
 from pyovn.northd.pipeline import Stage
-from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 
 DESCRIPTIONS = {
@@ -42,7 +38,6 @@ DECIDING: dict[Stage | None, tuple[str, ...]] = {
     Stage.LR_OUT_SNAT: ("NAT",),
 }
 """Maps each logical stage to the northbound tables whose rows can decide a packet's path in that stage."""
-_NEXT_HOP = {False: SYMBOLS["reg0"].subfield(), True: SYMBOLS["xxreg0"].subfield()}
 
 
 def depends(question: Question) -> Iterator[str]:
@@ -54,22 +49,13 @@ def depends(question: Question) -> Iterator[str]:
         elif leg.is_guessed:
             yield f"a route of {leg.source} via {leg.next_hop}, although its subnet has another router"
         yield from (f"a machine with the address {address} behind {port}" for address, port in leg.assumed)
-        yield from _mac_bindings(question, leg)
+        for port, address, _ in used_bindings(question, leg):
+            yield f"the MAC binding of {port.name}: {address} has {format_mac(address.mac)}"
         yield from (crossing.router for crossing in crossings(question.network, leg.journey)) if leg.journey else ()
         yield from _of_exit(question, leg, leg.departed) if leg.departed else ()
     for pair in (pair for leg in question.legs for pair in tunnels(question, leg)):
         names, mtu = sorted(host_name(question, host) for host in pair), machine_mtu(question)
         yield f"the tunnel {' – '.join(names)}, which needs an MTU of {mtu + overhead(question, max(pair))} if the VMs use {mtu}"
-
-
-def _mac_bindings(question: Question, leg: Leg) -> Iterator[str]:
-    """The MAC addresses that routers have learned for their next hops."""
-    for table, following in pairwise(leg.tables):
-        port = question.network.port_at(table.packet[OUTPORT]) if "get_arp(" in table.actions or "get_nd(" in table.actions else None
-        known = question.network.mac_bindings(port.name) if port else {}
-        hop = number_at(read(list(table.packet), _NEXT_HOP["get_nd(" in table.actions]), 0), "get_nd(" in table.actions
-        if port and known.get(hop) == following.packet[slot.ETH_DST]:
-            yield f"the MAC binding of {port.name}: {text_of(hop[0], ipv6=hop[1])} has {format_mac(known[hop])}"
 
 
 def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:

@@ -103,6 +103,11 @@ def end_of(network: ReadNetwork, port: LogicalPort) -> End:
     return End(port.name, name, holder or port, addresses or (free_address(network, port),), not addresses)
 
 
+def is_one_vm(network: ReadNetwork, one: End, other: End) -> bool:
+    """Whether two endpoints are addresses of the same VM, one of them through a virtual port. Their traffic does not leave the VM."""
+    return one.port is not None and one.port is other.port and one.key != other.key and all(network.port(end.key) for end in (one, other))
+
+
 def check_sender(network: ReadNetwork, end: End) -> None:
     """Raise `Unclear` if the endpoint is a router port, which opens no connections, or an address that a host shares with a router."""
     if end.port is None and end.key != INTERNET.key and network.port(end.key):

@@ -85,6 +85,7 @@ class Leg(Value, frozen=True):
     """The packet, if it has left by a port other than its receiver's."""
     is_guessed: bool = False
     """Whether the next hop is one of several routers that the sender may use."""
+    context: WalkContext | None = None
 
 
 def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
@@ -142,7 +143,7 @@ def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: Packe
         port, text(sent.source), text(sent.destination), text(sending.next_hop), sending.is_resolved, tables_passed(network, last),
         departed, arrived, text(last.source), text(last.destination), bool(understood(request, last)[0]), last.hops > MAX_HOPS,
         tuple((text(address), name) for address, name in last.assumed), _journey(sending, last, is_request=sent is request),
-        Stray(sending.walk.context, sent, last) if departed and not arrived else None, sending.is_guessed,
+        Stray(sending.walk.context, sent, last) if departed and not arrived else None, sending.is_guessed, sending.walk.context,
     )  # fmt: skip
 
 

@@ -30,7 +30,7 @@ from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NO_PORT, as_traffic
 from pyovn.diagnostics.reach.values import OUTPORT, cases, equal
 from pyovn.diagnostics.reach.walk import Visits, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
-from pyovn.diagnostics.why.endpoints import End, check_sender, member_of
+from pyovn.diagnostics.why.endpoints import End, check_sender, is_one_vm, member_of
 from pyovn.diagnostics.why.entry import aliases, is_inside_address, node_ports, ways_in
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, EndSet, ends_in
 from pyovn.diagnostics.why.next_hops import ports_toward_zone
@@ -73,15 +73,14 @@ class Reachability:
     def __init__(self, network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> None:
         self._network = network
         self.senders, self.targets = _numbered(network, senders), _numbered(network, targets)
-        self.asked = [(_elements(network, senders), _elements(network, targets), *box[PROTOCOL:]) for box in terms.traffic]
+        own = _between(network, _within_one_vm(network, senders, targets))
+        self.asked = subtract([(_elements(network, senders), _elements(network, targets), *box[PROTOCOL:]) for box in terms.traffic], own)
         self.passages = list(_passages(network, senders, targets, terms))
         self.at_risk = _real([box for each in self.passages for box in each.at_risk])
-        own: list[Box] = []
         if terms.by_aliases and (others := _aliases(network, targets)):
             self.targets = self.targets | _numbered(network, others)
             self.passages += _passages(network, senders, others, terms)
-            pairs = ((end, alias) for end in senders for alias in aliases(network, end) if alias in others)
-            own = [(1 << network.end_number(end.key), 1 << network.end_number(alias.key), -1, -1, -1) for end, alias in pairs]
+            own += _between(network, ((end, alias) for end in senders for alias in aliases(network, end) if alias in others))
         self.arrives = _real(subtract([box for each in self.passages for box in each.arrives], own))
         self.answered = _real(subtract([box for each in self.passages for box in each.answered], own))
 
@@ -225,6 +224,23 @@ class Reachability:
         """The sender and the target, each reduced to the one address that it uses in `passage`."""
         source, destination = passage.context.sender.members[sender].address, passage.context.receiver.members[target].address
         return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(addresses=(str(destination),))
+
+
+def _between(network: ReadNetwork, pairs: Iterable[tuple[End, End]]) -> list[Box]:
+    """All packets from the first endpoint of each pair to the second."""
+    return [(1 << network.end_number(sender.key), 1 << network.end_number(target.key), -1, -1, -1) for sender, target in pairs]
+
+
+def _within_one_vm(network: ReadNetwork, senders: EndSet, targets: EndSet) -> Iterator[tuple[End, End]]:
+    """The pairs of a virtual port and the VM that holds its address, in both directions."""
+    yield from ((one, other) for one in _on_other_ports(network, senders) for other in targets if is_one_vm(network, one, other))
+    yield from ((one, other) for other in _on_other_ports(network, targets) for one in senders if is_one_vm(network, one, other))
+
+
+@remembered
+def _on_other_ports(network: ReadNetwork, ends: EndSet) -> list[End]:
+    """The endpoints whose key is not the name of their port, such as virtual ports that a VM has claimed."""
+    return [end for end in ends if end.port and end.port.name != end.key]
 
 
 def _next_hops(arrivals: Iterable[PacketSet]) -> set[tuple[str, str]]:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 
 from pyovn.lab import load
@@ -13,6 +15,7 @@ lsp-del outside-r2 -- ls-add uplink -- lsp-add-router-port uplink uplink-r2 r2-o
 """Gives the second router its own switch on the physical network, as Incus and ovn-kubernetes do."""
 FORWARD = "lb-add forward 198.51.100.9:80 10.0.2.2:80 -- lr-lb-add r2 forward"
 FLOATING_IP = "lr-nat-add r2 dnat_and_snat 198.51.100.9 10.0.2.2"
+ON_LINK_FLOATING_IP = "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2"
 DROP = """acl-add blue to-lport 1 'outport == "b" && ip' drop"""
 YES, NO, UNKNOWN = 0, 1, 2
 
@@ -68,9 +71,43 @@ def test_answer_is_unknown_if_a_route_sends_an_address_of_the_physical_network_t
     assert statuses(lab, "a 172.16.0.11 tcp/80") == {UNKNOWN}
 
 
-def test_answer_is_no_if_a_mac_binding_for_an_address_of_the_physical_network_is_wrong(lab):
+def apply_fix(lab, question):
+    """Run the commands that `pyovn why` suggests; returns its answer before that."""
+    answer = json.loads(lab.sh("node1", f"pyovn why --json {question}").out)
+    for command in answer["remedy"]:
+        lab.must("node1", command)
+    lab.must("node1", "ovn-nbctl --wait=hv sync")
+    return answer
+
+
+def test_answer_names_a_wrong_static_mac_binding(lab):
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- static-mac-binding-add r1-outside 172.16.0.22 02:00:00:00:09:09")
     assert statuses(lab, "a 172.16.0.22 tcp/80") == {NO}
+    assert apply_fix(lab, "a 172.16.0.22")["sentence"].startswith("a static MAC binding of r1-outside has 02:00:00:00:09:09")
+    lab.must("a", "ping -c 3 -W 1 172.16.0.22")
+
+
+@pytest.mark.parametrize(
+    ("commands", "port", "address"),
+    [
+        (ON_LINK_FLOATING_IP, "r1-outside", "172.16.0.22"),
+        (f"{ON_LINK_FLOATING_IP} b 02:00:00:00:00:22", "r1-outside", "172.16.0.22"),
+        ("lb-add forward 172.16.0.22 10.0.2.2 -- lr-lb-add r2 forward", "r1-outside", "172.16.0.22"),
+        (f"{ON_LINK_FLOATING_IP} -- lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.2", "r2-outside", "172.16.0.21"),
+    ],
+    ids=["floating IP", "distributed floating IP", "VIP", "reply"],
+)
+def test_answer_names_a_stale_mac_binding_for_an_address_of_another_router(lab, commands, port, address):
+    change(lab, commands)
+    ping = "ping -c 3 -W 1 172.16.0.22"
+    lab.must("a", ping)
+    row = f"$(ovn-sbctl --bare --columns=_uuid find MAC_Binding ip={address} logical_port={port})"
+    lab.must("node1", f"""ovn-sbctl set MAC_Binding {row} 'mac="02:00:00:00:de:ad"'""")
+    change(lab, "sync")
+    assert lab.sh("a", ping).status != 0
+    answer = apply_fix(lab, "a 172.16.0.22")
+    assert answer["sentence"].startswith(f"a stale MAC binding of {port} has 02:00:00:00:de:ad for {address}")
+    lab.must("a", ping)
 
 
 def test_check_refuses_a_change_that_turns_an_unknown_answer_into_no(lab):

@@ -69,6 +69,19 @@ def test_harmless_sharing_is_committed(net, commands):
     assert net.must("node1", "pyovn why vm1 vm2").startswith("yes") and net.must("node1", "ip netns exec vm1 ping -c 2 -W 1 10.0.2.2")
 
 
+def test_traffic_between_a_virtual_address_and_the_vm_that_holds_it_is_left_out():
+    lab = in_lab()
+    type_in(lab, f"{VIRTUAL} -- {PAIR}")
+    lab.must("node1", "ovn-nbctl --wait=hv sync")
+    lab.must("node2", "ip netns exec vm2 ip address add 10.0.2.9/24 dev vm2")
+    lab.must("node1", "ip netns exec vm1 ping -c 3 -W 1 10.0.2.9")
+    assert "are both" in lab.sh("node1", "pyovn why vm2 10.0.2.9").err
+    for line in ("must vm1,vm2 10.0.2.9", "must vip vm1,vm2"):
+        assert lab.sh("node1", f"echo {line} | pyovn check -").status == 0
+        assert gate(lab, line, "--dry-run acl-add db to-lport 1 udp drop").status == 0
+        assert gate(lab, line, "--dry-run acl-add db to-lport 1 icmp drop").status == 1
+
+
 FLOATING_MAC, GATEWAY_MAC = "02:00:00:00:03:21", "02:00:00:00:03:01"
 FLOATING_IP = f"lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.2 vm1 {FLOATING_MAC}"
 SECOND_SWITCH = "ls-add second -- lsp-add-localnet-port second second-physical physnet1"

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import IPv4Network, IPv6Network, ip_address, ip_interface, ip_network
+from ipaddress import IPv4Network, IPv6Network, ip_interface, ip_network
 
-from pyovn.diagnostics.reach.addresses import is_within
+from pyovn.diagnostics.reach.addresses import is_within, parse_address
 from pyovn.diagnostics.reach.network import bridge_mappings
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, as_list
@@ -35,11 +35,10 @@ def _faulty(question: Question, switch: Datapath, option: str) -> Cause | None:
 def cut_off(question: Question, leg: Leg) -> Cause | None:
     """The cause if the receiver's subnet has no router, so that no route can lead to it."""
     port, address = question.receiver(leg), leg.seen_destination
-    networks = [own.network for _, own in question.routers(question.network.datapath(port.datapath))] if port else []
-    # A router port without a subnet serves all VMs of its switch.
-    if port is None or any(ip_address(address) in each or each.num_addresses == 1 for each in networks):
+    if port is None or (wanted := parse_address(address)) is None:
         return None
-    return without_router(question, port, address)
+    routers = (own for _, own in question.network.routers(port.datapath) if own.ipv6 == wanted.ipv6)
+    return None if any(own.covers(wanted) or not own.has_subnet for own in routers) else without_router(question, port, address)
 
 
 def unattached(question: Question, leg: Leg, port: LogicalPort) -> Cause | None:

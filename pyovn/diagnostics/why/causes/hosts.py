@@ -12,7 +12,7 @@ from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
-from pyovn.diagnostics.why.absent_hosts import GATEWAYS, is_registered, local_hosts, on_absent_host
+from pyovn.diagnostics.why.absent_hosts import GATEWAYS, is_registered, list_hosts, local_hosts, on_absent_host
 from pyovn.diagnostics.why.causes.machines import port_faults
 from pyovn.diagnostics.why.endpoints import owners
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
@@ -83,7 +83,7 @@ def _unclaimed(question: Question, port: LogicalPort, subject: str, wanted: list
     if wanted and not is_registered(question.network, wanted):
         return on_absent_host(question, port, subject, wanted, row=row, correction=correction)
     hosts = local_hosts(question.network)
-    reason = f"but the hosts are {some_of(hosts)}" if set(hosts).isdisjoint(wanted) else "whose ovn-controller has not claimed it"
+    reason = f"but {list_hosts(hosts)}" if set(hosts).isdisjoint(wanted) else "whose ovn-controller has not claimed it"
     return Cause(f"{subject} {some_of(wanted)}, {reason}", row, (correction,))
 
 
@@ -172,16 +172,19 @@ def _unmapped(question: Question, port: LogicalPort, host: str, mapped: dict[str
         (name,) = mapped
         remedy = set_port(port.name, "options:network_name", name)
         return Cause(f"{fact}, only to {name}", Row("Logical_Switch_Port", port.name, "options"), (remedy,))
-    wanted = ",".join(f"{name}:{own}" for name, own in {**mapped, network: bridge or "br-ex"}.items())
-    return Cause(fact, decided, (_setting(host, MAPPINGS, wanted),))
+    return Cause(fact, decided, (_mapping(host, {**mapped, network: bridge or "br-ex"}),))
 
 
 def _no_segment(question: Question, port: LogicalPort, host: str, mapped: dict[str, str]) -> Cause:
     """Like `_unmapped`, for a switch with several localnet ports. The databases do not show which one the host is cabled to."""
     names = sorted({PortOptions.network_name(each.options) for each in question.network.localnets(port.datapath)})
     fact = f"{host} maps no bridge to any physical network of {place(question.network.datapath(port.datapath))}: {some_of(names)}"
-    wanted = ",".join(f"{name}:{own}" for name, own in {**mapped, "NETWORK": "br-ex"}.items())
-    return Cause(fact, Row("Chassis", host, "other_config"), (_setting(host, MAPPINGS, wanted),))
+    return Cause(fact, Row("Chassis", host, "other_config"), (_mapping(host, {**mapped, "NETWORK": "br-ex"}),))
+
+
+def _mapping(host: str, bridges: dict[str, str]) -> str:
+    """The command that gives a host a bridge for each physical network."""
+    return _setting(host, MAPPINGS, ",".join(f"{network}:{bridge}" for network, bridge in bridges.items()))
 
 
 def _setting(host: str, key: str, value: str) -> str:

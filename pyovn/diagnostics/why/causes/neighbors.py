@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 
-from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, is_within, mac_in
-from pyovn.diagnostics.reach.leases import default_routes, routing_tables, with_options
+from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, is_within, mac_in, parse_address
+from pyovn.diagnostics.reach.leases import leases, routing_tables
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.diagnostics.trace.network import Row as Columns
@@ -30,17 +30,13 @@ from pyovn.schemas.sb_settings import PortOptions
 
 def no_router(question: Question, leg: Leg) -> Cause:
     """The cause for a sender whose subnet has no router, or that has no route."""
-    for _, row in with_options(question.network, [leg.port]):
-        if is_within(leg.source, row["cidr"]) and not any(is_within(leg.destination, prefix) for prefix in _prefixes(row)):
-            return _without_route(question, leg, row)
+    network, destination = question.network, parse_address(leg.destination)
+    for lease in leases(network, leg.port.datapath, network.port_number(leg.port.name)):
+        if destination and is_within(leg.source, lease.row["cidr"]) and lease.lacks_route(destination):
+            return _without_route(question, leg, lease.row)
     if ip_address(leg.destination) in subnet_of(leg.source):
         return _not_beside(question, leg, leg.destination)
     return without_router(question, leg.port, leg.source)
-
-
-def _prefixes(row: Columns) -> list[str]:
-    """The destinations to which DHCP options may give a route."""
-    return [row["cidr"], *(prefix for prefix, _ in (*routing_tables(row["options"])[0], *default_routes(row["options"])))]
 
 
 def _without_route(question: Question, leg: Leg, row: Columns) -> Cause:

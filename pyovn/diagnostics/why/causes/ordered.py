@@ -10,6 +10,7 @@ from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.diagnostics.why.causes.balancing import bypassed, hairpin, is_mistranslated, wrong_reply_source
 from pyovn.diagnostics.why.causes.dropped import dropped
 from pyovn.diagnostics.why.causes.hosts import host_faults
+from pyovn.diagnostics.why.causes.mac_bindings import stale_bindings
 from pyovn.diagnostics.why.causes.machines import port_faults
 from pyovn.diagnostics.why.causes.outside import (
     answered_by_host,
@@ -43,6 +44,9 @@ def causes(question: Question) -> Iterator[Cause]:
         if shared := list(answered_by_host(question, there)):
             yield from (*host_faults(question, there), *shared)
             return
+        if stale := list(stale_bindings(question, there)):
+            yield from stale
+            return
         yield from bypassed(question, there)
         yield from host_faults(question, there)
         if not there.arrived:
@@ -62,6 +66,7 @@ def causes(question: Question) -> Iterator[Cause]:
         yield from without_snat(question, there)
     yield from port_faults(question, there.departed if there and there.arrived else question.goal.port)
     if back is not None:
+        yield from stale_bindings(question, back)
         yield from host_faults(question, back)
         # Check the reply's source address even if the reply was dropped at the requester's port: stateful ACLs there drop a reply from
         # another address, as the VM itself would.

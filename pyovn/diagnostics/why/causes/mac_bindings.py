@@ -1,0 +1,74 @@
+"""Finds the MAC bindings that a packet uses, and explains packet loss due to a stale one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import NamedTuple
+
+from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
+from pyovn.diagnostics.reach.neighbors import resolve_by_router
+from pyovn.diagnostics.reach.packets import entering
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, number_at, read
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.result import Cause, Row
+from pyovn.diagnostics.why.words import command, nbctl
+from pyovn.logical.symbols import SYMBOLS
+from pyovn.packet import slot
+from pyovn.packet.address import format_mac, parse_mac
+
+_NEXT_HOP = {False: SYMBOLS["reg0"].subfield(), True: SYMBOLS["xxreg0"].subfield()}
+
+
+class UsedBinding(NamedTuple):
+    """A MAC binding from which a router takes a packet's destination MAC address."""
+
+    port: LogicalPort
+    address: PortAddress
+    """The next hop, with the binding's MAC address."""
+    step: TraceStep
+
+
+def used_bindings(question: Question, leg: Leg) -> Iterator[UsedBinding]:
+    for step, following in pairwise(leg.tables):
+        ipv6 = "get_nd(" in step.actions
+        port = question.network.port_at(step.packet[OUTPORT]) if ipv6 or "get_arp(" in step.actions else None
+        if port is not None:
+            ip, mac = number_at(read(list(step.packet), _NEXT_HOP[ipv6]), 0), following.packet[slot.ETH_DST]
+            if question.network.mac_bindings(port.name).get((ip, ipv6)) == mac:
+                yield UsedBinding(port, PortAddress(ip, ipv6, 0, mac), step)
+
+
+def stale_bindings(question: Question, leg: Leg) -> Iterator[Cause]:
+    """Causes for a lost packet whose MAC binding differs from the ARP or ND reply that OVN or one of its VMs would send."""
+    for binding in () if leg.arrived else used_bindings(question, leg):
+        answers = _answers(leg, binding)
+        if answers and binding.address.mac not in answers:
+            yield _stale(question, binding, min(answers))
+
+
+def _answers(leg: Leg, binding: UsedBinding) -> set[int]:
+    """The MAC addresses that the router would learn without the binding, except those of machines that are only assumed to exist."""
+    assert leg.context is not None and leg.journey is not None
+    port, address, step = binding
+    packets = entering(step.datapath, step.packet[INPORT], step.packet[HOST], leg.journey.steps[-1].boxes)
+    packets.fields[:] = step.packet
+    resolutions, _ = resolve_by_router(leg.context, packets, port, address.ip, ipv6=address.ipv6)
+    return {number_at(mac, 0) for each in resolutions for mac, _, assumed in each.found if not assumed}
+
+
+def _stale(question: Question, binding: UsedBinding, right: int) -> Cause:
+    port, address, _ = binding
+    fact = f"has {format_mac(address.mac)} for {address}, but that address is at {format_mac(right)}"
+    for table in ("Static_MAC_Binding", "MAC_Binding"):
+        for row in question.southbound.where(table, "logical_port", port.name):
+            if str(parse_address(row["ip"])) != str(address) or parse_mac(row["mac"]) != address.mac:
+                continue
+            if table == "MAC_Binding":
+                decided, remedy = Row(table, row["ip"], "mac", row["_uuid"]), command("ovn-sbctl", "destroy", table, row["_uuid"])
+                return Cause(f"a stale MAC binding of {port.name} {fact}", decided, (remedy,))
+            remedy = nbctl("static-mac-binding-del", port.name, row["ip"])
+            return Cause(f"a static MAC binding of {port.name} {fact}", Row(table, row["ip"], "mac"), (remedy,))
+    return Cause(f"a MAC binding of {port.name} {fact}")
