@@ -93,6 +93,15 @@ def test_answer_is_unknown_for_a_vip_that_the_zone_of_the_sender_may_translate(z
     assert statuses(zones, "10.0.9.5 10.96.0.10 tcp/80") == {UNKNOWN}
 
 
+def test_answer_is_unknown_if_only_the_reply_to_another_zone_bypasses_the_load_balancer(zones):
+    router = "lr-add r2 -- set Logical_Router r2 options:chassis=node1"
+    link = "lrp-add r1 r1-r2 02:00:00:00:06:01 100.64.0.1/30 peer=r2-r1 -- lrp-add r2 r2-r1 02:00:00:00:06:02 100.64.0.2/30 peer=r1-r2"
+    type_in(zones, f"{router} -- {link} -- lr-route-add r2 10.0.0.0/16 100.64.0.1")
+    type_in(zones, "lb-add local 172.18.0.11:30090 10.0.1.2:80 -- lr-lb-add r2 local -- lr-route-add r1 172.18.0.11/32 100.64.0.2")
+    assert statuses(zones, "vm2 172.18.0.11 tcp/30090") == {NO}
+    assert statuses(zones, "10.0.9.5 172.18.0.11 tcp/30090") == {UNKNOWN}
+
+
 def test_answers_say_that_other_zones_are_not_examined(zones):
     assert why(zones, "vm1 10.0.9.5").startswith("yes: vm1 reaches 10.0.9.5, unless another availability zone drops it\n")
     assert all("in another availability zone" in check(zones, f"must {ends}").out for ends in ("vm1 10.0.9.5", "10.0.9.5 vm1"))
