@@ -74,8 +74,8 @@ class Assumptions:
         traffic = _Traffic(self._before, self._after, expected)
         finders = (
             self._meanings, self._next_hops, self._external_addresses, _ways_out, _routes_of_vms, self._receivers_outside, _backend_ports,
-            self._segments, self._dependencies, _families, _lost_addresses, self._leases, self._advertisements, self._faults_of_hosts,
-            self._stopped_receivers,
+            self._segments, self._dependencies, _families, _lost_addresses, _lost_snat, self._leases, self._advertisements,
+            self._faults_of_hosts, self._stopped_receivers,
         )  # fmt: skip
         yield from (sentence for find in finders for sentence in find(traffic))
 
@@ -220,6 +220,16 @@ def _ways_out(traffic: _Traffic) -> Iterator[str]:
     yield from (f"it would send some packets for {ip} to a physical network instead of {port}" for ip, port in known if ip in leaving)
     old, new = traffic.both(Reachability.sources_for_other_zones)
     yield from (f"another availability zone would need a route to {ip}" for ip in sorted(new - old))
+
+
+def _lost_snat(traffic: _Traffic) -> Iterator[str]:
+    """The senders whose packets would go to a physical network without the SNAT that they get now."""
+    for ipv6 in (False, True):
+        old = [part.leaving_for_outside(ipv6=ipv6) for part in traffic.before]
+        translated = subtract([box for _, boxes in old for box in boxes], [box for boxes, _ in old for box in boxes])
+        for part in traffic.after if translated else ():
+            senders = members(spread(intersect(part.leaving_for_outside(ipv6=ipv6)[0], translated), SENDER))
+            yield from (f"machines outside would need a route to {part.senders[each].family(ipv6=ipv6)[0]}" for each in senders)
 
 
 def _routes_of_vms(traffic: _Traffic) -> Iterator[str]:

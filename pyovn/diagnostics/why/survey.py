@@ -20,6 +20,7 @@ from pyovn.diagnostics.reach.space import (
     SOURCE_PORT,
     TARGET,
     Box,
+    Divided,
     divide,
     intersect,
     subtract,
@@ -171,6 +172,12 @@ class Reachability:
         """The addresses for which some of the traffic goes to a physical network."""
         leaving = (each for _, each, _ in self._leaving_by(PHYSICAL))
         return {text_of(address, ipv6=each.ipv6) for each in leaving for address, _ in cases(each.destination, each.boxes)}
+
+    def leaving_for_outside(self, *, ipv6: bool) -> Divided:
+        """The packets that go to a physical network with their sender's own address, and those that go there after SNAT."""
+        leaving = ((passage.context.sender, each) for passage, each, _ in self._leaving_by(PHYSICAL) if each.ipv6 == ipv6)
+        parts = [equal(each.source, sender.ip, each.boxes) for sender, each in leaving]
+        return as_traffic(box for own, _ in parts for box in own), as_traffic(box for _, translated in parts for box in translated)
 
     def sources_for_other_zones(self) -> set[str]:
         """The sources of the traffic for other availability zones, except for the VMs' own addresses."""

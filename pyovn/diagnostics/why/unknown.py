@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress, parse_address
+from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress, parse_address, text_of
 from pyovn.diagnostics.reach.exchange import Stray
 from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.network import OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.passage import Passage
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, intersect, members, subtract, tidy, to_others
 from pyovn.diagnostics.reach.traffic import as_traffic
-from pyovn.diagnostics.reach.values import OUTPORT, cases
+from pyovn.diagnostics.reach.values import OUTPORT, cases, equal
 from pyovn.diagnostics.why.answer import explain
 from pyovn.diagnostics.why.causes.outside import snat_without_gateway
 from pyovn.diagnostics.why.duplicates import duplicates_on
-from pyovn.diagnostics.why.endpoints import INTERNET, End
+from pyovn.diagnostics.why.endpoints import INTERNET, End, ips_of
 from pyovn.diagnostics.why.entry import balanced, external_addresses
 from pyovn.diagnostics.why.external_router import failing_anyway, routed_back
 from pyovn.diagnostics.why.question import Question, kind_of
@@ -90,7 +90,17 @@ def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:
             boxes = divide(boxes, receiver.dimension, beside)[0]
             yield subtract(boxes, failing_anyway(stray._replace(left=packets.copy(boxes)))) if boxes and needs_reply else boxes
         elif port is not None:
-            yield owned(context, port, packets.copy(boxes))[1]
+            yield subtract(owned(context, port, packets.copy(boxes))[1], _for_other_backends(stray))
+
+
+def _for_other_backends(stray: Stray) -> list[Box]:
+    """The requests for a VIP of a VM that a load balancer has given to another backend."""
+    context, sent, left = stray
+    if context.answering or not isinstance(left.destination, int):
+        return []
+    backend, receiver = text_of(left.destination, ipv6=left.ipv6), context.receiver
+    others = sum(1 << at for at, member in receiver.members.items() if member.port and backend not in ips_of(member.port))
+    return divide(equal(left.destination, sent.destination, left.boxes)[1], receiver.dimension, others)[0]
 
 
 def _explained(network: ReadNetwork, part: Reachability, passage: Passage, box: Box, *, needs_reply: bool = True) -> Answer:

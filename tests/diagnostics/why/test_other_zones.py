@@ -332,3 +332,22 @@ def test_packets_from_outside_need_snat_for_a_backend_in_another_zone(zones):
     assert zones.sh("node1", f"echo must {question} | ovn-nbctl --check=- {change}").status == 1
     type_in(zones, change)
     assert statuses(zones, question) == {UNKNOWN}
+
+
+def test_never_line_ignores_the_packets_that_a_vip_of_the_target_sends_to_another_zone(zones):
+    type_in(zones, "set Logical_Router r1 options:chassis=node1 -- lrp-del-gateway-chassis r1-outside node1")
+    type_in(zones, "lb-add service 10.96.0.10:80 10.0.1.2:80,10.0.9.6:80 -- ls-lb-add db service")
+    assert check(zones, "never vm2 vm1", "--well-behaved").status == NO
+    type_in(zones, """acl-add web to-lport 1 'outport == "vm1" && ip' drop""")
+    assert check(zones, "never vm2 vm1", "--well-behaved").status == YES
+
+
+def test_answer_is_unknown_for_an_address_on_the_physical_network_that_another_zone_may_have(net, zones):
+    assert statuses(net, "internet 172.16.0.12 tcp/30080") == {NO}
+    assert statuses(zones, "internet 172.16.0.12 tcp/30080") == {UNKNOWN}
+
+
+def test_answer_names_a_template_node_port_without_backends_on_this_node(node):
+    type_in(node, """create Chassis_Template_Var chassis=node1 variables:NODEIP=172.16.0.1 'variables:BACKENDS=""'""")
+    type_in(node, """set Load_Balancer node-port 'vips={"^NODEIP:30080"="^BACKENDS"}' options:template=true options:address-family=ipv4""")
+    assert why(node, "internet 172.16.0.1 tcp/30080").startswith("no: load balancer node-port has no backends for 172.16.0.1:30080")

@@ -7,7 +7,8 @@ import json
 import pytest
 
 from pyovn.lab import load
-from tests.diagnostics.why.test_across_hosts import TENANTS, change
+from tests.diagnostics.why.small_network import type_in
+from tests.diagnostics.why.test_across_hosts import TENANTS, change, gate
 
 SEPARATE_UPLINK = """
 lsp-del outside-r2 -- ls-add uplink -- lsp-add-router-port uplink uplink-r2 r2-outside -- lsp-add-localnet-port uplink wire outside
@@ -191,3 +192,14 @@ def test_port_range_makes_the_answer_unknown_only_for_traffic_to_a_floating_ip(l
     assert lab.sh("node1", f"ovn-nbctl --check=floating.reach {ranged}").status == 1
     change(lab, ranged)
     assert (statuses(lab, "internet b tcp/80"), statuses(lab, "b internet tcp/80")) == ({UNKNOWN}, {YES})
+
+
+@pytest.mark.parametrize("target", ["172.16.0.254", "10.50.0.5", "10.96.0.1"], ids=["neighbor", "routed", "VIP"])
+def test_check_refuses_to_take_snat_from_traffic_to_a_private_address_outside(net, target):
+    type_in(net, "lb-add api 10.96.0.1:443 172.16.0.254:443 -- ls-lb-add web api -- lr-nat-add r1 snat 172.16.0.1 10.0.1.2")
+    line = f"must vm1,vm3 {target} tcp/443"
+    assert gate(net, line, "--dry-run lr-nat-del r1 snat 10.0.1.2").status == 0
+    refused = gate(net, line, "lr-nat-del r1 snat 10.0.0.0/16")
+    assert refused.status == 1 and "machines outside would need a route to 10.0.1.3" in refused.err, refused.err
+    type_in(net, "lr-nat-del r1")
+    assert gate(net, line, "--dry-run acl-add web to-lport 1 udp drop").status == 0

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from pyovn.core.value import replace
@@ -26,6 +27,7 @@ from pyovn.northd.pipeline import Stage
 
 STAGES = (Stage.LS_IN_LB, Stage.LR_IN_DNAT)
 """The stages in which load balancers choose a backend."""
+_NO_BACKENDS = re.compile(r"backends=[;)]")
 
 
 def used(question: Question, leg: Leg) -> Columns | None:
@@ -53,6 +55,12 @@ def without_backend(question: Question, leg: Leg, last: TraceStep) -> Cause:
         return Cause(f"load balancer {_name(question, row)} has no backends for {vip}", decided, (remedy,))
     fact = f"health checks say that all backends of load balancer {decided.name} are offline: {backends}"
     return next(_unprobed(question, decided, backends, fact), Cause(fact, decided))
+
+
+def empty_template(question: Question, leg: Leg) -> Cause | None:
+    """The cause if a load balancer has matched the packet but has not translated it, because its variable for the backends is empty."""
+    steps = (step for step in leg.tables if step.stage in STAGES and _NO_BACKENDS.search(step.actions))
+    return next((without_backend(question, leg, step) for step in steps), None)
 
 
 def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Iterator[Cause]:

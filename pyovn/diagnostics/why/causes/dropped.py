@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from pyovn.diagnostics.why.causes.balancing import without_backend
+from pyovn.diagnostics.why.causes.balancing import empty_template, without_backend
 from pyovn.diagnostics.why.causes.machines import disabled
 from pyovn.diagnostics.why.causes.neighbors import closed_port, no_router, unanswered, unknown
 from pyovn.diagnostics.why.causes.permissions import by_acl, by_port_security
@@ -62,6 +62,8 @@ def dropped(question: Question, leg: Leg) -> Cause:
         return no_router(question, leg)
     if leg.is_looping:
         return looping(question, leg)
+    if found := empty_template(question, leg):
+        return found
     asking = next((table for table in leg.tables if table.stage == Stage.LR_IN_ARP_REQUEST and not table.packet[slot.ETH_DST]), None)
     if leg.resolved and asking is not None:
         return unresolved(question, leg, asking)

@@ -63,11 +63,20 @@ def unknown_entry(question: Question) -> Iterator[Cause]:
         yield Cause(f"{start.name} may be behind a port, and not outside; name it, as in {ports[0].name}@{start.name}", certain=False)
     elif question.entry is None and goal.port is None and not is_inside_address(network, goal):
         yield Cause(f"neither {start.name} nor {goal.name} is in this network; name a VM, a VIP or a NAT address", certain=False)
+    elif _is_unclaimed_neighbor(question) and all_remote_ports(network):
+        yield Cause(f"this availability zone does not have {goal.name}, but another zone or a machine outside may", certain=False)
     elif question.entry is None and (zones := all_remote_ports(network)):
         linked = distances(network, goal.port.datapath) if goal.port else None
         if port := next((each for each in zones if linked is None or each.datapath in linked), None):
             fact = f"no physical network leads to {goal.name}, but the availability zone behind {port.name} may forward the packets"
             yield Cause(f"{fact}; ask in that zone", certain=False)
+
+
+def _is_unclaimed_neighbor(question: Question) -> bool:
+    """Whether a sender outside gets no ARP reply for a destination on the physical network, and no row has that address."""
+    there, goal = question.there, question.goal
+    is_unanswered = there is not None and not there.resolved and there.next_hop == there.destination
+    return is_unanswered and goal.port is None and not is_inside_address(question.network, goal)
 
 
 def transit_router(question: Question) -> Iterator[Cause]:
