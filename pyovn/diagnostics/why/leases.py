@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, is_within, parse_address
+from collections.abc import Mapping
+
+from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress, addresses_in, is_within, parse_address
 from pyovn.diagnostics.reach.leases import ROUTES, default_routes, routing_tables
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.physical import physical_routers
@@ -11,14 +13,30 @@ from pyovn.schemas import nb
 
 _OVERRIDES = ("offerip", "ia_addr", "default_ttl", "tcp_ttl", "ethernet_encap")
 """Rare options that replace the VM's address or change its headers."""
-_ESSENTIAL = ("server_id", "server_mac", "router", "netmask", "mtu", "dhcpv6_stateless", *ROUTES, *_OVERRIDES)
+_ESSENTIAL = ("server_id", "server_mac", "router", "netmask", "mtu", "dhcpv6_stateless", *_OVERRIDES)
 """The options that decide which server renews a lease, and how the VM sends its packets."""
 _LINK_LOCAL = "169.254.0.0/16"
 
 
 def is_equivalent(old: nb.DHCPOptions, new: nb.DHCPOptions) -> bool:
-    """Whether VMs that have a lease from `old` get the same addresses and routes from `new`."""
-    return is_served(new) and old.cidr == new.cidr and all(old.options.get(key) == new.options.get(key) for key in _ESSENTIAL)
+    """Whether VMs that have a lease from `old` keep their addresses and routes with `new`."""
+    is_alike = old.cidr == new.cidr and all(old.options.get(key) == new.options.get(key) for key in _ESSENTIAL)
+    return is_served(new) and is_alike and _keeps_routes(old.options, new.options)
+
+
+def _keeps_routes(old: Mapping[str, str], new: Mapping[str, str]) -> bool:
+    """Whether the routes stay the same, or all clients only gain routes to private prefixes, whose effect the analysis shows."""
+    if all(old.get(key) == new.get(key) for key in ROUTES):
+        return True
+    after = set(routing_tables(new)[0])
+    is_for_all = ROUTES[0] in new and all(set(table) == after for table in routing_tables(new))
+    tables = map(set, routing_tables(old))
+    return is_for_all and all(before <= after and all(map(_is_private, after - before)) for before in tables)
+
+
+def _is_private(route: tuple[str, str]) -> bool:
+    prefix = parse_address(route[0])
+    return prefix is not None and any(each.covers(prefix) and each.mask <= prefix.mask for each in PRIVATE)
 
 
 def offers(port: nb.LogicalSwitchPort, row: nb.DHCPOptions) -> set[PortAddress]:

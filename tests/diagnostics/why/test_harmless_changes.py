@@ -35,6 +35,10 @@ CASES = {
     "an equivalent row": (dhcp(ROUTED), dhcp(f"{ROUTED} options:dns_server=10.0.1.3"), 0),
     "a row with another router": (dhcp(ROUTED), dhcp(f"{SERVER} options:router=10.0.1.9"), 1),
     "another router": (dhcp(ROUTED), f"set {ROW} options:router=10.0.1.9", 1),
+    "a route to an unrelated prefix": (dhcp(ROUTED), f"set {ROW} {ROUTES('10.0.1.1, 172.30.0.0/24,10.0.1.3')}", 0),
+    "a route that takes the traffic": (dhcp(ROUTED), f"set {ROW} {ROUTES('10.0.1.1, 10.0.2.0/24,10.0.1.77')}", 1),
+    "a route to a public prefix": (dhcp(ROUTED), f"set {ROW} {ROUTES('10.0.1.1, 8.0.0.0/8,10.0.1.3')}", 1),
+    "a route removed": (dhcp(f"{ROUTED} {ROUTES('10.0.1.1')}"), f"remove {ROW} options classless_static_route", 1),
     "another MTU": (dhcp(ROUTED), f"set {ROW} options:mtu=9000", 1),
     "no lease time": (dhcp(ROUTED), f"remove {ROW} options lease_time", 1),
     "an invalid value": (dhcp(ROUTED), f"set {ROW} options:dns_server=nonsense", 1),
@@ -95,3 +99,8 @@ def test_learning_on_a_localnet_port_is_accepted_if_it_alone_gets_unknown_destin
     assert (outcome.status, "localnet_learn_fdb" in outcome.err) == (status, True), outcome.err
     type_in(net, "")
     assert net.sh("node1", "ip netns exec vm1 ping -c 2 -W 1 1.1.1.1").status == 0
+
+
+def test_check_refuses_a_dhcp_route_that_takes_the_replies(net):
+    type_in(net, dhcp(ROUTED))
+    assert gate(net, "must vm2 vm1", f"set {ROW} {ROUTES('10.0.1.1, 10.0.2.0/24,10.0.1.77')}").status == 1
