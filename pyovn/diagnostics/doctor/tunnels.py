@@ -123,8 +123,10 @@ def _transit_gateways(node: Node) -> Iterator[Finding]:
     Switches whose remote ports have a `requested-chassis`, as in ovn-kubernetes, do not use ovn-ic. A transit router has remote ports
     too, but needs no gateway.
     """
-    remote = (row for row in node.bindings("type", ["remote"]) if not PortOptions.requested_chassis(row["options"]))
-    asked = (["uuid", uuid] for uuid in sorted({row["datapath"] for row in remote}))
+    remote = node.bindings("type", ["remote"])
+    placed_by_cms = {row["datapath"] for row in remote if PortOptions.requested_chassis(row["options"])}
+    yield from (_without_zone(row) for row in remote if row["datapath"] in placed_by_cms and _lacks_chassis(row))
+    asked = (["uuid", uuid] for uuid in sorted({row["datapath"] for row in remote} - placed_by_cms))
     datapaths = node.rows(SOUTHBOUND, "Datapath_Binding", "external_ids", "_uuid", asked)
     sides = node.ports_on(row["_uuid"] for row in datapaths if DatapathIds.logical_router not in row["external_ids"])
     ports = node.bindings("logical_port", filter(None, (PortOptions.peer(side["options"]) for side in sides)))
@@ -142,6 +144,16 @@ def _transit_gateways(node: Node) -> Iterator[Finding]:
         for host in (each for each in unannounced if each["_uuid"] in roles):
             problem = f"{host['name']}, {roles[host['_uuid']]} of {port}, is not announced to the other availability zones"
             yield Finding(problem, "its chassis lacks other_config:is-interconn", f"{_INTERCONNECT}  # on {host['name']}")
+
+
+def _lacks_chassis(port: Row) -> bool:
+    return not only(port["chassis"]) and not PortOptions.requested_chassis(port["options"])
+
+
+def _without_zone(port: Row) -> Finding:
+    name = port["logical_port"]
+    fix = nbctl("set", "Logical_Switch_Port", name, "options:requested-chassis=HOST")
+    return Finding(f"the remote port {name} has no chassis, so no tunnel leads to it", "it lacks options:requested-chassis", fix)
 
 
 def _group_members(node: Node, ports: list[Row]) -> dict[str, list[Row]]:

@@ -151,7 +151,9 @@ def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: C
         )
         ports = _ports(after, row) if is_critical else ()
         if need == _KEY:
-            ports = [port for each in _with_same_key(after, row) for port in _ports_of_other_zones(network, each)]
+            # Another zone may send its replies by a shared switch or router that the requests do not cross.
+            shared = (each for each in _with_same_key(after, row) if any(map(network.remote_ports, _datapaths_of(network, each))))
+            ports = {port for each in shared for port in _connected_ports_of_other_zones(network, each)}
         yield Dependency(table, _name(row), key, sentence, tuple(sorted(ports)))
 
 
@@ -269,11 +271,6 @@ def _with_same_key(after: Store, row: Any) -> list[Any]:
     key = SwitchConfig.requested_tnl_key(row.other_config) if isinstance(row, nb.LogicalSwitch) else None
     switches = after.rows(nb.LogicalSwitch).values() if key else ()
     return [row, *(each for each in switches if each.uuid != row.uuid and SwitchConfig.requested_tnl_key(each.other_config) == key)]
-
-
-def _ports_of_other_zones(network: ReadNetwork, row: Any) -> list[str]:
-    """The ports of other availability zones on a switch or router, or on the router of a port."""
-    return [port.name for uuid in _datapaths_of(network, row) for port in network.remote_ports(uuid)]
 
 
 def _connected_ports_of_other_zones(network: ReadNetwork, row: Any) -> tuple[str, ...]:

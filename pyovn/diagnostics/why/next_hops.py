@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, allowed_by, parse_address
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
@@ -42,12 +44,34 @@ def ports_before(network: ReadNetwork, address: PortAddress) -> list[LogicalPort
     """The VM ports from which packets with this source may come, although it is not their address: by a route, by their port security,
     or because they have `unknown` addresses on a switch with its subnet and no physical network.
     """
+    return [*vms_on_routes(network, address), *_allowed_in_subnet(network, address)]
+
+
+@remembered
+def likely_ports_before(network: ReadNetwork, address: PortAddress) -> list[LogicalPort]:
+    """Like `ports_before`, without the routes and port security entries that are too wide to be a VM's own."""
+    if owners(network, str(address)):
+        return []
+    routed = (port for prefix, port in published_prefixes(network, address.ipv6) if prefix.covers(address))
+    allowed = (
+        port
+        for port in _allowed_in_subnet(network, address)
+        if not network.localnets(port.datapath) or any(each.ip == address.ip for each in allowed_by(port.security))
+    )
+    return [*routed, *allowed]
+
+
+def behind_port(address: str, port: LogicalPort) -> str:
+    """The sentence for a source address that may not be outside."""
+    return f"{address} may be behind a port, and not outside; name it, as in {port.name}@{address}"
+
+
+def _allowed_in_subnet(network: ReadNetwork, address: PortAddress) -> Iterator[LogicalPort]:
     switches = (each.uuid for each in network.switches() if any(own.covers(address) for _, own in network.routers(each.uuid)))
-    found = vms_on_routes(network, address)
     for port in (port for switch in switches for port in network.ports(switch, "")):
         is_open = "unknown" in port.addresses and not network.localnets(port.datapath)
-        found += [port] if is_open or any(_allows(each, address) for each in allowed_by(port.security)) else []
-    return found
+        if is_open or any(_allows(each, address) for each in allowed_by(port.security)):
+            yield port
 
 
 def _allows(entry: PortAddress, address: PortAddress) -> bool:

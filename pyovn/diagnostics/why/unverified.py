@@ -25,7 +25,7 @@ from pyovn.diagnostics.why.contested import contested_addresses
 from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
 from pyovn.diagnostics.why.endpoints import INTERNET
 from pyovn.diagnostics.why.entry import balanced
-from pyovn.diagnostics.why.next_hops import all_remote_ports, ports_on_route, published_prefixes
+from pyovn.diagnostics.why.next_hops import all_remote_ports, behind_port, likely_ports_before, ports_on_route, published_prefixes
 from pyovn.diagnostics.why.segments import doubtful_segments
 from pyovn.diagnostics.why.stages import ACL_EVAL, stage_named
 from pyovn.diagnostics.why.words import called, place
@@ -60,10 +60,11 @@ _NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
 
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
-    of_requests = _committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, _past_other_zones, _routed_to_vms
+    of_requests = _committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, _routed_to_vms, _source_behind_port
+    of_zones = _past_other_zones, _untranslated_for_other_zones, _back_through_transit_router
     of_hosts = _replaced_macs, _unreplaced_macs, _not_interconnected, doubtful_segments
     of_addresses = _arp_proxies, contested_addresses
-    of_routes = _actions, _learned_routes, *((*of_requests, _untranslated_for_other_zones) if journey.is_request else ())
+    of_routes = _actions, _learned_routes, *((*of_requests, *of_zones) if journey.is_request else ())
     for find in (_ports, *of_addresses, *of_routes, *of_hosts, _switches, _ties, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
@@ -325,6 +326,26 @@ def _untranslated_for_other_zones(network: ReadNetwork, journey: Journey) -> Ite
         for step in (step for step, port in steps if port and port.kind == "remote"):
             boxes = equal(step.fields[slot.IPV6_SRC if sent.ipv6 else slot.NW_SRC], sent.source, step.boxes)[0]
             yield "packets from outside enter another availability zone without SNAT, so their replies may leave by another way", boxes
+
+
+def _source_behind_port(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report packets that are assumed to come from a physical network, although a VM probably uses their source address."""
+    sent, entry = journey.sent, _port_at(network, journey.sent.fields[INPORT])
+    for address, boxes in cases(sent.source, sent.boxes) if entry and entry.kind == "localnet" else ():
+        source = PortAddress(address, sent.ipv6, -1)
+        if str(source) not in INTERNET.addresses and (ports := likely_ports_before(network, source)):
+            yield behind_port(str(source), ports[0]), boxes
+
+
+def _back_through_transit_router(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report packets that cross a transit router and then leave for another availability zone by a switch, as on ovn-kubernetes' layer 2
+    networks. That zone's copy of the router forwards their replies.
+    """
+    exits = ((step, _port_at(network, step.fields[OUTPORT])) for step in journey.steps if not step.datapath.is_router)
+    leaving = [box for step, port in exits if port and port.kind == "remote" for box in step.boxes]
+    for step in (each for each in journey.steps if leaving and each.datapath.is_router and network.remote_ports(each.datapath.uuid)):
+        sentence = f"the replies may return through the transit router {called(step.datapath)}, which is not analyzed"
+        yield sentence, intersect(step.boxes, leaving)
 
 
 def _routed_to_vms(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:

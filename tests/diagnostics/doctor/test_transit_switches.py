@@ -35,6 +35,17 @@ def test_router_on_a_transit_switch_needs_a_gateway_that_is_interconnected(route
     assert problems(tunnels.gateways, node) == expected
 
 
+def test_remote_port_needs_a_requested_chassis_if_the_others_on_its_switch_have_one():
+    rows = [
+        binding("ts-far", "remote", "ts", "far", **{"requested-chassis": "far"}),
+        binding("ts-farther", "remote", "ts"),
+        binding("ts-r", "patch", "ts", peer="r-ts"),
+        binding("r-ts", "patch", "r", peer="ts-r"),
+    ]
+    node = node_with(SWITCH | {"Port_Binding": rows}, all_chassis=[])
+    assert problems(tunnels.gateways, node) == ["the remote port ts-farther has no chassis, so no tunnel leads to it"]
+
+
 def test_transit_router_of_a_layer_2_network_needs_no_gateway():
     rows = [binding("far", "remote", "tr", "far"), binding("tr-s", "patch", "tr", peer="s-tr"), binding("s-tr", "patch", "s", peer="tr-s")]
     state = {"Port_Binding": rows, "Datapath_Binding": [{"_uuid": "tr", "external_ids": {"logical-router": "tr"}}]}

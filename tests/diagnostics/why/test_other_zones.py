@@ -351,3 +351,15 @@ def test_answer_names_a_template_node_port_without_backends_on_this_node(node):
     type_in(node, """create Chassis_Template_Var chassis=node1 variables:NODEIP=172.16.0.1 'variables:BACKENDS=""'""")
     type_in(node, """set Load_Balancer node-port 'vips={"^NODEIP:30080"="^BACKENDS"}' options:template=true options:address-family=ipv4""")
     assert why(node, "internet 172.16.0.1 tcp/30080").startswith("no: load balancer node-port has no backends for 172.16.0.1:30080")
+
+
+def test_replies_through_a_transit_router_are_unknown_and_need_its_tunnel_key(zones):
+    type_in(zones, TRANSIT_ROUTER)
+    type_in(zones, "ls-add pods -- lrp-add between between-pods 02:00:00:00:07:01 10.0.7.1/24 -- lr-route-add r1 10.0.7.0/24 100.65.0.1")
+    type_in(zones, "lsp-add-router-port pods pods-between between-pods -- lsp-add pods pod -- lsp-set-type pod remote")
+    type_in(zones, "lsp-set-addresses pod '02:00:00:00:07:05 10.0.7.5' -- lsp-set-options pod requested-chassis=far")
+    assert statuses(zones, "vm1 10.0.7.5 tcp/80") == {UNKNOWN}
+    assert "the transit router between" in why(zones, "vm1 10.0.7.5 tcp/80")
+    for row in ("Logical_Router between", "Logical_Router_Port r1-web"):
+        outcome = gate(zones, "must vm1 10.0.7.5", f"--dry-run set {row} options:requested-tnl-key=99")
+        assert outcome.status == ("between" in row), outcome.err

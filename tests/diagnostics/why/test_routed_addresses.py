@@ -203,3 +203,20 @@ def test_check_refuses_to_take_snat_from_traffic_to_a_private_address_outside(ne
     assert refused.status == 1 and "machines outside would need a route to 10.0.1.3" in refused.err, refused.err
     type_in(net, "lr-nat-del r1")
     assert gate(net, line, "--dry-run acl-add web to-lport 1 udp drop").status == 0
+
+
+@pytest.mark.parametrize(
+    ("commands", "source", "status"),
+    [
+        ("lr-route-add r1 45.11.0.8/29 10.0.1.2", "45.11.0.9", UNKNOWN),
+        ("lsp-set-port-security a '02:00:00:00:01:02 10.0.1.2 10.0.1.200'", "10.0.1.200", UNKNOWN),
+        ("lr-route-add r1 45.0.0.0/8 10.0.1.2", "45.11.0.9", YES),
+        ("lsp-set-port-security a '02:00:00:00:01:02 0.0.0.0/0'", "45.11.0.9", YES),
+    ],
+    ids=["routed prefix", "allowed address pair", "route for a VPN", "any address allowed"],
+)
+def test_traffic_that_would_pass_from_outside_is_unknown_if_a_vm_probably_has_its_source(lab, commands, source, status):
+    change(lab, ON_LINK_FLOATING_IP)
+    assert statuses(lab, f"{source} 172.16.0.22 tcp/80") == {YES}
+    change(lab, commands)
+    assert statuses(lab, f"{source} 172.16.0.22 tcp/80") == {status}

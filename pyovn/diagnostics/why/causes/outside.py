@@ -21,7 +21,7 @@ from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.causes.route_commands import network_of
 from pyovn.diagnostics.why.endpoints import INTERNET, gateways_of_one_host, ips_of
 from pyovn.diagnostics.why.entry import balanced, external_addresses, is_inside_address
-from pyovn.diagnostics.why.next_hops import all_remote_ports, ports_before
+from pyovn.diagnostics.why.next_hops import all_remote_ports, behind_port, ports_before
 from pyovn.diagnostics.why.packet_trace import Leg
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
@@ -60,7 +60,7 @@ def unknown_entry(question: Question) -> Iterator[Cause]:
         fact = f"{start.name} is an address of a router, a NAT rule or a load balancer, and not of a machine outside"
         yield Cause(f"{fact}; name the VM behind it", certain=False)
     elif not question.is_from_other_zone and (address := parse_address(start.key)) and (ports := ports_before(network, address)):
-        yield Cause(f"{start.name} may be behind a port, and not outside; name it, as in {ports[0].name}@{start.name}", certain=False)
+        yield Cause(behind_port(start.name, min(ports, key=lambda port: port is goal.port)), certain=False)
     elif question.entry is None and goal.port is None and not is_inside_address(network, goal):
         yield Cause(f"neither {start.name} nor {goal.name} is in this network; name a VM, a VIP or a NAT address", certain=False)
     elif _is_unclaimed_neighbor(question) and all_remote_ports(network):
