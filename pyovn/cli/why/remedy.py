@@ -21,7 +21,7 @@ from pyovn.diagnostics.why.consequences import consequences
 from pyovn.diagnostics.why.difference import TrafficChange
 from pyovn.diagnostics.why.notes import NOT_COMPILED
 from pyovn.diagnostics.why.preview import Preview
-from pyovn.diagnostics.why.result import Answer, Unclear
+from pyovn.diagnostics.why.result import NOT_ALWAYS, Answer, Unclear
 from pyovn.diagnostics.why.words import counted, is_complete, some_of
 
 MAX_COMMANDS, MAX_LINES = 12, 6
@@ -80,7 +80,8 @@ def tried(
     others = [each for each in changes.reachability if not _is_asked(each, original, after)]
     is_opening = {each: not each.change.startswith(("lost", "only")) for each in others}
     opens, closes = (tuple(_lines([each for each in others if is_opening[each] == wanted])) for wanted in (True, False))
-    effect = "the traffic passes in a test copy of the network" if after.reached else f"not enough; in a test copy, {after.sentence}"
+    is_enough = after.reached and not any(note.startswith(NOT_ALWAYS) for note in after.notes)
+    effect = "the traffic passes in a test copy of the network" if is_enough else f"not enough; in a test copy, {after.sentence}"
     # The copy has no ovn-controller, so report a fix as not verified if hosts would have to act on it.
     if after.reached and on_hosts and not (hosted := answer(*preview.fetches, source, destination, original.traffic)).reached:
         effect = (

@@ -107,3 +107,10 @@ def test_fix_for_a_wrong_mac_address_also_changes_port_security(net):
     net.must("node1", fix)
     type_in(net, "")
     assert asked(net, "vm1 vm2")["reached"]
+
+
+def test_fix_that_opens_only_one_backend_is_not_enough(net):
+    type_in(net, "lb-add service 10.96.0.11:80 10.0.2.2:80,10.0.1.3:80 -- ls-lb-add web service")
+    type_in(net, """--apply-after-lb acl-add web from-lport 5 'inport == "vm1" && tcp' drop""")
+    effect = json.loads(net.sh("node1", "pyovn why --json vm1 10.96.0.11 tcp/80").out)["effect"]
+    assert effect.startswith("not enough; in a test copy, vm1 reaches 10.96.0.11, but only sometimes"), effect
