@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import lru_cache
+from typing import NamedTuple
 
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.reach.traffic import PROTOCOLS
 from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.logical.templates import expand_templates
 from pyovn.packet.address import parse_ipv4
@@ -36,10 +39,18 @@ def vips_of(network: ReadNetwork, balancer: Row) -> Iterator[tuple[str, str]]:
             yield f"[{address}]:{port}" if colon and ":" in address else f"{address}{colon}{port}", filled
 
 
+class HairpinSource(NamedTuple):
+    """The `hairpin_snat_ip` for one service of a VIP. The protocol and the port are 0 if the VIP has no port."""
+
+    protocol: int
+    port: int
+    address: int
+
+
 @remembered
-def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, int]:
-    """The `hairpin_snat_ip` for each VIP of a switch that has one."""
-    northbound, sources_by_vip = network.northbound, dict[int, int]()
+def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, list[HairpinSource]]:
+    """The `hairpin_snat_ip` settings for each VIP of a switch that has any."""
+    northbound, sources_by_vip = network.northbound, dict[int, list[HairpinSource]]()
     owner = network.datapath(switch).northbound
     rows = northbound.where("Logical_Switch", "_uuid", owner, columns="load_balancer load_balancer_group") if owner else []
     groups = northbound.among("Load_Balancer_Group", "_uuid", [uuid for row in rows for uuid in as_list(row["load_balancer_group"])])
@@ -47,6 +58,14 @@ def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, 
     for balancer in (row for row in northbound.where("Load_Balancer") if row["_uuid"] in attached):
         sources = filter(None, map(parse_address, LoadBalancerOptions.hairpin_snat_ip(balancer["options"]).split()))
         if source := next((each for each in sources if each.ipv6 == ipv6), None):
-            vips = (parse_address(without_port(vip)) for vip, _ in vips_of(network, balancer))
-            sources_by_vip |= {vip.ip: source.ip for vip in vips if vip and vip.ipv6 == ipv6}
+            vips = ((parse_address(without_port(vip)), _port_of(vip)) for vip, _ in vips_of(network, balancer))
+            protocol = PROTOCOLS[only(balancer["protocol"]) or "tcp"]
+            for vip, port in ((vip.ip, port) for vip, port in vips if vip and vip.ipv6 == ipv6):
+                sources_by_vip.setdefault(vip, []).append(HairpinSource(protocol if port else 0, port, source.ip))
     return sources_by_vip
+
+
+def _port_of(vip: str) -> int:
+    """The port of a VIP; 0 if it has none."""
+    port = vip.strip().rpartition(":")[2]
+    return int(port) if port.isdecimal() and parse_address(vip.strip()) is None else 0

@@ -12,8 +12,8 @@ from pyovn.diagnostics.reach.connections import CommittedConnection, Ends, Zone,
 from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST
 from pyovn.diagnostics.reach.output import alternatives
 from pyovn.diagnostics.reach.packets import PacketSet
-from pyovn.diagnostics.reach.space import divide, subtract
-from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases, cut, equal, having, looked_up, same_host, write
+from pyovn.diagnostics.reach.space import Box, divide, subtract
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, looked_up, same_host, write
 from pyovn.diagnostics.reach.walk import SetWalk, effect
 from pyovn.logical.actions import balance, checks, conntrack, flow, learned
 from pyovn.logical.actions.environment import SNAT_ZONE
@@ -276,14 +276,26 @@ def resubmission(walk: SetWalk, packets: PacketSet, action: flow.Resubmission) -
     """
     if action.keyword != "ct_snat_to_vip":
         return None
-    source, vip = (slot.IPV6_SRC, slot.CT_IPV6_DST) if packets.ipv6 else (slot.NW_SRC, slot.CT_NW_DST)
     sent, parts = ends_of(packets.fields), []
-    sources = hairpin_sources(walk.network, packets.datapath.uuid, packets.ipv6)
-    known, others = looked_up(packets.fields[vip], sources, packets.boxes)
-    for address, boxes in (*((sources[key], some) for key, some in known), (packets.fields[vip], others)):
+    for address, boxes in _hairpin_addresses(walk, packets):
         if boxes:
             parts.append(packets.copy(boxes))
-            parts[-1].fields[source] = address
+            parts[-1].fields[slot.IPV6_SRC if packets.ipv6 else slot.NW_SRC] = address
             _commit(parts[-1], nat_zone(packets, "snat"), sent)
             ct_clear(walk, parts[-1], conntrack.CtClear())
     return parts
+
+
+def _hairpin_addresses(walk: SetWalk, packets: PacketSet) -> Iterator[tuple[Bits, list[Box]]]:
+    """Divide hairpin packets by their new source address."""
+    fields, sources = packets.fields, hairpin_sources(walk.network, packets.datapath.uuid, packets.ipv6)
+    vip = fields[slot.CT_IPV6_DST if packets.ipv6 else slot.CT_NW_DST]
+    known, others = looked_up(vip, sources, packets.boxes)
+    yield vip, others
+    for key, left in known:
+        for source in sorted(sources[key], reverse=True):
+            boxes = equal(fields[slot.CT_NW_PROTO], source.protocol, left)[0] if source.port else left
+            boxes = equal(fields[slot.CT_TP_DST], source.port, boxes)[0] if source.port else boxes
+            yield source.address, boxes
+            left = subtract(left, boxes)
+        yield vip, left

@@ -484,3 +484,13 @@ def test_answer_is_unknown_if_the_provider_switch_balances_packets_from_a_router
     assert lab.sh("b", "nc -z -w 3 172.16.0.50 80").status == 0
     for line in ("pyovn why b 172.16.0.50 tcp/80", "echo must b 172.16.0.50 tcp/80 | pyovn check -"):
         assert lab.sh("node1", line).status == 2
+
+
+def test_hairpin_snat_ip_applies_only_to_the_services_of_its_own_load_balancer(lab):
+    change(lab, "lb-add own 10.96.0.1:80 10.0.1.2:80 -- lb-add other 10.96.0.1:81 10.0.1.2:80 -- lb-add dns 10.96.0.1:80 10.0.1.2:80 udp")
+    change(lab, "ls-lb-add red own -- ls-lb-add red other -- ls-lb-add red dns")
+    change(lab, "set load_balancer own options:hairpin_snat_ip=169.254.169.5")
+    change(lab, """acl-add red to-lport 1 'outport == "a" && ip' drop -- acl-add red to-lport 2 'ip4.src == 169.254.169.5' allow-related""")
+    assert verdicts(lab, "a", "10.96.0.1") == (True, True, True)
+    assert verdicts(lab, "a", "10.96.0.1", 81) == (False, False, False)
+    assert lab.sh("node1", "pyovn why a 10.96.0.1 udp/80").status == 1
