@@ -57,21 +57,29 @@ def identity(node: Node) -> Iterator[Finding]:
 
 
 def gateways(node: Node) -> Iterator[Finding]:
-    """Check that each router's gateway has a host, and so has each port of another availability zone that names one."""
-    for row in node.bindings("type", ["remote"]):
-        if not only(row["chassis"]) and (name := PortOptions.requested_chassis(row["options"])):
-            problem = f"{row['logical_port']} leads to another availability zone, but has no host"
-            fix = command(
-                "ovn-sbctl", "--may-exist", "chassis-add", name, "geneve", "IP", "--", "set", "Chassis", name, "other_config:is-remote=true"
-            )
-            yield Finding(problem, f"there is no remote chassis {name}", f"{fix}  # or restart the program that adds it")
+    """Check that each router's gateway has a host, and so has each port of another availability zone."""
+    remote = node.bindings("type", ["remote"])
+    # With ovn-ic, remote ports have no `requested-chassis`. ovn-kubernetes gives one to each.
+    placed_by_cms = {row["datapath"] for row in remote if PortOptions.requested_chassis(row["options"])}
+    yield from (_without_remote_host(row) for row in remote if row["datapath"] in placed_by_cms and not only(row["chassis"]))
     unclaimed = _gateways_without_host(node)
     here = [wanted for wanted in unclaimed if node.is_unregistered and HostIds.system_id(node.settings) in wanted]
     yield from (_unclaimed(node, wanted, found) for wanted, found in sorted(unclaimed.items()) if wanted not in here)
-    yield from _transit_gateways(node)
+    yield from _transit_gateways(node, {row["datapath"] for row in remote} - placed_by_cms)
     if here:
         # The checks of the host report the reason.
         raise CannotCheck(UNREGISTERED)
+
+
+def _without_remote_host(port: Row) -> Finding:
+    problem = f"{port['logical_port']} leads to another availability zone, but has no host"
+    if name := PortOptions.requested_chassis(port["options"]):
+        fix = command(
+            "ovn-sbctl", "--may-exist", "chassis-add", name, "geneve", "IP", "--", "set", "Chassis", name, "other_config:is-remote=true"
+        )
+        return Finding(problem, f"there is no remote chassis {name}", f"{fix}  # or restart the program that adds it")
+    fix = nbctl("set", "Logical_Switch_Port", port["logical_port"], "options:requested-chassis=HOST")
+    return Finding(problem, "it lacks options:requested-chassis, which other remote ports of its switch have", fix)
 
 
 class _Gateway(NamedTuple):
@@ -117,16 +125,12 @@ def _gateways_without_host(node: Node) -> dict[tuple[str, ...], list[_Gateway]]:
     return {wanted: list(some.values()) for wanted, some in found.items()}
 
 
-def _transit_gateways(node: Node) -> Iterator[Finding]:
+def _transit_gateways(node: Node, shared: set[str]) -> Iterator[Finding]:
     """The findings for router ports on transit switches whose host ovn-ic cannot announce to the other availability zones.
 
-    Switches whose remote ports have a `requested-chassis`, as in ovn-kubernetes, do not use ovn-ic. A transit router has remote ports
-    too, but needs no gateway.
+    `shared` has the datapaths with ovn-ic's remote ports. Those that are transit routers need no gateway.
     """
-    remote = node.bindings("type", ["remote"])
-    placed_by_cms = {row["datapath"] for row in remote if PortOptions.requested_chassis(row["options"])}
-    yield from (_without_zone(row) for row in remote if row["datapath"] in placed_by_cms and _lacks_chassis(row))
-    asked = (["uuid", uuid] for uuid in sorted({row["datapath"] for row in remote} - placed_by_cms))
+    asked = (["uuid", uuid] for uuid in sorted(shared))
     datapaths = node.rows(SOUTHBOUND, "Datapath_Binding", "external_ids", "_uuid", asked)
     sides = node.ports_on(row["_uuid"] for row in datapaths if DatapathIds.logical_router not in row["external_ids"])
     ports = node.bindings("logical_port", filter(None, (PortOptions.peer(side["options"]) for side in sides)))
@@ -144,16 +148,6 @@ def _transit_gateways(node: Node) -> Iterator[Finding]:
         for host in (each for each in unannounced if each["_uuid"] in roles):
             problem = f"{host['name']}, {roles[host['_uuid']]} of {port}, is not announced to the other availability zones"
             yield Finding(problem, "its chassis lacks other_config:is-interconn", f"{_INTERCONNECT}  # on {host['name']}")
-
-
-def _lacks_chassis(port: Row) -> bool:
-    return not only(port["chassis"]) and not PortOptions.requested_chassis(port["options"])
-
-
-def _without_zone(port: Row) -> Finding:
-    name = port["logical_port"]
-    fix = nbctl("set", "Logical_Switch_Port", name, "options:requested-chassis=HOST")
-    return Finding(f"the remote port {name} has no chassis, so no tunnel leads to it", "it lacks options:requested-chassis", fix)
 
 
 def _group_members(node: Node, ports: list[Row]) -> dict[str, list[Row]]:
