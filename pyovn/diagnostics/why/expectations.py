@@ -22,7 +22,7 @@ from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_groups
 from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_families
 from pyovn.diagnostics.why.next_hops import all_remote_ports, vms_on_routes
 from pyovn.diagnostics.why.notes import outdated, used_by
-from pyovn.diagnostics.why.result import Answer, Unclear
+from pyovn.diagnostics.why.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.why.unknown import is_stranger, may_be_outside, undecided, unexamined
 from pyovn.diagnostics.why.witness import Exposed, best_witness
@@ -203,9 +203,15 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
         example = next(answer for part in parts for _, answer in doubts[part])
     else:
         return CheckResult(expected.line, expected.text, OK)
-    result, error = (FAILED, "") if example.certain or (failing and not expected.must) else (UNCLEAR, example.sentence)
+    result, error = (FAILED, "") if _is_certain_failure(example) or (failing and not expected.must) else (UNCLEAR, example.sentence)
     against, undetermined = lines(network, failing, wrong.__getitem__), lines(network, parts, unknown.__getitem__)
     return CheckResult(expected.line, expected.text, result, error, against, example, undetermined)
+
+
+def _is_certain_failure(example: Answer) -> bool:
+    """False for an *unknown*, and for a *yes* whose other backends or routes are only unknown."""
+    has_failing, has_unknown = (any(note.startswith(start) for note in example.notes) for start in (NOT_ALWAYS, PERHAPS_NOT_ALWAYS))
+    return example.certain and not (example.reached and has_unknown and not has_failing)
 
 
 def _strangers(network: ReadNetwork, portless: set[End]) -> Iterator[str]:

@@ -96,11 +96,6 @@ class Question(Value, frozen=True):
         return self.entry is not None and self.entry.kind == "remote"
 
     @property
-    def is_answered(self) -> bool:
-        """Whether the request arrives, and its reply returns from the address that was asked."""
-        return bool(self.legs) and self.legs[-1].is_understood and all(leg.arrived for leg in self.legs)
-
-    @property
     def legs(self) -> list[Leg]:
         """The traces of the request and the reply."""
         return [leg for leg in (self.there, self.back) if leg]

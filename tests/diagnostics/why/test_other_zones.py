@@ -102,6 +102,18 @@ def test_answer_is_unknown_if_only_the_reply_to_another_zone_bypasses_the_load_b
     assert statuses(zones, "10.0.9.5 172.18.0.11 tcp/30090") == {UNKNOWN}
 
 
+def test_answer_is_unknown_for_the_internet_if_the_sender_is_in_another_zone(zones):
+    assert statuses(zones, "10.0.9.5 internet tcp/443") == {UNKNOWN}
+
+
+def test_must_line_is_unclear_if_one_backend_works_and_the_other_is_unknown(zones):
+    type_in(zones, "lb-add service 10.96.0.10:80 10.0.1.2:80,10.0.1.77:80 -- ls-lb-add db service")
+    assert "only sometimes" in why(zones, "vm2 10.96.0.10 tcp/80") and check(zones, "must vm2 10.96.0.10 tcp/80").status == NO
+    type_in(zones, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1 -- lr-lb-add r1 service")
+    assert "at least sometimes" in why(zones, "10.0.9.5 10.96.0.10 tcp/80")
+    assert check(zones, "must 10.0.9.5 10.96.0.10 tcp/80").status == UNKNOWN
+
+
 def test_answers_say_that_other_zones_are_not_examined(zones):
     assert why(zones, "vm1 10.0.9.5").startswith("yes: vm1 reaches 10.0.9.5, unless another availability zone drops it\n")
     assert all("in another availability zone" in check(zones, f"must {ends}").out for ends in ("vm1 10.0.9.5", "10.0.9.5 vm1"))

@@ -36,7 +36,11 @@ def causes(question: Question) -> Iterator[Cause]:
     yield from port_faults(question, question.entry if question.is_from_other_zone else question.start.port)
     yield from transit_router(question)
     yield from unknown_entry(question)
-    yield from decided_elsewhere(question)
+    if found := list(_on_path(question)):
+        yield from (*decided_elsewhere(question), *found)
+
+
+def _on_path(question: Question) -> Iterator[Cause]:
     yield from no_common_path(question)
     yield from unknown_outside(question)
     there, back = question.there, question.back

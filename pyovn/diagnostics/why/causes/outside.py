@@ -88,10 +88,10 @@ def transit_router(question: Question) -> Iterator[Cause]:
 
 
 def decided_elsewhere(question: Question) -> Iterator[Cause]:
-    """The cause if a sender in another availability zone gets no reply from an address that no port has. In ovn-kubernetes, the
+    """The first cause if the traffic from another availability zone to an address that no port has fails. In ovn-kubernetes, the
     sender's own zone translates VIPs, and sends packets for external addresses to its own physical network.
     """
-    if question.is_from_other_zone and question.goal.port is None and question.there and not question.is_answered:
+    if question.is_from_other_zone and question.goal.port is None and question.there:
         fact = f"{question.start.name} is in another availability zone, which may translate {question.there.destination}"
         yield Cause(f"{fact} or route it another way; ask in that zone", certain=False)
 
