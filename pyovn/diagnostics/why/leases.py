@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 
 from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress, addresses_in, is_within, parse_address
 from pyovn.diagnostics.reach.leases import ROUTES, default_routes, routing_tables
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.physical import physical_routers
-from pyovn.northd.problems.dhcp import is_served
+from pyovn.logical.actions.dhcp import DHCPV4_ENCODERS, MAX_OPTION, PutDhcpOptions
+from pyovn.logical.actions.read import parse_actions
+from pyovn.northd.problems.dhcp import OWN, is_served
+from pyovn.northd.registers import DHCP_RESULT
 from pyovn.schemas import nb
 
 _OVERRIDES = ("offerip", "ia_addr", "default_ttl", "tcp_ttl", "ethernet_encap")
@@ -21,7 +24,16 @@ _LINK_LOCAL = "169.254.0.0/16"
 def is_equivalent(old: nb.DHCPOptions, new: nb.DHCPOptions) -> bool:
     """Whether VMs that have a lease from `old` keep their addresses and routes with `new`."""
     is_alike = old.cidr == new.cidr and all(old.options.get(key) == new.options.get(key) for key in _ESSENTIAL)
-    return is_served(new) and is_alike and _keeps_routes(old.options, new.options)
+    changed = () if ":" in new.cidr else new.options.items() - old.options.items()
+    return is_served(new) and is_alike and _keeps_routes(old.options, new.options) and _fit(changed)
+
+
+def _fit(options: Iterable[tuple[str, str]]) -> bool:
+    """Whether valid values fit into one DHCPv4 option each. Upstream's ovn-controller sends a malformed reply for a longer one."""
+    values = ["offerip = 0.0.0.0", *(f"{name} = {value}" for name, value in options if name not in OWN)]
+    actions, _ = parse_actions(f"{DHCP_RESULT} = put_dhcp_opts({', '.join(values)});")
+    settings = (each for action in actions if isinstance(action, PutDhcpOptions) for each in action.settings)
+    return all(len(DHCPV4_ENCODERS[each.option.kind](each)) <= MAX_OPTION for each in settings)
 
 
 def _keeps_routes(old: Mapping[str, str], new: Mapping[str, str]) -> bool:
@@ -54,6 +66,8 @@ def fits_switch(network: ReadNetwork, name: str, row: nb.DHCPOptions) -> bool:
     if subnet.ipv6:
         # DHCPv6 gives neither a prefix length nor routes.
         return True
+    if not _fit(row.options.items()):
+        return False
     own = [address for _, address in network.routers(port.datapath) if not address.ipv6]
     beside = [each for each in own if each.covers(subnet) and each.mask == subnet.mask]
     netmask = parse_address(row.options.get("netmask", ""))

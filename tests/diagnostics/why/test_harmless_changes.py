@@ -21,6 +21,10 @@ def dhcp(options, cidr="10.0.1.0/24", version=4):
     return f"""-- --id=@d create DHCP_Options 'cidr="{cidr}"' {options} -- set Logical_Switch_Port vm1 dhcpv{version}_options=@d"""
 
 
+def many_routes(count):
+    return ROUTES(", ".join(["10.0.1.1", *(f"172.30.{number}.0/24,10.0.1.3" for number in range(count))]))
+
+
 CASES = {
     "first options": ("", dhcp(ROUTED), 0),
     "first options as Neutron writes them": ("", dhcp(f"{ROUTED} options:mtu=1442 {ROUTES('10.0.1.1')}"), 0),
@@ -38,6 +42,8 @@ CASES = {
     "a route to an unrelated prefix": (dhcp(ROUTED), f"set {ROW} {ROUTES('10.0.1.1, 172.30.0.0/24,10.0.1.3')}", 0),
     "a route that takes the traffic": (dhcp(ROUTED), f"set {ROW} {ROUTES('10.0.1.1, 10.0.2.0/24,10.0.1.77')}", 1),
     "a route to a public prefix": (dhcp(ROUTED), f"set {ROW} {ROUTES('10.0.1.1, 8.0.0.0/8,10.0.1.3')}", 1),
+    "routes that fill the option": (dhcp(ROUTED), f"set {ROW} {many_routes(30)}", 0),
+    "routes that overflow the option": (dhcp(ROUTED), f"set {ROW} {many_routes(31)}", 1),
     "a route removed": (dhcp(f"{ROUTED} {ROUTES('10.0.1.1')}"), f"remove {ROW} options classless_static_route", 1),
     "another MTU": (dhcp(ROUTED), f"set {ROW} options:mtu=9000", 1),
     "no lease time": (dhcp(ROUTED), f"remove {ROW} options lease_time", 1),

@@ -220,3 +220,10 @@ def test_traffic_that_would_pass_from_outside_is_unknown_if_a_vm_probably_has_it
     assert statuses(lab, f"{source} 172.16.0.22 tcp/80") == {YES}
     change(lab, commands)
     assert statuses(lab, f"{source} 172.16.0.22 tcp/80") == {status}
+
+
+def test_answer_stays_unknown_if_a_wrong_mac_binding_leads_to_the_physical_router(lab):
+    change(lab, ON_LINK_FLOATING_IP)
+    for address in ("172.16.0.1", "172.16.0.22"):
+        change(lab, f"static-mac-binding-add r1-outside {address} 02:00:00:00:09:09")
+    assert statuses(lab, "a 172.16.0.22 tcp/80") == {UNKNOWN}

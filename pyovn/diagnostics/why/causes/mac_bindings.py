@@ -42,8 +42,8 @@ def used_bindings(question: Question, leg: Leg) -> Iterator[UsedBinding]:
 
 
 def stale_bindings(question: Question, leg: Leg) -> Iterator[Cause]:
-    """Causes for a lost packet whose MAC binding differs from the ARP or ND reply that OVN or one of its VMs would send."""
-    for binding in () if leg.arrived else used_bindings(question, leg):
+    """Causes for the MAC bindings of a packet that differ from the ARP or ND reply that OVN or one of its VMs would send."""
+    for binding in used_bindings(question, leg):
         answers = _answers(leg, binding)
         if answers and binding.address.mac not in answers:
             yield _stale(question, binding, min(answers))

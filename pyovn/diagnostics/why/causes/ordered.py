@@ -37,7 +37,18 @@ def causes(question: Question) -> Iterator[Cause]:
     yield from transit_router(question)
     yield from unknown_entry(question)
     if found := list(_on_path(question)):
-        yield from (*decided_elsewhere(question), *found)
+        yield from decided_elsewhere(question)
+        yield from _blaming_stale_bindings(question, found)
+
+
+def _blaming_stale_bindings(question: Question, found: list[Cause]) -> Iterator[Cause]:
+    """Put stale MAC bindings before the other causes. If the misdirected request is lost, the others are only its consequences."""
+    for leg in question.legs:
+        stale = [replace(cause, certain=found[0].certain) for cause in stale_bindings(question, leg)]
+        yield from stale
+        if stale and leg is question.there and not leg.arrived:
+            return
+    yield from found
 
 
 def _on_path(question: Question) -> Iterator[Cause]:
@@ -47,9 +58,6 @@ def _on_path(question: Question) -> Iterator[Cause]:
     if there is not None:
         if shared := list(answered_by_host(question, there)):
             yield from (*host_faults(question, there), *shared)
-            return
-        if stale := list(stale_bindings(question, there)):
-            yield from stale
             return
         yield from bypassed(question, there)
         yield from host_faults(question, there)
@@ -70,7 +78,6 @@ def _on_path(question: Question) -> Iterator[Cause]:
         yield from without_snat(question, there)
     yield from port_faults(question, there.departed if there and there.arrived else question.goal.port)
     if back is not None:
-        yield from stale_bindings(question, back)
         yield from host_faults(question, back)
         # Check the reply's source address even if the reply was dropped at the requester's port: stateful ACLs there drop a reply from
         # another address, as the VM itself would.
