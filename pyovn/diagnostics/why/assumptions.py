@@ -13,7 +13,7 @@ from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.parties import Party
 from pyovn.diagnostics.reach.passage import Passage
 from pyovn.diagnostics.reach.physical_router import external_gateways
-from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, intersect, members, spread, subtract, to_others
+from pyovn.diagnostics.reach.space import SENDER, SOURCE_PORT, TARGET, Box, divide, intersect, members, spread, subtract, to_others
 from pyovn.diagnostics.why.claims import Claims, is_on_link
 from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.dhcp import without_lease
@@ -24,7 +24,7 @@ from pyovn.diagnostics.why.groups import EndSet, ends_in
 from pyovn.diagnostics.why.listing import explained
 from pyovn.diagnostics.why.preview import Preview, hiding
 from pyovn.diagnostics.why.result import Unclear
-from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
+from pyovn.diagnostics.why.survey import USUAL_SOURCE_PORTS, Reachability, SurveyTerms, survey
 from pyovn.diagnostics.why.unknown import is_stranger, undecided
 from pyovn.schemas.nb_settings import RouterAdvertisements
 
@@ -228,7 +228,9 @@ def _lost_snat(traffic: _Traffic) -> Iterator[str]:
         old = [part.leaving_for_outside(ipv6=ipv6) for part in traffic.before]
         translated = subtract([box for _, boxes in old for box in boxes], [box for boxes, _ in old for box in boxes])
         for part in traffic.after if translated else ():
-            senders = members(spread(intersect(part.leaving_for_outside(ipv6=ipv6)[0], translated), SENDER))
+            # A VM opens no connections from the port on which it is a backend, and only those may need the rule.
+            lost = (box for box in intersect(part.leaving_for_outside(ipv6=ipv6)[0], translated) if box[SOURCE_PORT] & USUAL_SOURCE_PORTS)
+            senders = members(spread(lost, SENDER))
             yield from (f"machines outside would need a route to {part.senders[each].family(ipv6=ipv6)[0]}" for each in senders)
 
 

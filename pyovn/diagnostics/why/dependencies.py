@@ -38,7 +38,7 @@ FOLLOWED = {
     "NB_Global": "options:default_acl_drop options:acl_ct_translation nb_cfg sb_cfg nb_cfg_timestamp sb_cfg_timestamp",
     "Port_Group": "ports acls",
     POLICY: "priority chain match action jump_chain nexthop nexthops output_port",
-    PORT: "enabled port_security peer up tag_request options:router-port options:virtual-ip options:virtual-parents",
+    PORT: "enabled port_security peer up tag_request options:router-port options:virtual-parents",
     ROUTE: "route_table ip_prefix policy nexthop output_port selection_fields",
     ROUTER_PORT: "enabled peer options:route_table",
 }
@@ -59,6 +59,7 @@ NEEDS = {
     (PORT, "name"): "its VM's interface must have the iface-id {new} instead of {old}",
     (PORT, "options:network_name"): "hosts need a bridge to the physical network {new}, and it must reach the switch's neighbors",
     (PORT, "options:requested-chassis"): "its VM must run on {new}",
+    (PORT, "options:virtual-ip"): "its parents must announce {new} instead of {old} when they take over",
     (PORT, "parent_name"): "its VM must run in {new}",
     (PORT, "tag"): "the devices behind it must use the VLAN tag {new} instead of {old}",
     (ROUTER_PORT, "mac"): "its neighbors must learn the MAC address {new}",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress, addresses_in, is_within, parse_address
-from pyovn.diagnostics.reach.leases import ROUTES, default_routes, routing_tables
+from pyovn.diagnostics.reach.leases import ON_LINK, ROUTES, default_routes, routing_tables
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.physical import physical_routers
 from pyovn.logical.actions.dhcp import DHCPV4_ENCODERS, MAX_OPTION, PutDhcpOptions
@@ -37,18 +37,24 @@ def _fit(options: Iterable[tuple[str, str]]) -> bool:
 
 
 def _keeps_routes(old: Mapping[str, str], new: Mapping[str, str]) -> bool:
-    """Whether the routes stay the same, or all clients only gain routes to private prefixes, whose effect the analysis shows."""
+    """Whether the routes stay the same, or all clients only gain routes whose effect the analysis shows."""
     if all(old.get(key) == new.get(key) for key in ROUTES):
         return True
     after = set(routing_tables(new)[0])
     is_for_all = ROUTES[0] in new and all(set(table) == after for table in routing_tables(new))
     tables = map(set, routing_tables(old))
-    return is_for_all and all(before <= after and all(map(_is_private, after - before)) for before in tables)
+    return is_for_all and all(before <= after and all(map(_is_followed, after - before)) for before in tables)
 
 
-def _is_private(route: tuple[str, str]) -> bool:
-    prefix = parse_address(route[0])
-    return prefix is not None and any(each.covers(prefix) and each.mask <= prefix.mask for each in PRIVATE)
+def _is_followed(route: tuple[str, str]) -> bool:
+    """Whether a route has a private prefix and a next hop. Without one, the analysis assumes that any machine outside is on the link."""
+    prefix, hop = map(parse_address, route)
+    return (
+        prefix is not None
+        and hop is not None
+        and hop.ip != ON_LINK
+        and any(each.covers(prefix) and each.mask <= prefix.mask for each in PRIVATE)
+    )
 
 
 def offers(port: nb.LogicalSwitchPort, row: nb.DHCPOptions) -> set[PortAddress]:

@@ -44,6 +44,7 @@ MAX_PARTS = 1000
 """When the databases are watched for changes, up to this many pairs of logical switches are computed separately, so that a change
 invalidates few results.
 """
+USUAL_SOURCE_PORTS = NO_PORT | 1 << CLIENT_PORT
 
 
 class SurveyTerms(NamedTuple):
@@ -105,8 +106,7 @@ class Reachability:
     def without_node_ports(self, boxes: list[Box]) -> list[Box]:
         """The packet sets that have some source port other than a NodePort."""
         # Test the usual source ports first, because `node_ports` reads all load balancers.
-        usual = NO_PORT | 1 << CLIENT_PORT
-        return [box for box in boxes if box[SOURCE_PORT] & usual or box[SOURCE_PORT] & ~node_ports(self._network)]
+        return [box for box in boxes if box[SOURCE_PORT] & USUAL_SOURCE_PORTS or box[SOURCE_PORT] & ~node_ports(self._network)]
 
     @property
     def fails_from_node_ports(self) -> bool:

@@ -342,10 +342,16 @@ def _back_through_transit_router(network: ReadNetwork, journey: Journey) -> Iter
     networks. That zone's copy of the router forwards their replies.
     """
     exits = ((step, _port_at(network, step.fields[OUTPORT])) for step in journey.steps if not step.datapath.is_router)
-    leaving = [box for step, port in exits if port and port.kind == "remote" for box in step.boxes]
+    leaving = [box for step, port in exits if port and port.kind == "remote" for box in _from_other_subnets(network, journey, step)]
     for step in (each for each in journey.steps if leaving and each.datapath.is_router and network.remote_ports(each.datapath.uuid)):
         sentence = f"the replies may return through the transit router {called(step.datapath)}, which is not analyzed"
         yield sentence, intersect(step.boxes, leaving)
+
+
+def _from_other_subnets(network: ReadNetwork, journey: Journey, step: Step) -> list[Box]:
+    """The packets on a switch whose replies need a router."""
+    source = step.fields[slot.IPV6_SRC if journey.sent.ipv6 else slot.NW_SRC]
+    return in_networks(source, [own for _, own in network.routers(step.datapath.uuid)], step.boxes)[1]
 
 
 def _routed_to_vms(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:

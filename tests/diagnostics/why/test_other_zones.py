@@ -372,6 +372,9 @@ def test_replies_through_a_transit_router_are_unknown_and_need_its_tunnel_key(zo
     type_in(zones, "lsp-set-addresses pod '02:00:00:00:07:05 10.0.7.5' -- lsp-set-options pod requested-chassis=far")
     assert statuses(zones, "vm1 10.0.7.5 tcp/80") == {UNKNOWN}
     assert "the transit router between" in why(zones, "vm1 10.0.7.5 tcp/80")
+    type_in(zones, "lsp-add pods near -- lsp-set-addresses near '02:00:00:00:07:06 10.0.7.6'")
+    type_in(zones, "lb-add service 10.96.1.3:80 10.0.7.5:80 -- ls-lb-add pods service")
+    assert check(zones, "must near 10.96.1.3 tcp/80", "--no-hosts").status == YES
     for row in ("Logical_Router between", "Logical_Router_Port r1-web"):
         outcome = gate(zones, "must vm1 10.0.7.5", f"--dry-run set {row} options:requested-tnl-key=99")
         assert outcome.status == ("between" in row), outcome.err

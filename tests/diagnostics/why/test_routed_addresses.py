@@ -227,3 +227,9 @@ def test_answer_stays_unknown_if_a_wrong_mac_binding_leads_to_the_physical_route
     for address in ("172.16.0.1", "172.16.0.22"):
         change(lab, f"static-mac-binding-add r1-outside {address} 02:00:00:00:09:09")
     assert statuses(lab, "a 172.16.0.22 tcp/80") == {UNKNOWN}
+
+
+def test_check_accepts_the_loss_of_snat_for_a_backend_that_has_a_floating_ip(lab):
+    change(lab, f"{ON_LINK_FLOATING_IP} b 02:00:00:00:00:22 -- lb-add web 172.16.0.30:80 10.0.2.2:8080 -- lr-lb-add r2 web")
+    outcome = gate(lab, "must b 10.50.0.5 tcp/443", "lr-nat-del r2 snat")
+    assert outcome.status == 0, outcome.err

@@ -69,12 +69,28 @@ def test_harmless_sharing_is_committed(net, commands):
     assert net.must("node1", "pyovn why vm1 vm2").startswith("yes") and net.must("node1", "ip netns exec vm1 ping -c 2 -W 1 10.0.2.2")
 
 
-def test_traffic_between_a_virtual_address_and_the_vm_that_holds_it_is_left_out():
+@pytest.fixture
+def lab():
+    """A lab in which vm2 holds the address of a virtual port, and the router has learned that."""
     lab = in_lab()
     type_in(lab, f"{VIRTUAL} -- {PAIR}")
     lab.must("node1", "ovn-nbctl --wait=hv sync")
     lab.must("node2", "ip netns exec vm2 ip address add 10.0.2.9/24 dev vm2")
     lab.must("node1", "ip netns exec vm1 ping -c 3 -W 1 10.0.2.9")
+    return lab
+
+
+def test_mac_binding_is_not_stale_while_its_virtual_port_is_unbound(lab):
+    lab.must("node1", "ovn-sbctl clear Port_Binding vip chassis virtual_parent && ovn-nbctl --wait=hv sync")
+    assert lab.must("node1", "ovn-sbctl find MAC_Binding ip=10.0.2.9")
+    assert lab.sh("node1", "pyovn why vm1 10.0.2.9").out.startswith("unknown: vip is a virtual port")
+
+
+def test_check_refuses_another_virtual_ip(lab):
+    assert gate(lab, "must vm1 10.0.2.9", f"set {PORT} vip options:virtual-ip=10.0.2.10").status == 1
+
+
+def test_traffic_between_a_virtual_address_and_the_vm_that_holds_it_is_left_out(lab):
     assert "are both" in lab.sh("node1", "pyovn why vm2 10.0.2.9").err
     for line in ("must vm1,vm2 10.0.2.9", "must vip vm1,vm2"):
         assert lab.sh("node1", f"echo {line} | pyovn check -").status == 0

@@ -11,6 +11,7 @@ from pyovn.diagnostics.reach.neighbors import resolve_by_router
 from pyovn.diagnostics.reach.packets import entering
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, number_at, read
 from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.why.endpoints import owners
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
@@ -44,7 +45,9 @@ def used_bindings(question: Question, leg: Leg) -> Iterator[UsedBinding]:
 def stale_bindings(question: Question, leg: Leg) -> Iterator[Cause]:
     """Causes for the MAC bindings of a packet that differ from the ARP or ND reply that OVN or one of its VMs would send."""
     for binding in used_bindings(question, leg):
-        answers = _answers(leg, binding)
+        # Any parent may hold the address of a virtual port that is not bound.
+        is_unclaimed = any(port.kind == "virtual" and not port.chassis for port in owners(question.network, str(binding.address)))
+        answers = set() if is_unclaimed else _answers(leg, binding)
         if answers and binding.address.mac not in answers:
             yield _stale(question, binding, min(answers))
 
