@@ -68,4 +68,4 @@ def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, 
 def _port_of(vip: str) -> int:
     """The port of a VIP; 0 if it has none."""
     port = vip.strip().rpartition(":")[2]
-    return int(port) if port.isdecimal() and parse_address(vip.strip()) is None else 0
+    return int(port) if port.isdecimal() and len(port) <= 5 and parse_address(vip.strip()) is None else 0

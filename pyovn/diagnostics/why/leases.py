@@ -10,6 +10,7 @@ from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.physical import physical_routers
 from pyovn.logical.actions.dhcp import DHCPV4_ENCODERS, MAX_OPTION, PutDhcpOptions
 from pyovn.logical.actions.read import parse_actions
+from pyovn.logical.lexer import LogicalError
 from pyovn.northd.problems.dhcp import OWN, is_served
 from pyovn.northd.registers import DHCP_RESULT
 from pyovn.schemas import nb
@@ -29,11 +30,14 @@ def is_equivalent(old: nb.DHCPOptions, new: nb.DHCPOptions) -> bool:
 
 
 def _fit(options: Iterable[tuple[str, str]]) -> bool:
-    """Whether valid values fit into one DHCPv4 option each. Upstream's ovn-controller sends a malformed reply for a longer one."""
+    """Whether the values fit into one DHCPv4 option each. Upstream's ovn-controller sends a malformed reply for a longer one."""
     values = ["offerip = 0.0.0.0", *(f"{name} = {value}" for name, value in options if name not in OWN)]
-    actions, _ = parse_actions(f"{DHCP_RESULT} = put_dhcp_opts({', '.join(values)});")
-    settings = (each for action in actions if isinstance(action, PutDhcpOptions) for each in action.settings)
-    return all(len(DHCPV4_ENCODERS[each.option.kind](each)) <= MAX_OPTION for each in settings)
+    try:
+        actions, _ = parse_actions(f"{DHCP_RESULT} = put_dhcp_opts({', '.join(values)});")
+        settings = (each for action in actions if isinstance(action, PutDhcpOptions) for each in action.settings)
+        return all(len(DHCPV4_ENCODERS[each.option.kind](each)) <= MAX_OPTION for each in settings)
+    except LogicalError:
+        return False
 
 
 def _keeps_routes(old: Mapping[str, str], new: Mapping[str, str]) -> bool:
@@ -49,12 +53,9 @@ def _keeps_routes(old: Mapping[str, str], new: Mapping[str, str]) -> bool:
 def _is_followed(route: tuple[str, str]) -> bool:
     """Whether a route has a private prefix and a next hop. Without one, the analysis assumes that any machine outside is on the link."""
     prefix, hop = map(parse_address, route)
-    return (
-        prefix is not None
-        and hop is not None
-        and hop.ip != ON_LINK
-        and any(each.covers(prefix) and each.mask <= prefix.mask for each in PRIVATE)
-    )
+    if prefix is None or hop is None or hop.ip == ON_LINK:
+        return False
+    return any(each.covers(prefix) and each.mask <= prefix.mask for each in PRIVATE)
 
 
 def offers(port: nb.LogicalSwitchPort, row: nb.DHCPOptions) -> set[PortAddress]:

@@ -45,6 +45,7 @@ CASES = {
     "routes that fill the option": (dhcp(ROUTED), f"set {ROW} {many_routes(30)}", 0),
     "routes that overflow the option": (dhcp(ROUTED), f"set {ROW} {many_routes(31)}", 1),
     "a route without a next hop": (dhcp(ROUTED), f"set {ROW} {ROUTES('10.0.1.1, 10.50.0.0/24,0.0.0.0')}", 1),
+    "a search domain with too long a label": (dhcp(ROUTED), f"""set {ROW} 'options:domain_search_list="\\"{"a" * 64}.org\\""'""", 1),
     "a route removed": (dhcp(f"{ROUTED} {ROUTES('10.0.1.1')}"), f"remove {ROW} options classless_static_route", 1),
     "another MTU": (dhcp(ROUTED), f"set {ROW} options:mtu=9000", 1),
     "no lease time": (dhcp(ROUTED), f"remove {ROW} options lease_time", 1),

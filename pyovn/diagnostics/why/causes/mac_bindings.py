@@ -11,6 +11,7 @@ from pyovn.diagnostics.reach.neighbors import resolve_by_router
 from pyovn.diagnostics.reach.packets import entering
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, number_at, read
 from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.endpoints import owners
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
@@ -65,13 +66,15 @@ def _answers(leg: Leg, binding: UsedBinding) -> set[int]:
 def _stale(question: Question, binding: UsedBinding, right: int) -> Cause:
     port, address, _ = binding
     fact = f"has {format_mac(address.mac)} for {address}, but that address is at {format_mac(right)}"
-    for table in ("Static_MAC_Binding", "MAC_Binding"):
-        for row in question.southbound.where(table, "logical_port", port.name):
-            if str(parse_address(row["ip"])) != str(address) or parse_mac(row["mac"]) != address.mac:
-                continue
-            if table == "MAC_Binding":
-                decided, remedy = Row(table, row["ip"], "mac", row["_uuid"]), command("ovn-sbctl", "destroy", table, row["_uuid"])
-                return Cause(f"a stale MAC binding of {port.name} {fact}", decided, (remedy,))
-            remedy = nbctl("static-mac-binding-del", port.name, row["ip"])
-            return Cause(f"a static MAC binding of {port.name} {fact}", Row(table, row["ip"], "mac"), (remedy,))
-    return Cause(f"a MAC binding of {port.name} {fact}")
+    for row in question.southbound.where("Static_MAC_Binding", "logical_port", port.name):
+        if _has(row, address):
+            decided, remedy = Row("Static_MAC_Binding", row["ip"], "mac"), nbctl("static-mac-binding-del", port.name, row["ip"])
+            return Cause(f"a static MAC binding of {port.name} {fact}", decided, (remedy,))
+    row = next(row for row in question.southbound.where("MAC_Binding", "logical_port", port.name) if _has(row, address))
+    decided, remedy = Row("MAC_Binding", row["ip"], "mac", row["_uuid"]), command("ovn-sbctl", "destroy", "MAC_Binding", row["_uuid"])
+    return Cause(f"a stale MAC binding of {port.name} {fact}", decided, (remedy,))
+
+
+def _has(row: Columns, address: PortAddress) -> bool:
+    listed = parse_address(row["ip"])
+    return listed is not None and (listed.ip, listed.ipv6, parse_mac(row["mac"])) == (address.ip, address.ipv6, address.mac)
