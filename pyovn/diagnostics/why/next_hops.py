@@ -69,9 +69,29 @@ def behind_port(address: str, port: LogicalPort) -> str:
 def _allowed_in_subnet(network: ReadNetwork, address: PortAddress) -> Iterator[LogicalPort]:
     switches = (each.uuid for each in network.switches() if any(own.covers(address) for _, own in network.routers(each.uuid)))
     for port in (port for switch in switches for port in network.ports(switch, "")):
-        is_open = "unknown" in port.addresses and not network.localnets(port.datapath)
-        if is_open or any(_allows(each, address) for each in allowed_by(port.security)):
+        if may_use(port, address) or ("unknown" in port.addresses and not network.localnets(port.datapath)):
             yield port
+
+
+def may_use(port: LogicalPort, address: PortAddress) -> bool:
+    """Whether a port's `port_security` has an address."""
+    return any(_allows(each, address) for each in allowed_by(port.security))
+
+
+@remembered
+def further_addresses(network: ReadNetwork, switch: str) -> dict[PortAddress, list[LogicalPort]]:
+    """The single addresses in the `port_security` of a switch's VMs that no port has in `addresses`, like Neutron's address pairs."""
+    listed = {own.ip for port in network.ports(switch) for own in addresses_in(port.addresses)}
+    found: dict[PortAddress, list[LogicalPort]] = {}
+    for port in (each for each in network.ports(switch, "") if each.addresses):
+        for address in (each for each in allowed_by(port.security) if each.ip not in listed and not each.has_subnet):
+            found.setdefault(PortAddress(address.ip, address.ipv6, address.mask), []).append(port)
+    return found
+
+
+def held_by(address: str, port: LogicalPort) -> str:
+    """The sentence for a destination that only a port's `port_security` has."""
+    return f"only the port security of {port.name} has {address}; if that VM uses the address, write {port.name}@{address}"
 
 
 def _allows(entry: PortAddress, address: PortAddress) -> bool:

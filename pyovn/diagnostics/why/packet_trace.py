@@ -12,16 +12,18 @@ from pyovn.diagnostics.reach.network import NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.space import Box
-from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, number_at, number_in
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, number_at, number_in, read
 from pyovn.diagnostics.reach.walk import MAX_HOPS, Step, WalkContext, is_forwarding
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row
 from pyovn.diagnostics.why.stages import stage_named
+from pyovn.logical.symbols import SYMBOLS
 from pyovn.northd.pipeline import Stage
 from pyovn.packet.flow import PacketFields
 from pyovn.schemas.sb_settings import FlowIds
 
 MAX_CHOICES = 16
 """The maximum number of backends or routes that are traced."""
+_NEXT_HOP = {False: SYMBOLS["reg0"].subfield(), True: SYMBOLS["xxreg0"].subfield()}
 
 
 class TraceStep(Value, frozen=True):
@@ -48,6 +50,10 @@ class TraceStep(Value, frozen=True):
     @property
     def is_ingress(self) -> bool:
         return self.stage is not None and self.stage.pipeline == "ingress"
+
+    def next_hop(self, *, ipv6: bool) -> int:
+        """The address that a router resolves, after its routing stage."""
+        return number_at(read(list(self.packet), _NEXT_HOP[ipv6]), 0)
 
     @property
     def host(self) -> int:

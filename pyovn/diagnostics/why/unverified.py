@@ -25,10 +25,19 @@ from pyovn.diagnostics.why.contested import contested_addresses
 from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
 from pyovn.diagnostics.why.endpoints import INTERNET
 from pyovn.diagnostics.why.entry import balanced
-from pyovn.diagnostics.why.next_hops import all_remote_ports, behind_port, likely_ports_before, ports_on_route, published_prefixes
+from pyovn.diagnostics.why.next_hops import (
+    all_remote_ports,
+    behind_port,
+    further_addresses,
+    held_by,
+    likely_ports_before,
+    ports_on_route,
+    published_prefixes,
+)
 from pyovn.diagnostics.why.segments import doubtful_segments
 from pyovn.diagnostics.why.stages import ACL_EVAL, stage_named
 from pyovn.diagnostics.why.words import called, place
+from pyovn.logical.sets import merge
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
@@ -63,7 +72,7 @@ def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     of_requests = _committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, _routed_to_vms, _source_behind_port
     of_zones = _past_other_zones, _untranslated_for_other_zones, _back_through_transit_router
     of_hosts = _replaced_macs, _unreplaced_macs, _not_interconnected, doubtful_segments
-    of_addresses = _arp_proxies, contested_addresses
+    of_addresses = _arp_proxies, contested_addresses, *((_destination_behind_port,) if journey.is_request else ())
     of_routes = _actions, _learned_routes, *((*of_requests, *of_zones) if journey.is_request else ())
     for find in (_ports, *of_addresses, *of_routes, *of_hosts, _switches, _ties, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
@@ -335,6 +344,18 @@ def _source_behind_port(network: ReadNetwork, journey: Journey) -> Iterator[Doub
         source = PortAddress(address, sent.ipv6, -1)
         if str(source) not in INTERNET.addresses and (ports := likely_ports_before(network, source)):
             yield behind_port(str(source), ports[0]), boxes
+
+
+def _destination_behind_port(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report packets that leave for a physical network, although a VM on that switch may have their destination address."""
+    ipv6 = journey.sent.ipv6
+    for step in (each for each in journey.steps if (port := _port_at(network, each.fields[OUTPORT])) and port.kind == "localnet"):
+        destination = step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST]
+        for address, ports in further_addresses(network, step.datapath.uuid).items():
+            if boxes := in_networks(destination, [address], step.boxes)[0]:
+                numbers = merge((number, number) for number in (network.port_number(port.name) for port in ports))
+                at_vm = (box for each in journey.steps for box in within(each.fields[OUTPORT], numbers, each.boxes)[0])
+                yield held_by(str(address), ports[0]), subtract(boxes, at_vm)
 
 
 def _back_through_transit_router(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:

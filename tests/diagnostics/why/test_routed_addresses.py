@@ -28,9 +28,10 @@ def lab():
     return made
 
 
-def statuses(lab, question):
+def statuses(lab, question, options=""):
     """The exit statuses of `pyovn why` and of a `must` line."""
-    return {lab.sh("node1", line).status for line in (f"pyovn why --no-preview {question}", f"echo must {question} | pyovn check -")}
+    lines = f"pyovn why --no-preview {options} {question}", f"echo must {question} | pyovn check {options} -"
+    return {lab.sh("node1", line).status for line in lines}
 
 
 def test_internet_reaches_a_vip_through_the_router_that_has_it(lab):

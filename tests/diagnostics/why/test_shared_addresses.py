@@ -6,6 +6,7 @@ import pytest
 
 from tests.diagnostics.why.small_network import in_lab, rows_of, type_in
 from tests.diagnostics.why.test_across_hosts import gate
+from tests.diagnostics.why.test_routed_addresses import statuses
 
 PORT = "Logical_Switch_Port"
 
@@ -184,3 +185,21 @@ def test_never_line_does_not_hold_if_either_port_may_get_the_packet(net, is_twin
     opened, closed = (name, "vm2") if is_twin_open else ("vm2", name)
     type_in(net, f"""{port(name, addresses)} -- acl-add db to-lport 1 'outport == "{closed}" && ip' drop""")
     assert net.sh("node1", f"echo never vm1 {opened} | pyovn check {option} -").status
+
+
+@pytest.mark.parametrize("pair", ["10.0.1.200", "10.0.1.192/28"])
+def test_answer_is_unknown_for_an_address_that_only_port_security_has(net, pair):
+    type_in(net, "lb-add service 10.96.0.1:80 10.0.1.200:80 -- ls-lb-add db service -- lr-route-add r1 10.77.0.0/24 10.0.1.200")
+    questions = "vm1 10.0.1.200", "vm2 10.0.1.200", "vm2 10.96.0.1 tcp/80", "vm2 10.77.0.9"
+    assert [statuses(net, each) for each in questions] == [{1}] * len(questions)
+    type_in(net, f"lsp-set-port-security vm3 '02:00:00:00:01:03 10.0.1.3 {pair}'")
+    assert [statuses(net, each) for each in questions] == [{2}] * len(questions)
+    assert "write vm3@10.0.1.200" in net.sh("node1", "pyovn why vm1 10.0.1.200").out
+    assert (statuses(net, "vm1 vm3@10.0.1.200"), statuses(net, "vm1 10.0.1.77")) == ({0}, {1})
+
+
+def test_answer_is_unknown_for_an_address_that_only_the_port_security_of_a_provider_vm_has(net):
+    for name, addresses in (("near", "02:00:00:00:03:09 172.16.0.9"), ("standby", "02:00:00:00:03:08 172.16.0.8")):
+        type_in(net, f"{port(name, addresses, switch='outside')} -- lsp-set-port-security {name} '{addresses} 172.16.0.200'")
+    for target, status in (("172.16.0.200", 2), ("near@172.16.0.200", 0), ("172.16.0.201", 0), ("near", 0)):
+        assert statuses(net, f"vm1 {target}", "--no-hosts") == {status}, target

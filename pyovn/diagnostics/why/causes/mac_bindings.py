@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
 from pyovn.diagnostics.reach.neighbors import resolve_by_router
 from pyovn.diagnostics.reach.packets import entering
-from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, number_at, read
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, number_at
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.endpoints import owners
@@ -17,11 +17,8 @@ from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
 from pyovn.diagnostics.why.words import command, nbctl
-from pyovn.logical.symbols import SYMBOLS
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac, parse_mac
-
-_NEXT_HOP = {False: SYMBOLS["reg0"].subfield(), True: SYMBOLS["xxreg0"].subfield()}
 
 
 class UsedBinding(NamedTuple):
@@ -38,7 +35,7 @@ def used_bindings(question: Question, leg: Leg) -> Iterator[UsedBinding]:
         ipv6 = "get_nd(" in step.actions
         port = question.network.port_at(step.packet[OUTPORT]) if ipv6 or "get_arp(" in step.actions else None
         if port is not None:
-            ip, mac = number_at(read(list(step.packet), _NEXT_HOP[ipv6]), 0), following.packet[slot.ETH_DST]
+            ip, mac = step.next_hop(ipv6=ipv6), following.packet[slot.ETH_DST]
             if question.network.mac_bindings(port.name).get((ip, ipv6)) == mac:
                 yield UsedBinding(port, PortAddress(ip, ipv6, 0, mac), step)
 

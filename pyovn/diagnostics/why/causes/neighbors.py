@@ -18,6 +18,7 @@ from pyovn.diagnostics.why.causes.attachments import (
     without_router,
 )
 from pyovn.diagnostics.why.endpoints import ips_of
+from pyovn.diagnostics.why.next_hops import held_by, may_use
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
@@ -86,10 +87,21 @@ def no_such_address(question: Question, switch: Datapath, address: str) -> Cause
     decided = Row("Logical_Router" if switch.is_router else "Logical_Switch", called(switch), "ports", switch.northbound)
     if question.network.localnets(switch.uuid) and lacks_localnet(question, switch):
         return without_localnet(question, switch)
+    if found := in_port_security(question, switch, address):
+        return found
     if names := [port.name for port in ports if not port.kind and port.addresses and not ips_of(port) and port not in ends]:
         fact = f"the databases have no IP address for {some_of(names)}; use {names[0]}@{address} if you mean that port"
         return Cause(fact, decided, certain=False)
     return Cause(f"no port on {place(switch)} has the address {address}", decided)
+
+
+def in_port_security(question: Question, switch: Datapath, address: str) -> Cause | None:
+    """The cause if no port of a switch has an address, but a VM there is allowed to use it, and may answer ARP for it."""
+    ports, wanted = question.network.ports(switch.uuid), parse_address(address)
+    if wanted is None or any(address in ips_of(port) for port in ports):
+        return None
+    allowed = (port for port in ports if not port.kind and port is not question.goal.port and may_use(port, wanted))
+    return next((Cause(held_by(address, port), certain=False) for port in allowed), None)
 
 
 def closed_port(question: Question, leg: Leg, last: TraceStep) -> Cause:

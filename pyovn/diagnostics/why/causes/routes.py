@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.reach.addresses import is_within
+from pyovn.diagnostics.reach.addresses import is_within, text_of
 from pyovn.diagnostics.reach.network import PHYSICAL
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.values import OUTPORT
@@ -13,7 +13,7 @@ from pyovn.diagnostics.why.causes import route_commands as commands
 from pyovn.diagnostics.why.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
 from pyovn.diagnostics.why.causes.balancing import missing_backend
 from pyovn.diagnostics.why.causes.machines import port_faults
-from pyovn.diagnostics.why.causes.neighbors import no_such_address
+from pyovn.diagnostics.why.causes.neighbors import in_port_security, no_such_address
 from pyovn.diagnostics.why.causes.route_commands import destination_of, network_of
 from pyovn.diagnostics.why.endpoints import ips_of
 from pyovn.diagnostics.why.external_router import failing_anyway, routed_back
@@ -98,6 +98,8 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Cause:
     here = [each for each in leg.tables if each.datapath is last.datapath]
     if question.goal.port is None and lacks_localnet(question, beyond):
         return without_localnet(question, beyond)
+    if cause := in_port_security(question, beyond, text_of(last.next_hop(ipv6=question.ipv6), ipv6=question.ipv6)):
+        return cause
     if chosen := _chosen(question, leg, here):
         return replace(chosen, sentence=f"no port has the address {chosen.sentence}")
     cause = next(port_faults(question, question.receiver(leg)), None) or no_such_address(question, beyond, address)
