@@ -133,5 +133,5 @@ class CheckReport:
 
 def _gist(result: CheckResult) -> object:
     """The parts of a result that are compared to detect a change. The example packet is excluded."""
-    lines = *result.against, *result.unknown, *result.only_ipv4, *result.only_ipv6
-    return result.error, [(line.senders, line.targets, line.traffic) for line in lines]
+    lists = result.against, result.unknown, result.only_ipv4, result.only_ipv6
+    return result.result, result.error, [[(line.senders, line.targets, line.traffic) for line in lines] for lines in lists]

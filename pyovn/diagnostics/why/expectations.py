@@ -8,10 +8,11 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.core.value import Value, replace
-from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
 from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.outside import physical_ports
 from pyovn.diagnostics.reach.ranges import Undecidable
 from pyovn.diagnostics.reach.space import Box, subtract, to_others
 from pyovn.diagnostics.why.absent_hosts import old_flows
@@ -20,7 +21,7 @@ from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, is_shared_w
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_groups, grouped
 from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_families
-from pyovn.diagnostics.why.next_hops import all_remote_ports, vms_on_routes
+from pyovn.diagnostics.why.next_hops import all_remote_ports, further_addresses, held_by, vms_on_routes
 from pyovn.diagnostics.why.notes import outdated, used_by
 from pyovn.diagnostics.why.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
@@ -216,11 +217,19 @@ def _is_certain_failure(example: Answer) -> bool:
 
 def _strangers(network: ReadNetwork, portless: set[End]) -> Iterator[str]:
     """Notes on the addresses in an expectation that were treated as external. Raises `Unclear` for an address that cannot be external,
-    which is probably a typo, and for one that a route sends to a VM.
+    which is probably a typo, and for one that a VM may have, by a route or by its port security.
     """
     for text in sorted(end.key for end in portless if end != NEIGHBOR and is_stranger(network, end)):
         if not may_be_outside(network, text):
             raise Unclear(f"there is no VM in {text}" if "/" in text else f"no port has the address {text}")
         if (prefix := parse_address(text)) and (vms := vms_on_routes(network, prefix)):
             raise Unclear(f"a route sends packets for {text} to {vms[0].name}; name the VM with an address, as in {vms[0].name}@ADDRESS")
+        if prefix and (held := next(_on_provider_vms(network, prefix), "")):
+            raise Unclear(held)
         yield f"whether a machine has {'an address in' if '/' in text else 'the address'} {text}; it was treated as external"
+
+
+def _on_provider_vms(network: ReadNetwork, prefix: PortAddress) -> Iterator[str]:
+    """A sentence for each address in a prefix that only the port security of a VM on a physical network has."""
+    further = (each for switch in sorted(physical_ports(network)) for each in further_addresses(network, switch).items())
+    return (held_by(str(address), ports[0]) for address, ports in further if prefix.covers(address))

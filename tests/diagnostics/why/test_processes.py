@@ -9,6 +9,7 @@ import socket
 import subprocess
 import sys
 import time
+from contextlib import contextmanager
 from http.client import HTTPConnection
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -78,24 +79,39 @@ def test_preview_works_on_a_file_without_an_nb_global_row(central):
     assert done.returncode == 0 and "+ Logical_Switch_Port new" in done.stdout, done.stderr
 
 
-def test_check_watch_continues_after_a_database_server_restart(central):
-    (central.folder / "expected").write_text("must web db tcp/5432\nmust vm1 vm3\n")
+@contextmanager
+def watching(central, lines):
+    """Run `pyovn check --watch` on these expectations. Gives a function that waits for the next report."""
+    (central.folder / "expected").write_text(lines)
     command = ["timeout", "300", BIN / "pyovn", "check", "--watch", "--no-hosts", "--json", central.folder / "expected"]
     with subprocess.Popen(command, env=central.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as watcher:
-
-        def report():
-            return [(each["line"], each["result"]) for each in json.loads(watcher.stdout.readline())["results"]]
-
         try:
-            assert report() == [(1, "ok"), (2, "ok")]
-            central.sh("ovn-nbctl acl-add db to-lport 1 tcp drop")
-            assert report() == [(1, "failed")]
-            central.stop()
-            central.start()
-            central.sh("ovn-nbctl acl-del db")
-            assert report() == [(1, "ok")]
+            yield lambda: [(each["line"], each["result"]) for each in json.loads(watcher.stdout.readline())["results"]]
         finally:
             watcher.terminate()
+
+
+def test_check_watch_continues_after_a_database_server_restart(central):
+    with watching(central, "must web db tcp/5432\nmust vm1 vm3\n") as report:
+        assert report() == [(1, "ok"), (2, "ok")]
+        central.sh("ovn-nbctl acl-add db to-lport 1 tcp drop")
+        assert report() == [(1, "failed")]
+        central.stop()
+        central.start()
+        central.sh("ovn-nbctl acl-del db")
+        assert report() == [(1, "ok")]
+
+
+def test_check_watch_reports_a_line_that_passes_in_one_family_when_that_changes(central):
+    ports = (f"lsp-add dual d{each} -- lsp-set-addresses d{each} '02:00:00:00:07:0{each} 10.0.7.{each} fd00:7::{each}'" for each in (1, 2))
+    central.sh(f"ovn-nbctl --wait=sb ls-add dual -- {' -- '.join(ports)} -- acl-add dual to-lport 1 'ip6 && tcp' drop")
+    with watching(central, "must d1 d2 tcp/80\n") as report:
+        assert report() == [(1, "ok")]
+        central.sh("ovn-nbctl acl-add dual to-lport 2 'ip4 && tcp' drop")
+        assert report() == [(1, "failed")]
+        central.sh("ovn-nbctl acl-del dual to-lport 1 'ip6 && tcp'")
+        assert report() == [(1, "ok")]
+    central.sh("ovn-nbctl --wait=sb ls-del dual")
 
 
 def test_map_marks_the_path_on_the_right_one_of_two_switches_with_the_same_name(central):
