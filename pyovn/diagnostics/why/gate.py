@@ -9,7 +9,7 @@ from pyovn.diagnostics.reach.ranges import Undecidable
 from pyovn.diagnostics.reach.space import Box, intersect, subtract, to_others
 from pyovn.diagnostics.why.assumptions import Assumptions, ends_of, parts_of
 from pyovn.diagnostics.why.dependencies import Dependency
-from pyovn.diagnostics.why.expectations import OK, UNCLEAR, CheckResult, Expectation, check, groups_of
+from pyovn.diagnostics.why.expectations import FAILED, OK, UNCLEAR, CheckResult, Expectation, check, groups_of
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.preview import Preview
 from pyovn.diagnostics.why.result import Ambiguous, Unclear
@@ -53,13 +53,14 @@ class Gate:
             if names := sorted(end.name for end in old if end.key not in kept and self._after.port(end.key)):
                 yield f"{some_of(names)}, which would no longer be in the groups of line {expected.line}"
 
-    def _holds(self, network: ReadNetwork, expected: Expectation) -> bool:
-        return check(network, expected, False, self._well_behaved).result == OK
-
     def _broken(self, before: ReadNetwork, after: ReadNetwork, expected: Expectation) -> CheckResult | None:
         """The result after the change, if it is worse than before."""
         result = check(after, expected, False, self._well_behaved)
-        return result if result.result != OK and (self._holds(before, expected) or self._is_worse((after, before), expected)) else None
+        if result.result == OK:
+            return None
+        earlier = check(before, expected, False, self._well_behaved).result
+        is_newly_lost = expected.must and (earlier, result.result) == (UNCLEAR, FAILED)
+        return result if earlier == OK or is_newly_lost or self._is_worse((after, before), expected) else None
 
     def _is_worse(self, sides: tuple[ReadNetwork, ReadNetwork], expected: Expectation) -> bool:
         """Whether an expectation that fails in both networks is violated or unclear for additional packets in the first. Packets that

@@ -205,3 +205,13 @@ def test_answer_is_unknown_for_an_address_that_only_the_port_security_of_a_provi
         assert statuses(net, f"vm1 {target}", "--no-hosts") == {status}, target
     for target, status in (("172.16.0.200", 2), ("172.16.0.192/28", 2), ("near@172.16.0.200", 1), ("172.16.0.201", 0)):
         assert net.sh("node1", f"echo never internet {target} tcp/80 | pyovn check -").status == status, target
+
+
+@pytest.mark.parametrize(
+    ("commands", "status"),
+    [("lsp-set-port-security vm3 '02:00:00:00:01:03 10.0.1.3'", 1), ("lsp-set-enabled vm1 disabled", 1), ("lsp-del vm2", 0)],
+    ids=["pair removed", "sender disabled", "unrelated"],
+)
+def test_check_refuses_a_change_that_makes_an_unclear_line_for_an_address_pair_fail(net, commands, status):
+    type_in(net, "lsp-set-port-security vm3 '02:00:00:00:01:03 10.0.1.3 10.0.1.200'")
+    assert gate(net, "must vm1 10.0.1.200", f"--dry-run {commands}").status == status
