@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import pairwise
 from typing import NamedTuple
 
 from pyovn.core.value import replace
@@ -48,6 +49,7 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
     if not as_host or not node.is_host:
         return
     # Import late: a central node does not need these modules, and loading them would delay every answer.
+    from pyovn.diagnostics.doctor.physical import down_underlay
     from pyovn.diagnostics.doctor.report import BOTH, HOST, result_of
 
     with suppress(CannotCheck):
@@ -55,6 +57,7 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
             host, result = _host_name(node), result_of(check, (HOST | BOTH)[check], node)
             # The path of an answer can show that the host needs an uplink after all.
             yield from (LocalFault(host, check, each) for each in (*result.findings, *(result.notes if check == "uplinks" else ())))
+        yield from (LocalFault(_host_name(node), "tunnels", each) for each in down_underlay(node))
 
 
 def _host_name(node: Node) -> str:
@@ -76,7 +79,7 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
     relevant = [fault for fault in possible if not fault.host or _is_on_path(answer, fault)]
     notes = (f"{f'on {host}, ' if host else ''}{finding.problem}: {finding.fix}" for host, _, finding in relevant)
     is_doubted = any(fault.host and (answer.reached or fault.check in MISLEADING) for fault in relevant)
-    return replace(answer, notes=(*answer.notes, *notes), certain=answer.certain and not is_doubted)
+    return replace(answer, notes=(*answer.notes, *dict.fromkeys(notes)), certain=answer.certain and not is_doubted)
 
 
 def _is_on_path(answer: Answer, fault: LocalFault) -> bool:
@@ -84,7 +87,14 @@ def _is_on_path(answer: Answer, fault: LocalFault) -> bool:
     if fault.finding.port:
         return any(fault.finding.port in (hop.inport, hop.outport) for hop in (*answer.way, *answer.back))
     if fault.check == "uplinks":
-        return any(hop.kind == "outside" for hop in hops)
+        return any(hop.kind == "outside" for hop in hops) or _crosses_physical_network(answer, fault.host)
     if fault.check == "tunnels":
         return bool(hops) and any(line.startswith("the tunnel ") for line in answer.depends)
     return bool(hops)
+
+
+def _crosses_physical_network(answer: Answer, host: str) -> bool:
+    """Whether the packets go between this host and another one without a tunnel, as on a VLAN tenant network."""
+    moves = (sorted(pair) for hops in (answer.way, answer.back) for pair in pairwise(hop.host for hop in hops if hop.host))
+    tunnels = (f"the tunnel {one} – {other}," for one, other in moves if one != other and host in (one, other))
+    return any(not any(line.startswith(tunnel) for line in answer.depends) for tunnel in tunnels)

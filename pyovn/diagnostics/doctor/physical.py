@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
@@ -64,7 +64,7 @@ def uplinks(node: Node) -> Iterator[Finding]:
     for untagged frames, because the host may route them. Also check the link that the tunnels use.
     """
     yield from _missing_uplinks(node)
-    yield from _down_underlay(node)
+    yield from down_underlay(node, skipped=mapped_bridges(node).values())
     yield from _dropped_vlans(node)
 
 
@@ -141,13 +141,13 @@ def _down(node: Node, problem: str, device: str, error: str | None = None) -> Fi
     return Finding(problem, error or f"the link_state of {device} is down", command("ip", "link", "set", device, "up"))
 
 
-def _down_underlay(node: Node) -> Iterator[Finding]:
-    """The finding if the device with a tunnel endpoint is down, or is a bridge whose uplinks are."""
+def down_underlay(node: Node, *, skipped: Collection[str] = ()) -> Iterator[Finding]:
+    """The finding if the device with a tunnel endpoint is down, or is a bridge whose uplinks are, unless that bridge is `skipped`."""
     for name, address in underlay_addresses(node):
         flags = node.devices[name]["flags"]
         if "UP" not in flags or ("NO-CARRIER" in flags and name not in node.bridges):
             yield _down(node, f"the device of the tunnel endpoint {address} is down", name)
-        elif name in node.bridges and name not in mapped_bridges(node).values():
+        elif name in node.bridges and name not in skipped:
             yield from _down_uplinks(node, name)
 
 

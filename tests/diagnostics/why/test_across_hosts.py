@@ -207,6 +207,22 @@ def test_missing_uplink_makes_the_verdict_unknown_only_for_external_paths(lab):
     assert "pyovn doctor" in lab.must("node1", "pyovn why a c")
 
 
+def test_missing_uplink_makes_the_verdict_unknown_between_two_hosts_of_a_vlan(lab):
+    change(lab, "lsp-add-localnet-port red red-wire outside -- set Logical_Switch_Port red-wire tag_request=101")
+    assert verdicts(lab, "a", "10.0.1.3") == (True, True, True)
+    lab.must("node1", "ovs-vsctl del-port br-ex eth1")
+    done = lab.sh("node1", "pyovn why a c tcp/80")
+    assert lab.sh("a", "nc -z -w 3 10.0.1.3 80").status != 0
+    assert done.status == 2 and "on node1, the bridge br-ex has no uplink" in done.out
+
+
+def test_verdict_is_unknown_for_a_tunnel_whose_device_is_down(lab):
+    lab.must("node1", "ip link set ens3 down")
+    done = lab.sh("node1", "pyovn why a c")
+    assert done.status == 2 and "on node1, the device of the tunnel endpoint" in done.out, done.out
+    lab.must("node1", "ip link set ens3 up && pyovn why a c")
+
+
 def test_no_verdict_reports_that_northd_is_not_running(lab):
     change(lab, "acl-add red to-lport 1000 tcp drop")
     lab.stop("node1", "ovn-northd")
