@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -19,13 +20,16 @@ CHECKS = (
     "identity",
     "tunnels",
     "uplinks",
+    "underlay",
     "flows",
     "OpenFlow ports",
     "VM devices",
     "conntrack",
     "MAC bindings",
 )
-"""The doctor checks that `pyovn why` runs. It skips the other checks, because it sees their faults in the databases anyway."""
+"""The doctor checks that `pyovn why` runs. It skips the other checks, because it sees their faults in the databases anyway.
+`underlay` is the part of the doctor's `uplinks` that concerns the tunnel endpoints.
+"""
 HIDDEN_CAUSES = ("switch", "ovn-controller", "identity", "MAC bindings")
 """The checks whose faults can be the real cause when `pyovn why` answers *no*."""
 MISLEADING = ("switch", "identity")
@@ -49,15 +53,15 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
     if not as_host or not node.is_host:
         return
     # Import late: a central node does not need these modules, and loading them would delay every answer.
-    from pyovn.diagnostics.doctor.physical import down_underlay
-    from pyovn.diagnostics.doctor.report import BOTH, HOST, result_of
+    from pyovn.diagnostics.doctor.physical import down_underlay, uplinks
+    from pyovn.diagnostics.doctor.report import BOTH, HOST, Check, result_of
 
+    checks: dict[str, Check] = HOST | BOTH | {"uplinks": partial(uplinks, with_underlay=False), "underlay": down_underlay}
     with suppress(CannotCheck):
         for check in CHECKS:
-            host, result = _host_name(node), result_of(check, (HOST | BOTH)[check], node)
+            host, result = _host_name(node), result_of(check, checks[check], node)
             # The path of an answer can show that the host needs an uplink after all.
             yield from (LocalFault(host, check, each) for each in (*result.findings, *(result.notes if check == "uplinks" else ())))
-        yield from (LocalFault(_host_name(node), "tunnels", each) for each in down_underlay(node))
 
 
 def _host_name(node: Node) -> str:
@@ -86,15 +90,8 @@ def _is_on_path(answer: Answer, fault: LocalFault) -> bool:
     hops = [hop for hop in (*answer.way, *answer.back) if hop.host == fault.host]
     if fault.finding.port:
         return any(fault.finding.port in (hop.inport, hop.outport) for hop in (*answer.way, *answer.back))
-    if fault.check == "uplinks":
-        return any(hop.kind == "outside" for hop in hops) or _crosses_physical_network(answer, fault.host)
-    if fault.check == "tunnels":
-        return bool(hops) and any(line.startswith("the tunnel ") for line in answer.depends)
-    return bool(hops)
-
-
-def _crosses_physical_network(answer: Answer, host: str) -> bool:
-    """Whether the packets go between this host and another one without a tunnel, as on a VLAN tenant network."""
-    moves = (sorted(pair) for hops in (answer.way, answer.back) for pair in pairwise(hop.host for hop in hops if hop.host))
-    tunnels = (f"the tunnel {one} – {other}," for one, other in moves if one != other and host in (one, other))
-    return any(not any(line.startswith(tunnel) for line in answer.depends) for tunnel in tunnels)
+    moves = {tuple(sorted(pair)) for way in (answer.way, answer.back) for pair in pairwise(hop.host for hop in way if hop.host)}
+    # Packets that change hosts without a tunnel cross a physical network, as on a VLAN tenant network.
+    crosses = any(one != other and fault.host in (one, other) for one, other in moves - set(answer.tunnels))
+    by_uplink, by_tunnel = crosses or any(hop.kind == "outside" for hop in hops), bool(hops and answer.tunnels)
+    return {"uplinks": by_uplink, "tunnels": by_tunnel, "underlay": by_uplink or by_tunnel}.get(fault.check, bool(hops))

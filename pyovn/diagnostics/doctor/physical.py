@@ -59,12 +59,12 @@ def _has_address(node: Node, bridge: str) -> bool:
     return any(info["scope"] == "global" for info in node.devices.get(bridge, {}).get("addr_info", ()))
 
 
-def uplinks(node: Node) -> Iterator[Finding]:
+def uplinks(node: Node, *, with_underlay: bool = True) -> Iterator[Finding]:
     """Check that each mapped bridge exists and has a live uplink that carries the VLANs in use. A bridge with an IP address needs no uplink
-    for untagged frames, because the host may route them. Also check the link that the tunnels use.
+    for untagged frames, because the host may route them. With `with_underlay`, also check the link that the tunnels use.
     """
     yield from _missing_uplinks(node)
-    yield from down_underlay(node, skipped=mapped_bridges(node).values())
+    yield from down_underlay(node, skipped=mapped_bridges(node).values()) if with_underlay else ()
     yield from _dropped_vlans(node)
 
 

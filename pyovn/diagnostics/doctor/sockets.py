@@ -12,6 +12,7 @@ from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.core.number import whole_number
+from pyovn.core.remote import OVSDB_PORT
 from pyovn.diagnostics.doctor.node import RELAY, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck
 from pyovn.diagnostics.reach.addresses import parse_address
@@ -20,12 +21,14 @@ from pyovn.diagnostics.why.words import atom, command, some_of
 from pyovn.packet.address_list import is_loopback
 
 FROM_TABLE = f"db:{SOUTHBOUND},SB_Global,connections"
-_DEFAULT_PORT = "6640"
 _ANY_ADDRESS = ("", "*", "0.0.0.0", "::")
 
 
 class Listener(NamedTuple):
-    """A remote by which other machines are meant to reach a server."""
+    """A remote by which other machines are meant to reach a server.
+
+    Its target may be one that `parse_remote` refuses: a mistyped one, or one with a hostname, which upstream's server resolves.
+    """
 
     target: str
     row: str = ""
@@ -38,7 +41,7 @@ class Listener(NamedTuple):
 
     @property
     def port(self) -> str:
-        return self.target.split(":")[1] or _DEFAULT_PORT
+        return self.target.split(":")[1] or str(OVSDB_PORT)
 
     @property
     def address(self) -> str:

@@ -15,7 +15,7 @@ from pyovn.diagnostics.trace.network import Row
 from pyovn.diagnostics.why.causes.machines import duplicate_addresses
 from pyovn.diagnostics.why.causes.ordered import causes
 from pyovn.diagnostics.why.causes.owners import owner_of
-from pyovn.diagnostics.why.depends import depends
+from pyovn.diagnostics.why.depends import depends, used_tunnels
 from pyovn.diagnostics.why.endpoints import INTERNET, End, check_sender, find_end, is_one_vm, member_of, plain_address, unknown_name
 from pyovn.diagnostics.why.entry import aliases, as_target, is_inside_address, ways_in
 from pyovn.diagnostics.why.notes import doubts, notes
@@ -187,7 +187,8 @@ def _yes(working: list[Question], failing: list[Cause]) -> Answer:
     others = ((NOT_ALWAYS if cause.certain else PERHAPS_NOT_ALWAYS) + cause.sentence for cause in failing)
     seen = dict.fromkeys([*others, *notes(question)])
     rests_on = tuple(dict.fromkeys(line for each in working for line in depends(each)))
-    return Answer(*about, True, sentence, *ways, depends=rests_on, notes=tuple(seen), certain=not any(doubts(question)))
+    tunnels = tuple(dict.fromkeys(names for each in working for names in used_tunnels(each).values()))
+    return Answer(*about, True, sentence, *ways, depends=rests_on, notes=tuple(seen), certain=not any(doubts(question)), tunnels=tunnels)
 
 
 def _no(question: Question, reasons: list[Cause]) -> Answer:

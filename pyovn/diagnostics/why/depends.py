@@ -53,9 +53,14 @@ def depends(question: Question) -> Iterator[str]:
             yield f"the MAC binding of {port.name}: {address} has {format_mac(address.mac)}"
         yield from (crossing.router for crossing in crossings(question.network, leg.journey)) if leg.journey else ()
         yield from _of_exit(question, leg, leg.departed) if leg.departed else ()
-    for pair in (pair for leg in question.legs for pair in tunnels(question, leg)):
-        names, mtu = sorted(host_name(question, host) for host in pair), machine_mtu(question)
+    for pair, names in used_tunnels(question).items():
+        mtu = machine_mtu(question)
         yield f"the tunnel {' – '.join(names)}, which needs an MTU of {mtu + overhead(question, max(pair))} if the VMs use {mtu}"
+
+
+def used_tunnels(question: Question) -> dict[tuple[int, int], tuple[str, ...]]:
+    """The pairs of hosts between which the request or the reply takes a tunnel, each with their sorted names."""
+    return {pair: tuple(sorted(host_name(question, host) for host in pair)) for leg in question.legs for pair in tunnels(question, leg)}
 
 
 def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:

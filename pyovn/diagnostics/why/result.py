@@ -70,6 +70,8 @@ class Answer(Value, frozen=True):
     opens: tuple[str, ...] = ()
     closes: tuple[str, ...] = ()
     """The other traffic that the remedy allows (`opens`) and blocks (`closes`)."""
+    tunnels: tuple[tuple[str, ...], ...] = ()
+    """If the answer is *yes*, the sorted pairs of hosts between which the request or the reply takes a tunnel."""
 
 
 class Cause(Value, frozen=True):

@@ -1,0 +1,35 @@
+"""Which faults of a host make an answer of `pyovn why` unknown."""
+
+import json
+
+import pytest
+
+from pyovn.diagnostics.doctor.path import LocalFault, with_faults
+from pyovn.diagnostics.doctor.system import Finding
+from pyovn.diagnostics.why.result import Answer, Hop
+from tests.diagnostics.why.small_network import in_lab
+
+
+@pytest.mark.parametrize(
+    ("hosts", "tunnels", "doubting"),
+    [
+        ("h1 h1", [], ""),
+        ("h1 h2", [("h1", "h2")], "tunnels underlay"),
+        ("h2 h1", [("h1", "h2")], "tunnels underlay"),
+        ("h1 h2", [], "uplinks underlay"),
+        ("h2 h1 h3", [("h1", "h2")], "tunnels uplinks underlay"),
+        ("h2 h3", [("h2", "h3")], ""),
+    ],
+)
+def test_fault_of_a_link_counts_only_if_the_path_uses_that_link(hosts, tunnels, doubting):
+    way = tuple(Hop("switch", "web", host) for host in hosts.split())
+    answer = Answer("a", "b", "icmp", True, "a reaches b", way, tunnels=tuple(tunnels))
+    faults = (LocalFault("h1", check, Finding("problem", "evidence", "fix")) for check in ("tunnels", "uplinks", "underlay"))
+    assert [fault.check for fault in faults if not with_faults(answer, [fault]).certain] == doubting.split()
+
+
+def test_answer_lists_the_tunnels_of_its_path():
+    lab = in_lab()
+    answers = [json.loads(lab.must("node1", f"pyovn why --json {source} vm3")) for source in ("vm1", "vm2")]
+    assert [answer["tunnels"] for answer in answers] == [[["node1", "node2"]], []]
+    assert any(line.startswith("the tunnel node1 – node2, which needs an MTU") for line in answers[0]["depends"])
