@@ -27,6 +27,7 @@ LONG = (
     "tests/controller/test_stale.py",
     "tests/daemons/test_abuse.py",
     "tests/daemons/test_dbserver.py::test_database_is_converted_while",
+    "tests/diagnostics/doctor/test_routed_vlans.py",
     "tests/diagnostics/map/test_browser.py",
     "tests/diagnostics/map/test_lab.py",
     "tests/diagnostics/observe/test_ipfix.py",

@@ -409,6 +409,11 @@ class Node:
         return found
 
     @cached_property
+    def router_ports(self) -> dict[str, Row]:
+        """The ports of distributed routers, their peers and their chassisredirect ports, keyed and sorted by name."""
+        return dict(sorted((row["logical_port"], row) for row in self.bindings("type", ["patch", "chassisredirect"])))
+
+    @cached_property
     def gateway_ports(self) -> list[tuple[Row, list[Row]]]:
         """The router ports on physical networks for which this host is the gateway, each with the localnet ports of its peer switch."""
         return self._on_physical_networks(self.bound_ports)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.routing import bridged_redirects, routed_switches
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.doctor.tunnels import tunnels
 from pyovn.diagnostics.reach.addresses import addresses_in, parse_address
@@ -80,7 +81,9 @@ def _dropped_vlans(node: Node) -> Iterator[Finding]:
             if all(wire_vlan(row, vlan) is None for row in uplinks_of(node, bridge)) and (vlan or not _has_address(node, bridge)):
                 yield bridge, vlan
 
-    found = {each: reason for localnets, reason in _needed_localnets(node, lambda rows: any(dropped(rows))) for each in dropped(localnets)}
+    found = dict[tuple[str, int], str]()
+    for localnets, reason in _needed_localnets(node, lambda rows: any(dropped(rows))):
+        found |= {each: reason for each in dropped(localnets) if each not in found}
     for (bridge, vlan), reason in found.items():
         port = uplinks_of(node, bridge)[0]["port"]
         is_single = _vlan_mode(port) in _SINGLE_VLAN_MODES
@@ -191,8 +194,8 @@ def _mapping(node: Node, network: str, bridge: str) -> str:
 
 
 def mappings(node: Node) -> Iterator[Finding]:
-    """Check that the host has a bridge for each physical network that its gateways, floating IPs and VMs need. Of a switch
-    with several localnet ports, it needs only one network.
+    """Check that the host has a bridge for each physical network that its gateways, floating IPs and VMs need, and a MAC address where
+    its routers need one. Of a switch with several localnet ports, it needs only one network.
     """
     mapped, missing = mapped_bridges(node), dict[tuple[str, ...], str]()
     for localnets, reason in _needed_localnets(node, lambda rows: all(network_of(row) not in mapped for row in rows)):
@@ -207,6 +210,28 @@ def mappings(node: Node) -> Iterator[Finding]:
         # Do not suggest a bridge that is already mapped, because it would join two physical networks.
         fix = _mapping(node, network, "BRIDGE" if bridge in mapped.values() else bridge)
         yield Finding(f"this host maps no bridge to the physical network {network}", reason, fix)
+    yield from _missing_chassis_macs(node)
+
+
+def _missing_chassis_macs(node: Node) -> Iterator[Finding]:
+    """Without a MAC address of the host, a frame that is redirected to a gateway has the router's as both source and destination."""
+    entries = (entry.strip().partition(":") for entry in HostIds.ovn_chassis_mac_mappings(node.settings).split(","))
+    macs = {network: mac for network, _, mac in entries if parse_mac(mac) is not None}
+    lacking = {switch: network for switch, network in _mapped_switches(node).items() if network not in macs}
+    missing = {lacking[switch]: reason for switch, reason in bridged_redirects(node, lacking)}
+    wanted = ",".join(f"{network}:{mac}" for network, mac in (macs | dict.fromkeys(missing, "MAC")).items())
+    setting = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-chassis-mac-mappings={wanted}")
+    for network, reason in missing.items():
+        # The bridge has learned the router's address from those frames, and would keep dropping the ones that are sent to it.
+        fix = f"{setting} && {command('ovs-appctl', 'fdb/flush', mapped_bridges(node)[network])}  # with an unused unicast address"
+        evidence = f"{reason}; a learning switch drops these frames, which have the router's MAC address as source and destination"
+        yield Finding(f"this host has no MAC address of its own on the physical network {network}", evidence, fix)
+
+
+def _mapped_switches(node: Node) -> dict[str, str]:
+    """The logical switches that this host bridges to a physical network, each with that network."""
+    mapped = mapped_bridges(node)
+    return {switch: network_of(row) for switch, rows in node.localnets.items() for row in rows if network_of(row) in mapped}
 
 
 def _needed_localnets(node: Node, is_cut_off: Callable[[list[Row]], bool]) -> Iterator[tuple[list[Row], str]]:
@@ -222,6 +247,9 @@ def _needed_localnets(node: Node, is_cut_off: Callable[[list[Row]], bool]) -> It
     for row in node.ports_on(cut_off) if vms else ():
         for name in (name for text in as_list(row["nat_addresses"]) for name in RESIDENT.findall(text) if name in vms):
             yield node.localnets[row["datapath"]], f"{name} has a distributed floating IP there"
+    yield from ((cut_off[switch], reason) for switch, reason in bridged_redirects(node, cut_off))
+    # A host that does not map a switch's network sends the packets that it routes there through tunnels.
+    yield from ((cut_off[switch], reason) for switch, reason in routed_switches(node, cut_off.keys() & _mapped_switches(node)))
 
 
 def mac_bindings(node: Node) -> Iterator[Finding]:

@@ -1,0 +1,171 @@
+"""`pyovn doctor` reports a physical network that a host needs only for routing exactly if packets are lost without it."""
+
+import json
+from itertools import product
+
+import pytest
+
+from pyovn.lab import load
+
+CLOUD = """
+hosts: 4
+switch:
+  red: {subnet: 10.0.1.0/24}
+  blue: {subnet: 10.0.2.0/24}
+  empty: {subnet: 10.0.3.0/24}
+vm:
+  a: {switch: red, host: node2, address: 10.0.1.2}
+  b: {switch: blue, host: node3, address: 10.0.2.2}
+router:
+  r1: {switches: [red, blue, empty], outside: 172.16.0.10/24, gateway: node1}
+"""
+HOSTS, VLANS = ("node1", "node2", "node3", "node4"), {"red": 101, "blue": 102, "empty": 103}
+PINGS = (("a", "10.0.2.2"), ("b", "10.0.1.2"), ("a", "172.16.0.1"), ("b", "172.16.0.1"))
+SETTING = "ovs-vsctl set open . external_ids:"
+BRIDGED = "lrp-set-redirect-type r1-outside bridged"
+FLOATING = "lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.2 a 02:00:00:ff:00:21"
+ANNOUNCED = "set Logical_Switch_Port outside-r1 options:nat-addresses=router"
+
+
+def resident(*switches):
+    return [f"set Logical_Router_Port r1-{name} options:reside-on-redirect-chassis=true" for name in switches]
+
+
+def cloud(*changes, on_vlans=tuple(VLANS)):
+    lab = load(CLOUD)
+    reset_physical_switches(lab)
+    for host in HOSTS:
+        lab.must(host, f"{SETTING}ovn-chassis-mac-mappings=outside:1e:00:00:00:00:0{host[-1]}")
+    localnets = (
+        f"lsp-add-localnet-port {name} {name}-wire outside -- set Logical_Switch_Port {name}-wire tag_request={VLANS[name]}"
+        for name in on_vlans
+    )
+    lab.must("node1", f"ovn-nbctl --wait=hv {' -- '.join((*localnets, ANNOUNCED, *changes))}")
+    assert works(lab) and not any(faults(lab, host) for host in HOSTS)
+    return lab
+
+
+def reset_physical_switches(lab):
+    """Make each physical network a learning switch with an empty table."""
+    for lan in lab.lans.values():
+        lan.learned = {}
+
+
+def works(lab):
+    lab.wait(1)
+    return all(any(lab.sh(vm, f"ping -c 1 -W 1 {address}").status == 0 for _ in range(3)) for vm, address in PINGS)
+
+
+def faults(lab, host):
+    checks = json.loads(lab.sh(host, "pyovn doctor --json").out)["checks"]
+    assert not any(check["not_checked"] for check in checks if check["name"] in ("bridge mappings", "uplinks"))
+    return [fault for check in checks for fault in check["faults"]]
+
+
+CLOUDS = {
+    "distributed": ([], VLANS),
+    "bridged": ([BRIDGED], VLANS),
+    "centralized": (resident(*VLANS), VLANS),
+    "one switch centralized": (resident("blue"), VLANS),
+    "one switch tunneled": (resident("blue"), ["blue"]),
+    "floating IP": ([FLOATING], VLANS),
+    "bridged with a floating IP": ([BRIDGED, FLOATING], VLANS),
+    "gateway router": (["lrp-del-gateway-chassis r1-outside node1", "set Logical_Router r1 options:chassis=node1"], ["red", "blue"]),
+    "always_tunnel": (["set NB_Global . options:always_tunnel=true"], VLANS),
+}
+
+
+@pytest.mark.parametrize("name", CLOUDS)
+def test_vlan_that_an_uplink_excludes_is_reported_if_packets_are_lost(name):
+    changes, on_vlans = CLOUDS[name]
+    lab, lost, reported = cloud(*changes, on_vlans=on_vlans), set(), set()
+    # A host is always taken to need the VLANs of its own VMs.
+    for host, vlan in sorted(set(product(HOSTS, (0, *VLANS.values()))) - {("node2", 101), ("node3", 102)}):
+        lab.must(host, f"ovs-vsctl set Port eth1 trunks={','.join(str(each) for each in (0, *VLANS.values()) if each != vlan)}")
+        lost |= set() if works(lab) else {(host, vlan)}
+        for fault in faults(lab, host):
+            assert fault["fix"] == f"ovs-vsctl add Port eth1 trunks {vlan}"
+            reported.add((host, vlan))
+        lab.must(host, "ovs-vsctl clear Port eth1 trunks")
+        assert works(lab)
+    assert reported == lost
+
+
+def test_evidence_names_the_router_port_and_both_ends():
+    lab = cloud()
+    lab.must("node2", "ovs-vsctl set Port eth1 tag=101")
+    (fault,) = faults(lab, "node2")
+    assert fault["problem"] == "the uplink of the bridge br-ex does not carry VLAN 102"
+    assert fault["evidence"] == "eth1 has tag=101, and this host needs that network: it routes from a through r1-blue to b"
+
+
+def test_why_doubts_a_path_through_a_gateway_that_lacks_the_vlan():
+    lab = cloud(*resident(*VLANS))
+    lab.must("node1", "pyovn why a b && ovs-vsctl set Port eth1 trunks=0,101")
+    done = lab.sh("node1", "pyovn why a b")
+    assert done.status == 2 and "does not carry VLAN 102" in done.out, done
+
+
+def test_host_that_tunnels_to_a_vlan_needs_no_mapping_for_it():
+    lab = cloud(on_vlans=["blue"])
+    lab.must("node2", "ovs-vsctl remove open . external_ids ovn-bridge-mappings")
+    lab.wait(1)
+    assert lab.sh("a", "ping -c 3 172.16.0.1").status == 0
+    assert faults(lab, "node2") == []
+
+
+def test_missing_uplink_is_a_fault_if_the_host_only_routes_to_its_network():
+    lab = cloud(on_vlans=["blue"])
+    for host in ("node4", "node2"):
+        lab.must(host, "ovs-vsctl del-port eth1")
+        assert works(lab) == (faults(lab, host) == []) == (host == "node4")
+
+
+def test_bridged_redirect_needs_a_mapping_of_the_gateways_network():
+    lab = cloud(BRIDGED, on_vlans=[])
+    lab.must("node2", "ovs-vsctl remove open . external_ids ovn-bridge-mappings")
+    assert not works(lab)
+    (fault,) = faults(lab, "node2")
+    lab.must("node2", fault["fix"])
+    assert works(lab) and faults(lab, "node2") == []
+
+
+@pytest.mark.parametrize(
+    ("changes", "needing"),
+    [([], []), (resident(*VLANS), []), ([BRIDGED], ["node2", "node3"]), ([BRIDGED, FLOATING], ["node3"])],
+    ids=["overlay", "centralized", "bridged", "floating IP"],
+)
+def test_missing_chassis_mac_is_reported_if_packets_to_the_gateway_are_lost(changes, needing):
+    lab = cloud(*changes)
+    for host in HOSTS:
+        lab.must(host, "ovs-vsctl remove open . external_ids ovn-chassis-mac-mappings")
+        lab.wait(1)
+        is_lost = any(lab.sh(vm, "ping -c 3 -W 1 172.16.0.1").status for vm in "ab")
+        fixes = [fault["fix"] for fault in faults(lab, host)]
+        assert is_lost == bool(fixes) == (host in needing), host
+        lab.must(host, ("".join(fixes) or f"{SETTING}ovn-chassis-mac-mappings=outside:MAC").replace(":MAC", f":1e:00:00:00:00:0{host[-1]}"))
+        reset_physical_switches(lab)
+        assert works(lab)
+
+
+@pytest.mark.parametrize("wrong", ["", ",outside:1e:00"], ids=["other network", "invalid address"])
+def test_fix_for_a_chassis_mac_keeps_those_of_other_networks(wrong):
+    lab = cloud(BRIDGED)
+    lab.must("node2", f"{SETTING}ovn-chassis-mac-mappings=other:1e:00:00:00:01:02{wrong}")
+    assert not works(lab)
+    (fault,) = faults(lab, "node2")
+    assert fault["problem"] == "this host has no MAC address of its own on the physical network outside"
+    assert "from a through r1-outside" in fault["evidence"] and "redirect-type=bridged" in fault["evidence"]
+    assert "=other:1e:00:00:00:01:02,outside:MAC" in fault["fix"]
+    lab.must("node2", fault["fix"].replace(":MAC", ":1e:00:00:00:00:02"))
+    assert works(lab) and faults(lab, "node2") == []
+
+
+def test_vm_with_a_floating_ip_needs_the_chassis_mac_for_ipv6():
+    lab = cloud(BRIDGED, FLOATING, """add Logical_Router_Port r1-outside networks '"2001:db8::10/64"'""")
+    lab.must("node2", "ovs-vsctl remove open . external_ids ovn-chassis-mac-mappings")
+    assert faults(lab, "node2") == []
+    addresses = lab.must("node1", "ovn-nbctl lsp-get-addresses a").strip()
+    lab.must("node1", f"ovn-nbctl --wait=hv lsp-set-addresses a '{addresses} 2001:db8:1::2'")
+    (fault,) = faults(lab, "node2")
+    assert "ovn-chassis-mac-mappings" in fault["fix"]
