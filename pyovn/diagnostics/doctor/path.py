@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
-from itertools import pairwise
 from typing import NamedTuple
 
 from pyovn.core.value import replace
@@ -90,8 +89,5 @@ def _is_on_path(answer: Answer, fault: LocalFault) -> bool:
     hops = [hop for hop in (*answer.way, *answer.back) if hop.host == fault.host]
     if fault.finding.port:
         return any(fault.finding.port in (hop.inport, hop.outport) for hop in (*answer.way, *answer.back))
-    moves = {tuple(sorted(pair)) for way in (answer.way, answer.back) for pair in pairwise(hop.host for hop in way if hop.host)}
-    # Packets that change hosts without a tunnel cross a physical network, as on a VLAN tenant network.
-    crosses = any(one != other and fault.host in (one, other) for one, other in moves - set(answer.tunnels))
-    by_uplink, by_tunnel = crosses or any(hop.kind == "outside" for hop in hops), bool(hops and answer.tunnels)
+    by_uplink, by_tunnel = fault.host in answer.uplinks, bool(hops and answer.tunnels)
     return {"uplinks": by_uplink, "tunnels": by_tunnel, "underlay": by_uplink or by_tunnel}.get(fault.check, bool(hops))

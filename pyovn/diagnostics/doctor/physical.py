@@ -257,7 +257,8 @@ def mac_bindings(node: Node) -> Iterator[Finding]:
     switches = node.localnets if node.is_central else [row["datapath"] for _, localnets in node.gateway_ports for row in localnets]
     ports = node.ports_on(switches)
     owners: dict[tuple[str, str], set[int]] = {}
-    for row in ports:
+    # Leave out virtual ports and unbound ones, because another VM may hold their addresses with its own MAC address.
+    for row in (row for row in ports if row["type"] != "virtual" and (row["type"] or as_list(row["chassis"]))):
         for address in addresses_in(tuple(RESIDENT.sub("", text) for text in (*as_list(row["nat_addresses"]), *as_list(row["mac"])))):
             owners.setdefault((row["datapath"], str(address)), set()).add(address.mac)
     switch_of = {PortOptions.peer(row["options"]): row["datapath"] for row in ports}

@@ -8,8 +8,8 @@ exact for the model.
 
 Begin with `walk.py`. It splits a set among the flows of a table, runs their actions, and merges parts whose fields have become
 equal. `assignments`, `lookups`, `neighbors`, `output` and `tracking` implement the actions. `registers` is a fast path for the many
-tables that only test and set registers. `physical.py` models tunnels and physical networks, with `segments.py` and
-`physical_router.py`. There are two kinds of senders:
+tables that only test and set registers. `physical.py` models tunnels and physical networks, with `segments.py`,
+`mac_hosts.py` and `physical_router.py`. There are two kinds of senders:
 
 - Ordinary VMs (`exchange.py`) choose a route (`routing.py`), resolve their next hop, send, and reply. `passage.py` collects the result.
 - Spoofing VMs (`forging.py`) choose every header field (`headers.py`), and replies are not followed.

@@ -42,8 +42,6 @@ class CommittedConnection(NamedTuple):
     label: Bits = 0
     is_answered: bool = False
     """Whether a reply has passed this zone."""
-    transit_host: Bits | None = None
-    """In the zone of a localnet port: the host that created this entry when it routed the packet back to the same physical network."""
 
     @property
     def is_half_open(self) -> bool:

@@ -230,7 +230,7 @@ def resolve_by_router(
     found = [Resolution(context, _asker(context, packets, peer, own, gateway), target, gateway)]
     left = found[0].left
     # For a VM with a distributed floating IP, the router sends the request from the VM's chassis, with that IP as its source.
-    for inner, floating, _ in distributed_addresses(network, port.datapath) if left and gateway > NO_HOST else ():
+    for inner, floating, *_ in distributed_addresses(network, port.datapath) if left and gateway > NO_HOST else ():
         boxes, others = equal(packets.source, inner.ip, left) if inner.ipv6 == packets.ipv6 == ipv6 else ([], left)
         if boxes:
             found.append(Resolution(context, _asker(context, packets.copy(boxes), peer, floating, ANY_HOST), target))

@@ -203,6 +203,8 @@ class FloatingIp(NamedTuple):
     """The external address, with the `external_mac`."""
     port: str
     """The name of the port whose host translates the packets."""
+    uuid: str
+    """The UUID of the NAT row."""
 
 
 @remembered
@@ -214,7 +216,7 @@ def distributed_addresses(network: ReadNetwork, router: str) -> list[FloatingIp]
     for row in network.northbound.among("NAT", "_uuid", [uuid for each in routers for uuid in as_list(each["nat"])]):
         inner = parse_address(row["logical_ip"])
         outer = addresses_in(tuple(f"{mac} {row['external_ip']}" for mac in as_list(row["external_mac"])))
-        found += [FloatingIp(inner, outer[0], port) for port in as_list(row["logical_port"])] if inner and outer else []
+        found += [FloatingIp(inner, outer[0], port, row["_uuid"]) for port in as_list(row["logical_port"])] if inner and outer else []
     return found
 
 

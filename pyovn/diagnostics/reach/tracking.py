@@ -9,11 +9,12 @@ from pyovn.diagnostics.reach import headers
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.balancers import hairpin_sources
 from pyovn.diagnostics.reach.connections import CommittedConnection, Ends, Zone, ends_of, put_ends, same_ends, turned
+from pyovn.diagnostics.reach.mac_hosts import is_flooded, receiving_host
 from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST
 from pyovn.diagnostics.reach.output import alternatives
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import Box, divide, subtract
-from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, looked_up, same_host, write
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, looked_up, same_host, within, write
 from pyovn.diagnostics.reach.walk import SetWalk, effect
 from pyovn.logical.actions import balance, checks, conntrack, flow, learned
 from pyovn.logical.actions.environment import SNAT_ZONE
@@ -24,14 +25,15 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 
 ACK = 0x10
 _UNKNOWN = ct.NEW | ct.TRACKED
+_UNKNOWN_HOSTS = ((ANY_HOST, NO_HOST),)
 
 
 def _zone(walk: SetWalk, packets: PacketSet, of_router: str) -> Zone:
     """The conntrack zone that the packets use. A logical switch has one zone for each port, and a router has a DNAT and an SNAT zone;
     `of_router` selects between those two.
 
-    The zones of routers, and of router ports with ACLs, exist separately on each host. A patch port without ACLs has no zone, so
-    packets on their way to it stay in the zone of their input port.
+    The zones of routers, of router ports with ACLs and of localnet ports exist separately on each host. A patch port without ACLs has
+    no zone, so packets on their way to it stay in the zone of their input port.
     """
     if packets.datapath.is_router:
         return nat_zone(packets, of_router)
@@ -41,7 +43,11 @@ def _zone(walk: SetWalk, packets: PacketSet, of_router: str) -> Zone:
         has_acls = port is not None and SwitchPortOptions.enable_router_port_acl in port.options
         if has_acls or port is None or port.kind != "patch":
             break
-    return packets.datapath.uuid, packets.fields[HOST] if has_acls else ANY_HOST, number
+    is_localnet = port is not None and port.kind == "localnet"
+    host = packets.fields[HOST] if has_acls or is_localnet else ANY_HOST
+    if is_localnet and at == INPORT and host == ANY_HOST:
+        host = receiving_host(walk.network, packets)
+    return packets.datapath.uuid, host, number
 
 
 def nat_zone(packets: PacketSet, of_router: str) -> Zone:
@@ -57,14 +63,23 @@ def _find(packets: PacketSet, zone: Zone, *, translated: bool = False) -> Iterat
             if is_reply and _has_begun(packets, known):
                 continue
             boxes = same_ends(theirs, ends, equal(known.zone[2], zone[2], left)[0])[0]
-            boxes = same_host(known.zone[1], zone[1], boxes)[0] if boxes else boxes
-            if known.transit_host is not None:
-                boxes = same_host(known.transit_host, packets.fields[HOST], boxes)[0]
+            boxes = _on_same_host(packets, known.zone[1], zone[1], boxes) if boxes else boxes
             if boxes:
                 yield packets.copy(boxes), known, is_reply
                 left = [] if boxes is left else subtract(left, boxes)
     if left:
         yield packets.copy(left), None, False
+
+
+def _on_same_host(packets: PacketSet, one: Bits, other: Bits, boxes: list[Box]) -> list[Box]:
+    """The packets for which two zones are on the same host. In a switch, a zone on an unknown host may be on any host."""
+    same, different = same_host(one, other, boxes)
+    if not different or packets.datapath.is_router:
+        return same
+    for host in (one, other):
+        unknown, different = within(host, _UNKNOWN_HOSTS, different)
+        same = same + unknown
+    return same
 
 
 def _has_begun(packets: PacketSet, connection: CommittedConnection) -> bool:
@@ -151,29 +166,18 @@ def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> 
     zone, parts = _zone(walk, packets, "dnat"), []
     for part, known, is_reply in _find(packets, zone, translated=True):
         old = known or _commit(part, zone, ends_of(part.fields))
-        if known and not is_reply and _is_in_transit(walk, part, known):
-            old = known._replace(transit_host=part.fields[HOST])
-            part.connections = (old, *part.connections)
         # Start from the connection's mark and label, so that bits that the actions do not set keep their values.
         inner = part.copy()
         inner.fields[slot.CT_MARK], inner.fields[slot.CT_LABEL] = old.mark, old.label
         walk.act(inner, action.actions)
         new = old._replace(mark=inner.fields[slot.CT_MARK], label=inner.fields[slot.CT_LABEL], is_answered=old.is_answered or is_reply)
         part.connections = tuple(new if each is old else each for each in part.connections)
+        if not known and part.pipeline is Pipeline.INGRESS and is_flooded(walk.network, part):
+            # The other hosts commit the connection too, before they drop the frame.
+            part.connections += (new._replace(zone=(zone[0], ANY_HOST, zone[2])),)
         ct_clear(walk, part, conntrack.CtClear())
         parts.append(part)
     return parts
-
-
-def _is_in_transit(walk: SetWalk, packets: PacketSet, known: CommittedConnection) -> bool:
-    """Whether a connection's first packets leave by a localnet port that they have already passed.
-
-    One conntrack entry models that port's zones on the hosts of the sender and of the receiver, because both see the replies. A host
-    between them may not see the replies, so it needs its own entry.
-    """
-    outport = packets.fields[OUTPORT]
-    port = walk.network.port_at(outport) if packets.pipeline is Pipeline.EGRESS and isinstance(outport, int) else None
-    return port is not None and port.kind == "localnet" and known.is_half_open and packets.fields[HOST] not in (ANY_HOST, NO_HOST)
 
 
 @effect(conntrack.CtCommitToZone, conntrack.CtCommitNat)

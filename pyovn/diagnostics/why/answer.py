@@ -15,7 +15,7 @@ from pyovn.diagnostics.trace.network import Row
 from pyovn.diagnostics.why.causes.machines import duplicate_addresses
 from pyovn.diagnostics.why.causes.ordered import causes
 from pyovn.diagnostics.why.causes.owners import owner_of
-from pyovn.diagnostics.why.depends import depends, used_tunnels
+from pyovn.diagnostics.why.depends import depends, used_tunnels, used_uplinks
 from pyovn.diagnostics.why.endpoints import INTERNET, End, check_sender, find_end, is_one_vm, member_of, plain_address, unknown_name
 from pyovn.diagnostics.why.entry import aliases, as_target, is_inside_address, ways_in
 from pyovn.diagnostics.why.notes import doubts, notes
@@ -188,7 +188,9 @@ def _yes(working: list[Question], failing: list[Cause]) -> Answer:
     seen = dict.fromkeys([*others, *notes(question)])
     rests_on = tuple(dict.fromkeys(line for each in working for line in depends(each)))
     tunnels = tuple(dict.fromkeys(names for each in working for names in used_tunnels(each).values()))
-    return Answer(*about, True, sentence, *ways, depends=rests_on, notes=tuple(seen), certain=not any(doubts(question)), tunnels=tunnels)
+    uplinks = tuple(dict.fromkeys(name for each in working for name in used_uplinks(each)))
+    answer = Answer(*about, True, sentence, *ways, depends=rests_on, notes=tuple(seen), certain=not any(doubts(question)))
+    return replace(answer, tunnels=tunnels, uplinks=uplinks)
 
 
 def _no(question: Question, reasons: list[Cause]) -> Answer:

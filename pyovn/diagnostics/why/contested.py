@@ -17,10 +17,10 @@ from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports
 from pyovn.diagnostics.reach.physical import FloatingIp, attachments, distributed_addresses, external_macs, has_gateway
 from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import equal
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.duplicates import routers_by_address
+from pyovn.diagnostics.why.steps import Doubt
 from pyovn.diagnostics.why.words import called
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
@@ -39,7 +39,7 @@ class _Owner(NamedTuple):
     """The logical switch of its port; empty for a floating IP."""
 
 
-def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[tuple[str, list[Box]]]:
+def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The packets on a physical network that have a contested address, each set with a sentence that names its owners."""
     ipv6 = journey.sent.ipv6
     for step in (each for each in journey.steps if not each.datapath.is_router):

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, PHYSICAL
 from pyovn.diagnostics.trace.network import LogicalPort
-from pyovn.diagnostics.why.causes.hosts import tunnels
+from pyovn.diagnostics.why.causes.hosts import tunnels, uplink_hosts
 from pyovn.diagnostics.why.causes.mac_bindings import used_bindings
 from pyovn.diagnostics.why.causes.permissions import acl_behind
 from pyovn.diagnostics.why.endpoints import ips_of
@@ -61,6 +61,11 @@ def depends(question: Question) -> Iterator[str]:
 def used_tunnels(question: Question) -> dict[tuple[int, int], tuple[str, ...]]:
     """The pairs of hosts between which the request or the reply takes a tunnel, each with their sorted names."""
     return {pair: tuple(sorted(host_name(question, host) for host in pair)) for leg in question.legs for pair in tunnels(question, leg)}
+
+
+def used_uplinks(question: Question) -> Iterator[str]:
+    """The names of the hosts whose uplinks the request or the reply passes."""
+    return (host_name(question, host) for leg in question.legs for host in uplink_hosts(question, leg) if host)
 
 
 def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:

@@ -12,9 +12,9 @@ from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, PAIRED, ReadNetwo
 from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.ranges import RangeSet
-from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import INPORT, equal, within
 from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.why.steps import Doubt
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
 
@@ -26,7 +26,7 @@ def without_lease(network: ReadNetwork, ports: Iterable[LogicalPort]) -> set[str
     return {each.port.name for some in by_switch.values() for each in unanswered_dhcp(network, some) if each.port}
 
 
-def doubtful_routers(network: ReadNetwork, journey: Journey) -> Iterator[tuple[str, list[Box]]]:
+def doubtful_routers(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The packets that a VM sends to the default router from its DHCP options, if that is another VM or does not exist."""
     sent, number = journey.sent, journey.sent.fields[INPORT]
     if sent.ipv6 or journey.next_hop is None:

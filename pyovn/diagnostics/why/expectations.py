@@ -17,11 +17,12 @@ from pyovn.diagnostics.reach.ranges import Undecidable
 from pyovn.diagnostics.reach.space import Box, subtract, to_others
 from pyovn.diagnostics.why.absent_hosts import old_flows
 from pyovn.diagnostics.why.answer import traffic_of
+from pyovn.diagnostics.why.behind_vms import further_addresses, held_by
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, is_shared_with_host
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_groups, grouped
 from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_families
-from pyovn.diagnostics.why.next_hops import all_remote_ports, further_addresses, held_by, vms_on_routes
+from pyovn.diagnostics.why.next_hops import all_remote_ports, vms_on_routes
 from pyovn.diagnostics.why.notes import outdated, used_by
 from pyovn.diagnostics.why.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Unclear
 from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey

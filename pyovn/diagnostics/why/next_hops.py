@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
-from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, allowed_by, parse_address
+from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, parse_address
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
@@ -38,65 +36,6 @@ def vms_on_routes(network: ReadNetwork, prefix: PortAddress) -> list[LogicalPort
     routes = (route for own in _routes(network).values() for route in own if route[1] and _length(route))
     hops = {hop for routed, hop in routes if routed.covers(prefix) or prefix.covers(routed)}
     return [port for hop in sorted(hops) for port in owners(network, hop)]
-
-
-def ports_before(network: ReadNetwork, address: PortAddress) -> list[LogicalPort]:
-    """The VM ports from which packets with this source may come, although it is not their address: by a route, by their port security,
-    or because they have `unknown` addresses on a switch with its subnet and no physical network.
-    """
-    return [*vms_on_routes(network, address), *_allowed_in_subnet(network, address)]
-
-
-@remembered
-def likely_ports_before(network: ReadNetwork, address: PortAddress) -> list[LogicalPort]:
-    """Like `ports_before`, without the routes and port security entries that are too wide to be a VM's own."""
-    if owners(network, str(address)):
-        return []
-    routed = (port for prefix, port in published_prefixes(network, address.ipv6) if prefix.covers(address))
-    allowed = (
-        port
-        for port in _allowed_in_subnet(network, address)
-        if not network.localnets(port.datapath) or any(each.ip == address.ip for each in allowed_by(port.security))
-    )
-    return [*routed, *allowed]
-
-
-def behind_port(address: str, port: LogicalPort) -> str:
-    """The sentence for a source address that may not be outside."""
-    return f"{address} may be behind a port, and not outside; name it, as in {port.name}@{address}"
-
-
-def _allowed_in_subnet(network: ReadNetwork, address: PortAddress) -> Iterator[LogicalPort]:
-    switches = (each.uuid for each in network.switches() if any(own.covers(address) for _, own in network.routers(each.uuid)))
-    for port in (port for switch in switches for port in network.ports(switch, "")):
-        if may_use(port, address) or ("unknown" in port.addresses and not network.localnets(port.datapath)):
-            yield port
-
-
-def may_use(port: LogicalPort, address: PortAddress) -> bool:
-    """Whether a port's `port_security` has an address."""
-    return any(_allows(each, address) for each in allowed_by(port.security))
-
-
-@remembered
-def further_addresses(network: ReadNetwork, switch: str) -> dict[PortAddress, list[LogicalPort]]:
-    """The single addresses in the `port_security` of a switch's VMs that no port has in `addresses`, like Neutron's address pairs."""
-    listed = {own.ip for port in network.ports(switch) for own in addresses_in(port.addresses)}
-    found: dict[PortAddress, list[LogicalPort]] = {}
-    for port in (each for each in network.ports(switch, "") if each.addresses):
-        for address in (each for each in allowed_by(port.security) if each.ip not in listed and not each.has_subnet):
-            found.setdefault(PortAddress(address.ip, address.ipv6, address.mask), []).append(port)
-    return found
-
-
-def held_by(address: str, port: LogicalPort) -> str:
-    """The sentence for a destination that only a port's `port_security` has."""
-    return f"only the port security of {port.name} has {address}; if that VM uses the address, write {port.name}@{address}"
-
-
-def _allows(entry: PortAddress, address: PortAddress) -> bool:
-    """Whether an entry of `port_security` has an address. One with host bits stands only for itself."""
-    return entry.ip == address.ip or (not entry.ip & ~entry.mask and entry.covers(address))
 
 
 @remembered

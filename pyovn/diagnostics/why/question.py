@@ -119,6 +119,11 @@ class Question(Value, frozen=True):
         found = owners(self.network, leg.seen_destination) if leg.seen_destination not in ("", leg.destination) else []
         return found[0] if len(found) == 1 else None
 
+    def balancer_name(self, row: Row) -> str:
+        """A load balancer's name, or its UUID if the name is not unique."""
+        is_unique = row["name"] and len(self.northbound.where("Load_Balancer", "name", row["name"], columns="")) == 1
+        return str(row["name" if is_unique else "_uuid"])
+
     def record(self, datapath: Datapath) -> str:
         """The argument by which a command refers to a switch or router: its name, or its UUID if the name is not unique."""
         rows = self.northbound.where("Logical_Router" if datapath.is_router else "Logical_Switch", "name", datapath.name, columns="")

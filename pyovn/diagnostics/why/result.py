@@ -72,6 +72,8 @@ class Answer(Value, frozen=True):
     """The other traffic that the remedy allows (`opens`) and blocks (`closes`)."""
     tunnels: tuple[tuple[str, ...], ...] = ()
     """If the answer is *yes*, the sorted pairs of hosts between which the request or the reply takes a tunnel."""
+    uplinks: tuple[str, ...] = ()
+    """If the answer is *yes*, the hosts on which the request or the reply leaves for a physical network or arrives from one."""
 
 
 class Cause(Value, frozen=True):

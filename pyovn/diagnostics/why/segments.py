@@ -15,6 +15,7 @@ from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, c
 from pyovn.diagnostics.reach.walk import Step
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.contested import Segment
+from pyovn.diagnostics.why.steps import Doubt
 from pyovn.diagnostics.why.words import place
 from pyovn.packet import slot
 
@@ -48,7 +49,7 @@ def _crossing(step: Step, entry: Segment, left: dict[Segment, list[Box]]) -> Ite
             yield Crossing(f"a physical router between the physical networks {names}", step._replace(boxes=crossing))
 
 
-def doubtful_segments(network: ReadNetwork, journey: Journey) -> Iterator[tuple[str, list[Box]]]:
+def doubtful_segments(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The packets that change segments although their sender may use no router, and those on a host that maps several segments."""
     for router, step in (each for each in crossings(network, journey) if each.step.fields[slot.ETH_SRC] != UNKNOWN_MAC):
         source, destination = (cut(step.fields[at], 64, 64) for at in (slot.IPV6_SRC, slot.IPV6_DST))

@@ -15,11 +15,12 @@ from pyovn.diagnostics.reach.values import INPORT, equal
 from pyovn.diagnostics.reach.walk import Step
 from pyovn.diagnostics.why.endpoints import is_shared_with_host
 from pyovn.diagnostics.why.entry import node_ports
+from pyovn.diagnostics.why.steps import Doubt
 from pyovn.diagnostics.why.words import called
 from pyovn.packet import slot
 
 
-def for_host(network: ReadNetwork, journey: Journey) -> Iterator[tuple[str, list[Box]]]:
+def for_host(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The requests for a shared address that a router drops or routes untranslated, apart from those for NodePorts, with a sentence."""
     ipv6 = journey.sent.ipv6
     for step in journey.steps if journey.is_request else ():

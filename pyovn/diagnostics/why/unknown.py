@@ -22,8 +22,9 @@ from pyovn.diagnostics.why.external_router import failing_anyway, routed_back
 from pyovn.diagnostics.why.question import Question, kind_of
 from pyovn.diagnostics.why.result import Answer
 from pyovn.diagnostics.why.shared_address import for_host
+from pyovn.diagnostics.why.steps import Doubt
 from pyovn.diagnostics.why.survey import Reachability
-from pyovn.diagnostics.why.unverified import Doubt, unverified_features
+from pyovn.diagnostics.why.unverified import unverified_features
 
 
 def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = True) -> list[tuple[list[Box], Answer]]:

@@ -12,6 +12,7 @@ from pyovn.northd.copp import PROTOCOLS
 from pyovn.northd.flow import Problem, nbctl, quoted
 from pyovn.northd.problems.hosts import is_bound
 from pyovn.northd.router.advertisements import MODES
+from pyovn.northd.router.gateway import arp_responder_chassis
 from pyovn.northd.router.nat import contradiction, nat
 from pyovn.northd.router.policies import chain_number, hops, router_of_policy
 from pyovn.northd.router.route import Destination
@@ -234,6 +235,20 @@ def translation(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem("NAT", name, fact, nbctl("set", "NAT", ref, "logical_port=PORT"))
 
 
+def centralized_floating_ip(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports a distributed floating IP whose VM sends to its router on the gateway chassis, which does not translate for it."""
+    row, facts = db.get(NAT, ref), nat(db, ref)
+    vm = topology.switch_port_named(db, facts.logical_port) if facts and facts.mac and facts.logical_port else None
+    switch = topology.switch_of(db, vm) if vm else None
+    if row is None or facts is None or facts.port is None or switch is None:
+        return
+    sides = (topology.switch_port(db, each) for each in topology.sides_towards_routers(db, switch))
+    for port in (topology.router_port(db, side.peer) for side in sides if side and side.peer):
+        if port and port.router == facts.port.router and not port.redirect and arp_responder_chassis(db, port):
+            fact = f"{port.name} has reside-on-redirect-chassis, so this distributed floating IP works only for a VM on the gateway chassis"
+            yield Problem("NAT", f"{row.type} {row.external_ip} {row.logical_ip}", fact, nbctl("clear", "NAT", ref, "external_mac"))
+
+
 def _external_mac(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], tuple[str, str]]]:
     facts = nat(db, ref)
     switch = topology.switch_of(db, facts.port.peer) if facts and facts.mac and facts.port and facts.port.peer else None
@@ -281,5 +296,6 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalRouterPolicy, policy), (LogicalRouterStaticRoute, route), (ROUTES_TO, discarding), (BFD, session),
     (StaticMACBinding, static_mac), (DHCPRelay, relay), (LogicalSwitch, relaying_switch), (Copp, control_plane),
     (LogicalRouter, router), (LogicalRouterPort, port), (LogicalRouterPort, interface), (NAT, translation), (NAT, shared_mac),
+    (NAT, centralized_floating_ip),
 )  # fmt: skip
 """The checks of this module, each with the table or collection whose items it checks."""

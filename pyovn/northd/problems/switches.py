@@ -21,6 +21,7 @@ from pyovn.query import Engine
 from pyovn.schemas.nb import (
     ACL,
     LoadBalancer,
+    LogicalRouter,
     LogicalSwitch,
     LogicalSwitchPort,
     Meter,
@@ -47,7 +48,8 @@ def switch(db: Engine, ref: str) -> Iterator[Problem]:
 def routed_vlan(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a switch whose localnet port sees only one direction of routed connections, and drops their replies as invalid.
 
-    Each host routes its own VMs' packets, so they do not leave by this localnet port, but the replies arrive by it.
+    Each host routes its own VMs' packets, so they do not leave by this localnet port, but the replies arrive by it. With
+    `reside-on-redirect-chassis`, the replies arrive on the gateway chassis, which has not seen the requests that other hosts have routed.
     A load balancer makes the localnet port use conntrack, and any ACL makes the switch drop invalid packets.
     """
     side = topology.switch_port(db, ref)
@@ -56,14 +58,22 @@ def routed_vlan(db: Engine, ref: str) -> Iterator[Problem]:
     port, facts, asked = topology.router_port(db, side.peer), topology.switch(db, side.switch), policy(db, side.switch)
     if port is None or facts is None or not (asked.has_vips and asked.has_acls):
         return
-    is_routed_centrally = port.redirect or topology.gateway_chassis(db, port.router) or arp_responder_chassis(db, port)
-    if is_routed_centrally or is_stateless(db, side.switch) or not is_on(db, GlobalOptions.use_ct_inv_match):
+    if not _is_bypassed(db, port) or is_stateless(db, side.switch) or not is_on(db, GlobalOptions.use_ct_inv_match):
         return
     fact = (
         f"switch {facts.name} drops routed TCP replies from other hosts as invalid, because it has a localnet port, a load balancer "
         "and ACLs; attach the load balancer only to the router"
     )
     yield Problem("Logical_Switch_Port", side.name, fact, nbctl("ls-lb-del", side.switch, "LOAD_BALANCER"))
+
+
+def _is_bypassed(db: Engine, port: topology.RouterPort) -> bool:
+    """Whether hosts other than a gateway chassis route packets to or from a router port."""
+    if port.redirect or topology.gateway_chassis(db, port.router):
+        return False
+    row = db.get(LogicalRouter, port.router)
+    ports = (topology.router_port(db, ref) for ref in row.ports) if row else ()
+    return any(each and not each.redirect and not arp_responder_chassis(db, each) for each in ports)
 
 
 def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:

@@ -11,19 +11,19 @@ from tests.diagnostics.why.small_network import in_lab
 
 
 @pytest.mark.parametrize(
-    ("hosts", "tunnels", "doubting"),
+    ("hosts", "tunnels", "uplinks", "doubting"),
     [
-        ("h1 h1", [], ""),
-        ("h1 h2", [("h1", "h2")], "tunnels underlay"),
-        ("h2 h1", [("h1", "h2")], "tunnels underlay"),
-        ("h1 h2", [], "uplinks underlay"),
-        ("h2 h1 h3", [("h1", "h2")], "tunnels uplinks underlay"),
-        ("h2 h3", [("h2", "h3")], ""),
+        ("h1 h1", [], "", ""),
+        ("h1 h2", [("h1", "h2")], "", "tunnels underlay"),
+        ("h2 h1", [("h1", "h2")], "", "tunnels underlay"),
+        ("h1 h2", [], "h1 h2", "uplinks underlay"),
+        ("h2 h1 h3", [("h1", "h2")], "h1 h3", "tunnels uplinks underlay"),
+        ("h2 h3", [("h2", "h3")], "", ""),
     ],
 )
-def test_fault_of_a_link_counts_only_if_the_path_uses_that_link(hosts, tunnels, doubting):
+def test_fault_of_a_link_counts_only_if_the_path_uses_that_link(hosts, tunnels, uplinks, doubting):
     way = tuple(Hop("switch", "web", host) for host in hosts.split())
-    answer = Answer("a", "b", "icmp", True, "a reaches b", way, tunnels=tuple(tunnels))
+    answer = Answer("a", "b", "icmp", True, "a reaches b", way, tunnels=tuple(tunnels), uplinks=tuple(uplinks.split()))
     faults = (LocalFault("h1", check, Finding("problem", "evidence", "fix")) for check in ("tunnels", "uplinks", "underlay"))
     assert [fault.check for fault in faults if not with_faults(answer, [fault]).certain] == doubting.split()
 

@@ -222,10 +222,12 @@ def _compare(wires, network, part, question):
     line = f"{start.key} → {goal.key} ({target}) {kind}: {answer.sentence}"
     if not answer.certain:
         return "wrong yes of must" if must and not real and not answer.reached else "unknown", line
+    # Connect twice: until the physical switch has learned a VM's MAC address, it floods the frames for it, and conntrack on the gateway's
+    # host then accepts a reply that it drops in every later connection.
+    if not answer.reached and real and wires.on_vlans:
+        real = is_answered()
     if not answer.reached and not real and goal.key in wires.on_vlans:
         # The databases do not show whether the physical router is on the target's VLAN, so a *no* must be right in both cases.
-        # Connect twice: until the physical switch has learned the target's MAC address, it floods the request, and conntrack on the
-        # gateway's host then accepts a reply that it drops in every later connection.
         wires.routes_vlans = True
         real, wires.routes_vlans = is_answered() and is_answered(), False
     if answer.reached != must:

@@ -46,6 +46,8 @@ class Cloud(Plan):
     """If the provider switch has several segments, the physical network of each host. The physical network joins them."""
     has_dhcp: bool = False
     """Whether DHCP names the VMs' routers, and the provider network has a second subnet."""
+    has_mixed_routers: bool = False
+    """Whether only one of a tenant's two switches may be a VLAN, and hosts have their own MAC addresses with centralized routing too."""
     has_public_ipv6: bool = False
     """Whether the tenants' IPv6 subnets are public, so that the physical router has routes to them."""
     ipv6_routes: dict[int, str] = field(default_factory=dict)
@@ -154,13 +156,14 @@ def neutron(cloud):
     for tenant in (1, 2):
         neutron_tenant(cloud, tenant, is_distributed)
     security_groups(cloud)
-    for number, host in enumerate(HOSTS, 1) if is_distributed else ():
+    for number, host in enumerate(HOSTS, 1) if is_distributed or cloud.has_mixed_routers else ():
         cloud.settings[host].append(f"ovn-chassis-mac-mappings={cloud.mapping(host, f'1e:00:00:00:00:0{number}')}")
 
 
 def neutron_tenant(cloud, tenant, is_distributed):
     router, switches = f"r{tenant}", [tenant, tenant + 2][: cloud.random.randint(1, 2)]
-    has_vlans = cloud.chance(0.35)
+    on_vlans = ([switches[tenant % len(switches)]] if cloud.has_mixed_routers else switches) * cloud.chance(0.35)
+    is_centralized = on_vlans != switches or not is_distributed
     cloud.run(
         f"lr-add {router}", f"set logical_router {router} options:always_learn_from_arp_request=false options:dynamic_neigh_routers=true"
     )
@@ -182,11 +185,11 @@ def neutron_tenant(cloud, tenant, is_distributed):
             cloud.ipv6_routes[switch] = f"{PUBLIC6}{10 + tenant}"
         machines += [cloud.add_machine(switch, 10 + number) for number in range(cloud.random.randint(1, 3))]
         cloud.run(*[f"lr-nat-add {router} snat {PUBLIC}{10 + tenant} 10.0.{switch}.0/24"] * has_snat)
-        if has_vlans:
+        if switch in on_vlans:
             cloud.tenant_vlans[switch] = 10 + switch
             cloud.add_localnet(f"s{switch}", cloud.tenant_vlans[switch])
-            cloud.run(f"set logical_router_port {port} options:reside-on-redirect-chassis={str(not is_distributed).lower()}")
-    if has_vlans and is_distributed and cloud.chance():
+            cloud.run(f"set logical_router_port {port} options:reside-on-redirect-chassis={str(is_centralized).lower()}")
+    if on_vlans and not is_centralized and cloud.chance():
         cloud.run(f"set logical_router_port {gateway} options:redirect-type=bridged")
     floating = cloud.some(machines, 0)
     for machine in floating:
@@ -357,6 +360,7 @@ def plan_cloud(seed):
     if system is neutron and seed % 16 == 8:
         cloud.racks = {host: cloud.random.choice(RACKS[1:]) for host in HOSTS}
     cloud.has_dhcp = system is neutron and seed % 16 in (4, 8)
+    cloud.has_mixed_routers = system is neutron and seed % 16 in (4, 8, 12)
     system(cloud)
     unmapped, tunnel = cloud.random.choice(HOSTS) if cloud.chance(0.15) else "", "vxlan" if cloud.chance(0.25) else "geneve"
     for host in HOSTS:

@@ -36,12 +36,6 @@ def used(question: Question, leg: Leg) -> Columns | None:
     return next((row for hint in hints if (row := question.northbound.hinted("Load_Balancer", hint)) is not None), None)
 
 
-def _name(question: Question, row: Columns) -> str:
-    """A load balancer's name, or its UUID if the name is not unique."""
-    is_unique = row["name"] and len(question.northbound.where("Load_Balancer", "name", row["name"], columns="")) == 1
-    return str(row["name" if is_unique else "_uuid"])
-
-
 def without_backend(question: Question, leg: Leg, last: TraceStep) -> Cause:
     """The cause for a VIP whose backends are missing or all offline."""
     row = question.northbound.hinted("Load_Balancer", last.hint)
@@ -49,10 +43,10 @@ def without_backend(question: Question, leg: Leg, last: TraceStep) -> Cause:
         return Cause(f"a load balancer rejects it: {last.match}")
     vips = _vips(question, row).items()
     vip, backends = max(vips, key=lambda each: each[0].endswith(f":{question.traffic.port}"), default=("", ""))
-    decided = Row("Load_Balancer", _name(question, row), "vips", row["_uuid"])
+    decided = Row("Load_Balancer", question.balancer_name(row), "vips", row["_uuid"])
     if not backends:
-        remedy = nbctl("--may-exist", "lb-add", _name(question, row), vip, "IP:PORT")
-        return Cause(f"load balancer {_name(question, row)} has no backends for {vip}", decided, (remedy,))
+        remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, "IP:PORT")
+        return Cause(f"load balancer {question.balancer_name(row)} has no backends for {vip}", decided, (remedy,))
     fact = f"health checks say that all backends of load balancer {decided.name} are offline: {backends}"
     return next(_unprobed(question, decided, backends, fact), Cause(fact, decided))
 
@@ -92,9 +86,9 @@ def missing_backend(question: Question, leg: Leg, address: str) -> Cause | None:
         return None
     vip, backends = fitting[0]
     others = ",".join(each for each in backends.split(",") if without_port(each) != address) or "IP:PORT"
-    decided = Row("Load_Balancer", _name(question, row), "vips", row["_uuid"])
-    remedy = nbctl("--may-exist", "lb-add", _name(question, row), vip, others)
-    return Cause(f"no port has the address {address}, a backend of load balancer {_name(question, row)}", decided, (remedy,))
+    decided = Row("Load_Balancer", question.balancer_name(row), "vips", row["_uuid"])
+    remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, others)
+    return Cause(f"no port has the address {address}, a backend of load balancer {question.balancer_name(row)}", decided, (remedy,))
 
 
 def _vips(question: Question, row: Columns) -> dict[str, str]:
@@ -127,7 +121,7 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
     elif rows and not back.possible and not (leg.arrived and leg.departed and leg.departed.kind in MACHINES):
         # A VM that gets the packet may serve other ports of the address, as a node of ovn-kubernetes does behind its management port.
         row = max(rows, key=lambda row: _protocol(row) == traffic.protocol)
-        name = _name(question, row)
+        name = question.balancer_name(row)
         decided = Row("Load_Balancer", name, "vips", row["_uuid"])
         if traffic.protocol == "icmp":
             yield Cause(f"{address} is an address of load balancer {name}, which does not answer ping", decided)
@@ -161,13 +155,13 @@ def _attached(question: Question, home: Datapath, row: Columns, fact: str) -> Ca
     holders = question.northbound.where(table, "_uuid", home.northbound, columns="load_balancer")
     if any(row["_uuid"] in as_list(each["load_balancer"]) for each in holders):
         return None
-    remedy = nbctl(command, question.record(home), _name(question, row))
+    remedy = nbctl(command, question.record(home), question.balancer_name(row))
     return Cause(fact, Row(table, called(home), "load_balancer", home.northbound), (remedy,))
 
 
 def _unmet(question: Question, leg: Leg, row: Columns) -> Cause:
     """Explain why a load balancer with a matching VIP did not handle the packet."""
-    name, home = _name(question, row), _home(question, leg)
+    name, home = question.balancer_name(row), _home(question, leg)
     fact, decided = f"{leg.destination} is load balancer {name}", Row("Load_Balancer", name, "vips", row["_uuid"])
     unanswered = Cause(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
     if not leg.resolved and not home.is_router:
@@ -193,7 +187,7 @@ def wrong_reply_source(question: Question, back: Leg) -> Iterator[Cause]:
     fact = f"the reply comes from {back.seen_source}, not from {question.there.destination}, to which the request was sent"
     cause = None
     if row is not None and not is_mistranslated(question):
-        name = _name(question, row)
+        name = question.balancer_name(row)
         fact = f"{fact}: it bypasses load balancer {name}"
         cause = None if question.there.port.kind in PHYSICAL else _attached(question, switch, row, fact)
         cause = cause or by_stateless(question, switch, fact) or Cause(fact, Row("Load_Balancer", name, "vips", row["_uuid"]))
@@ -215,7 +209,7 @@ def _more(question: Question, leg: Leg, row: Columns) -> str:
     known = next(iter(_vips(question, row).values())).split(",")
     backends = ",".join(f"{each.rpartition(':')[0]}:{traffic.port}" for each in known if each)
     if traffic.protocol == _protocol(row):
-        return nbctl("lb-add", _name(question, row), vip, backends)
-    name, home = f"{_name(question, row)}-{traffic.protocol}", _home(question, leg)
+        return nbctl("lb-add", question.balancer_name(row), vip, backends)
+    name, home = f"{question.balancer_name(row)}-{traffic.protocol}", _home(question, leg)
     attach = "lr-lb-add" if home.is_router else "ls-lb-add", question.record(home), name
     return nbctl("lb-add", name, vip, backends, traffic.protocol, "--", *attach)

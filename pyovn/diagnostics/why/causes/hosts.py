@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from pyovn.diagnostics.reach.hosts import is_bfd_down, is_mapped, share_family, share_zone
-from pyovn.diagnostics.reach.network import ANY_HOST, MAPPINGS, bridge_mappings
+from pyovn.diagnostics.reach.network import ANY_HOST, MAPPINGS, PHYSICAL, bridge_mappings
 from pyovn.diagnostics.reach.physical import is_vxlan
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.diagnostics.reach.walk import RESIDENT
@@ -97,6 +97,16 @@ def _enters_from_localnet(question: Question, before: TraceStep, after: TraceSte
 def tunnels(question: Question, leg: Leg) -> list[tuple[int, int]]:
     """The pairs of hosts between which a packet crosses a tunnel."""
     return [(one.host, other.host) for one, other in _around_tunnels(question, leg)]
+
+
+def uplink_hosts(question: Question, leg: Leg) -> Iterator[int]:
+    """The hosts that send a packet to a physical network, or receive it from there."""
+    for one, other in pairwise(leg.tables):
+        # A packet from a physical network is on no particular host until it gets to a port.
+        if one.packet[HOST] == ANY_HOST or _enters_from_localnet(question, one, other):
+            yield from (one.host, other.host)
+    if leg.tables and leg.departed and leg.departed.kind in PHYSICAL:
+        yield leg.tables[-1].host
 
 
 def _around_tunnels(question: Question, leg: Leg) -> list[tuple[TraceStep, TraceStep]]:

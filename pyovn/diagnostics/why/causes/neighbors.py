@@ -9,6 +9,7 @@ from pyovn.diagnostics.reach.leases import leases, routing_tables
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.diagnostics.trace.network import Row as Columns
+from pyovn.diagnostics.why.behind_vms import held_by, may_use
 from pyovn.diagnostics.why.causes.attachments import (
     disabled_router,
     lacks_localnet,
@@ -18,7 +19,6 @@ from pyovn.diagnostics.why.causes.attachments import (
     without_router,
 )
 from pyovn.diagnostics.why.endpoints import ips_of
-from pyovn.diagnostics.why.next_hops import held_by, may_use
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row

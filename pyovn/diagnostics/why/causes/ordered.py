@@ -9,6 +9,7 @@ from pyovn.diagnostics.reach.hosts import behind
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.diagnostics.why.causes.balancing import bypassed, hairpin, is_mistranslated, wrong_reply_source
 from pyovn.diagnostics.why.causes.dropped import dropped
+from pyovn.diagnostics.why.causes.floating_ips import centralized_floating_ips
 from pyovn.diagnostics.why.causes.hosts import host_faults
 from pyovn.diagnostics.why.causes.mac_bindings import stale_bindings
 from pyovn.diagnostics.why.causes.machines import port_faults
@@ -38,6 +39,7 @@ def causes(question: Question) -> Iterator[Cause]:
     yield from unknown_entry(question)
     if found := list(_on_path(question)):
         yield from decided_elsewhere(question)
+        yield from centralized_floating_ips(question)
         yield from _blaming_stale_bindings(question, found)
 
 

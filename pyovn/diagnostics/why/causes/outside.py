@@ -18,10 +18,11 @@ from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import OUTPORT, Bits, equal, within
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
+from pyovn.diagnostics.why.behind_vms import behind_port, ports_before
 from pyovn.diagnostics.why.causes.route_commands import network_of
 from pyovn.diagnostics.why.endpoints import INTERNET, gateways_of_one_host, ips_of
 from pyovn.diagnostics.why.entry import balanced, external_addresses, is_inside_address
-from pyovn.diagnostics.why.next_hops import all_remote_ports, behind_port, ports_before
+from pyovn.diagnostics.why.next_hops import all_remote_ports
 from pyovn.diagnostics.why.packet_trace import Leg
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row

@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.core.value import Value
+from pyovn.core.value import Value, replace
 from pyovn.diagnostics.reach.addresses import allowed_by, parse_address, text_of
+from pyovn.diagnostics.reach.mac_hosts import host_of_mac
 from pyovn.diagnostics.reach.matches import is_unreadable
-from pyovn.diagnostics.reach.network import MACHINES
+from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.traffic import NAMES
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
-from pyovn.diagnostics.trace.network import Datapath, LogicalPort
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.causes.machines import disabled
 from pyovn.diagnostics.why.causes.owners import DEFAULT_DROP, security_groups
@@ -80,6 +81,8 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Cause:
     acl = acl_behind(question, chosen)
     is_invalid = acl is None and "ct.inv" in chosen.match
     subject = f"{acl.title} {acl.row['action']}s" if acl else f"{place(last.datapath)} drops"
+    if is_invalid and (found := _tracked_at_localnet(question, leg, last)):
+        return _by_datapath(question, last, found) if leg is question.later else found
     if leg is question.back and leg.resolved and (found := by_stateless(question, last.datapath, f"{subject} the reply")):
         return found
     if is_invalid and leg is question.later:
@@ -87,10 +90,7 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Cause:
             f"{subject} it as invalid from the second packet on: the reply has bypassed conntrack, "
             "for example through an allow-stateless ACL"
         )
-        chassis = question.network.chassis(last.host)
-        is_lenient = chassis is not None and ChassisConfig.datapath_type(chassis["other_config"]) == "netdev"
-        fact += "; but that host uses the userspace datapath, whose conntrack may accept the packet" if is_lenient else ""
-        return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound), certain=not is_lenient)
+        return _by_datapath(question, last, Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound)))
     if is_invalid:
         fact = f"{subject} the reply from {leg.seen_source} as invalid: it matches no request that conntrack has seen at this port"
         return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
@@ -104,6 +104,35 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Cause:
     decided = Row("ACL", f"{acl.holder} {row['direction']} {row['priority']}", "match", row["_uuid"])
     owner = security_groups(question, leg, _port_at(question, leg, last), row["direction"]) if acl.holder == DEFAULT_DROP else ()
     return Cause(f"{subject} it{_when(question, leg)}: {row['match']}", decided, (_allow(question, leg, last, acl),), owner=owner)
+
+
+def _by_datapath(question: Question, last: TraceStep, cause: Cause) -> Cause:
+    """Make the cause for an ACK that conntrack finds invalid uncertain, if the host has the userspace datapath."""
+    chassis = question.network.chassis(
+        last.host if last.host != ANY_HOST else host_of_mac(question.network, last.datapath.uuid, last.packet[slot.ETH_DST])
+    )
+    if chassis is None or ChassisConfig.datapath_type(chassis["other_config"]) != "netdev":
+        return cause
+    return replace(
+        cause, sentence=f"{cause.sentence}; but that host uses the userspace datapath, whose conntrack may accept the packet", certain=False
+    )
+
+
+def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Cause | None:
+    """The cause if a localnet port has dropped a packet as invalid. That port uses conntrack only on a switch with a load balancer."""
+    port, switch, northbound = _port_at(question, leg, last), last.datapath, question.northbound
+    if port.kind != "localnet":
+        return None
+    rows = northbound.where("Logical_Switch", "_uuid", switch.northbound, columns="load_balancer")
+    balancers = northbound.among("Load_Balancer", "_uuid", [uuid for row in rows for uuid in as_list(row["load_balancer"])])
+    if not balancers:
+        return None
+    fact = (
+        f"{place(switch)} drops {'the reply' if leg is question.back else 'it from the second packet on'} as invalid: its load balancer "
+        f"makes {port.name} use conntrack, and one host sees only one direction of the connection there"
+    )
+    remedy = nbctl("ls-lb-del", question.record(switch), *([question.balancer_name(balancers[0])] if len(balancers) == 1 else []))
+    return Cause(fact, Row("Logical_Switch", called(switch), "load_balancer", switch.northbound), (remedy,))
 
 
 def by_stateless(question: Question, switch: Datapath, fact: str) -> Cause | None:

@@ -1,0 +1,102 @@
+"""Tests for a router with a tunneled switch and a VLAN switch, whose router port has `reside-on-redirect-chassis`."""
+
+import re
+from itertools import product
+
+import pytest
+
+from pyovn.lab import load
+from tests.diagnostics.why.test_across_hosts import change, verdicts
+
+TUNNELED_AND_VLAN = """
+hosts: 3
+switch:
+  web: {subnet: 10.0.1.0/24}
+  db: {subnet: 10.0.2.0/24}
+vm:
+  w1: {switch: web, host: node1, address: 10.0.1.2}
+  w2: {switch: web, host: node2, address: 10.0.1.3}
+  w3: {switch: web, host: node3, address: 10.0.1.4}
+  d1: {switch: db, host: node1, address: 10.0.2.2}
+  d2: {switch: db, host: node2, address: 10.0.2.3}
+router:
+  r1: {switches: [web, db], outside: 172.16.0.10/24, gateway: node1}
+"""
+
+
+@pytest.fixture
+def lab():
+    lab = load(TUNNELED_AND_VLAN)
+    for name in lab.vms:
+        lab.must(name, "python3 -m http.server 80 &")
+    change(lab, "lsp-add-localnet-port db vlan outside -- set Logical_Switch_Port vlan tag_request=12")
+    change(lab, "set Logical_Router_Port r1-db options:reside-on-redirect-chassis=true -- acl-add db to-lport 1 ip allow-related")
+    return lab
+
+
+def set_chassis_macs(lab):
+    """Give each host its own MAC address, and wait until the physical network has forgotten the router's."""
+    for number, host in enumerate(lab.nodes):
+        lab.must(host, f"ovs-vsctl set open . external_ids:ovn-chassis-mac-mappings=outside:1e:00:00:00:00:0{number}")
+    lab.wait(400)
+
+
+def test_answer_is_unknown_if_a_host_sends_from_the_mac_address_of_a_router_port_on_another_host(lab):
+    assert lab.sh("w3", "nc -z -w 3 10.0.2.3 80").status == 1
+    for question in ("w3 d2 tcp/80", "d2 w3 tcp/80"):
+        done = lab.sh("node1", f"pyovn why {question}")
+        assert done.status == 2 and "node3 has no ovn-chassis-mac-mappings for outside" in done.out
+    for source, address in (("w3", "10.0.2.2"), ("w1", "10.0.2.3"), ("w2", "10.0.2.3")):
+        assert verdicts(lab, source, address) == (True, True, True)
+
+
+def test_load_balancer_on_a_vlan_switch_drops_replies_that_only_the_gateway_host_routes(lab):
+    set_chassis_macs(lab)
+    change(lab, "lb-add lb 10.0.9.9:80 10.0.2.3:80")
+    assert verdicts(lab, "w3", "10.0.2.3") == (True, True, True)
+    lab.must("node1", "echo must w3 d2 tcp/80 > expected")
+    assert lab.sh("node1", "ovn-nbctl --check=expected ls-lb-add db lb").status == 1
+    change(lab, "ls-lb-add db lb")
+    for source, address in product(("w1", "w2", "w3"), ("10.0.2.2", "10.0.2.3")):
+        works = lab.sh(source, f"curl -m 3 {address}").status == 0
+        assert (works, *verdicts(lab, source, address)[1:]) == (source == "w1",) * 3
+    # The frames for the router are flooded, so the host of w3 has seen the request when it routes the reply.
+    assert [lab.sh(*each).status for each in (("d2", "ping -c 2 10.0.1.4"), ("node1", "pyovn why d2 w3 icmp"))] == [0, 0]
+    assert lab.sh("d2", "curl -m 3 10.0.1.4").status != 0
+    assert "from the second packet on" in lab.sh("node1", "pyovn why d2 w3 tcp/80").out
+    answer = lab.sh("node1", "pyovn why w3 d2 tcp/80").out
+    assert "its load balancer makes vlan use conntrack" in answer and "ls-lb-del db lb" in answer
+    assert "drops routed TCP replies" in lab.must("node1", "ovn-nbctl problems")
+
+
+def test_missing_uplink_makes_the_verdict_unknown_for_a_detour_through_the_gateway(lab):
+    set_chassis_macs(lab)
+    assert verdicts(lab, "d2", "10.0.1.3") == (True, True, True)
+    lab.must("node1", "ovs-vsctl del-port br-ex eth1")
+    assert lab.sh("d2", "nc -z -w 3 10.0.1.3 80").status == 1
+    for question in ("d2 w2", "w2 d2"):
+        done = lab.sh("node1", f"pyovn why {question}")
+        assert done.status == 2 and "on node1, the bridge br-ex has no uplink" in done.out
+
+
+@pytest.mark.parametrize("kind", ["virtual options:virtual-ip=10.0.2.9 options:virtual-parents=d2", "'\"\"'"])
+def test_doctor_accepts_the_mac_binding_of_a_vm_that_holds_the_address_of_another_port(lab, kind):
+    set_chassis_macs(lab)
+    change(lab, f"lsp-add db vip -- lsp-set-addresses vip '02:00:00:00:00:09 10.0.2.9' -- set Logical_Switch_Port vip type={kind}")
+    mac = lab.must("node1", "ovn-nbctl lsp-get-addresses d2").split()[0]
+    datapath = "datapath=$(ovn-sbctl get Port_Binding r1-db datapath)"
+    lab.must("node1", f"""ovn-sbctl create MAC_Binding logical_port=r1-db ip=10.0.2.9 'mac="{mac}"' {datapath}""")
+    assert re.search("^passed: .*MAC bindings", lab.sh("node1", "pyovn doctor").out, re.MULTILINE)
+
+
+def test_distributed_floating_ip_behind_a_centralized_router_port_is_named_with_a_working_fix(lab):
+    set_chassis_macs(lab)
+    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.2.3 d2 02:00:00:00:00:22")
+    assert lab.sh("w3", "curl -m 3 172.16.0.22").status != 0
+    answers = [lab.sh("node1", f"pyovn why {question}").out for question in ("internet 172.16.0.22", "w3 172.16.0.22")]
+    for text in (*answers, lab.must("node1", "ovn-nbctl problems")):
+        assert "r1-db has reside-on-redirect-chassis" in text
+        (fix,) = re.findall(r"ovn-nbctl clear NAT \S+ external_mac", text)
+    change(lab, fix.removeprefix("ovn-nbctl "))
+    assert lab.sh("w3", "curl -m 3 172.16.0.22").status == 0
+    assert "reside-on-redirect-chassis" not in lab.must("node1", "ovn-nbctl problems")
