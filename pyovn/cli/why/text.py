@@ -24,6 +24,9 @@ def as_text(lines: Iterable[str]) -> str:
     return "".join(f"{printable(line.rstrip(' '))}\n" for line in lines)
 
 
+_SCOPE = f"  {'scope:':8} the logical network; `pyovn doctor --probe` on each host checks devices and tunnels"
+
+
 def as_json(answer: object, indent: int | None = 2) -> str:
     """Format an answer as JSON."""
     return json.dumps(answer, indent=indent, default=fields_of) + "\n"
@@ -41,7 +44,7 @@ def answer_lines(answer: Answer) -> Iterator[str]:
     yield ""
     yield from _details(answer)
     if answer.reached and answer.certain:
-        yield f"  {'scope:':8} the logical network; `pyovn doctor --probe` on each host checks devices and tunnels"
+        yield _SCOPE
 
 
 def example_lines(answer: Answer) -> Iterator[str]:
@@ -92,6 +95,8 @@ def table_lines(answer: TrafficTable, *, everything: bool, packets: bool) -> Ite
     if answer.example is not None:
         yield ""
         yield from example_lines(answer.example)
+    if answer.reached:
+        yield from ("", _SCOPE)
 
 
 def limit_lines(title: str, limits: Collection[str]) -> list[str]:

@@ -122,7 +122,7 @@ class Resolution:
         number, network = received.fields[OUTPORT], self._scene.network
         port = network.port_at(number) if isinstance(number, int) else None
         assert port is not None
-        reply = entering(received.datapath, number, received.fields[HOST], received.boxes)
+        reply = entering(received.datapath, number, ANY_HOST if port.kind == "localnet" else received.fields[HOST], received.boxes)
         reply.fields[: slot.REG0] = received.fields[: slot.REG0]
         _turn(reply, mac_in(port.addresses))
         return reply

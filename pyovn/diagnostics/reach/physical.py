@@ -324,6 +324,11 @@ def is_routed_only_by_ovn(network: ReadNetwork, switch: str) -> bool:
     return not hops or hops <= own_addresses(network, switch)
 
 
+def tenant_subnets(network: ReadNetwork, switch: str) -> list[PortAddress]:
+    """The routers' addresses on a switch, if its machines use those routers. A physical machine in such a subnet does so too."""
+    return [own for _, own in network.routers(switch)] if is_routed_only_by_ovn(network, switch) else []
+
+
 def own_addresses(network: ReadNetwork, switch: str) -> set[int]:
     """The IP addresses of a switch's ports and routers."""
     routers = {own.ip for _, own in network.routers(switch)}

@@ -11,7 +11,7 @@ from pyovn.diagnostics.reach.network import PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party, on_segments
-from pyovn.diagnostics.reach.physical import floating_addresses, has_disabled_gateway
+from pyovn.diagnostics.reach.physical import floating_addresses, has_disabled_gateway, tenant_subnets
 from pyovn.diagnostics.reach.physical_router import external_gateways
 from pyovn.diagnostics.reach.space import Box, Divided, divide
 from pyovn.diagnostics.reach.values import INPORT, Bits, equal, having, within
@@ -37,7 +37,8 @@ def beyond_routers(context: WalkContext, packets: PacketSet) -> list[Box]:
     beyond = in_networks(packets.destination, [own for _, own in network.routers(switch)], packets.boxes)[1]
     if not beyond:
         return []
-    direct_subnets = subnets([*external_gateways(network, switch), *floating_addresses(network)], ipv6=packets.ipv6)
+    floating = [] if tenant_subnets(network, switch) else floating_addresses(network)
+    direct_subnets = subnets([*external_gateways(network, switch), *floating], ipv6=packets.ipv6)
     known, others = within(packets.destination, direct_subnets.ranges(), beyond)
     machines = sum({bits for port, bits in on_segments(network, receiver).items() if port.datapath == switch})
     direct = equal(packets.destination, receiver.ip, divide(others, receiver.dimension, machines)[0])[0]

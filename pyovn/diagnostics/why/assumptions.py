@@ -18,7 +18,7 @@ from pyovn.diagnostics.why.claims import Claims, is_on_link
 from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.dhcp import without_lease
 from pyovn.diagnostics.why.endpoints import INTERNET
-from pyovn.diagnostics.why.entry import is_inside_address
+from pyovn.diagnostics.why.entry import is_inside_address, tenant_vlans_of
 from pyovn.diagnostics.why.expectations import Expectation, groups_of
 from pyovn.diagnostics.why.groups import EndSet, ends_in
 from pyovn.diagnostics.why.listing import explained
@@ -75,7 +75,7 @@ class Assumptions:
         finders = (
             self._meanings, self._next_hops, self._external_addresses, _ways_out, _routes_of_vms, self._receivers_outside, _backend_ports,
             self._segments, self._dependencies, _families, _lost_addresses, _lost_snat, self._leases, self._advertisements,
-            self._faults_of_hosts, self._stopped_receivers,
+            self._entries, self._faults_of_hosts, self._stopped_receivers,
         )  # fmt: skip
         yield from (sentence for find in finders for sentence in find(traffic))
 
@@ -92,6 +92,16 @@ class Assumptions:
             old, new = ({end.key for end in some if end.port is None} for some in ends)
             yield from (f"{address} would become the address of a port" for address in sorted(old - new))
             yield from (f"{address} would no longer lead to its port" for address in sorted(new - old))
+
+    def _entries(self, traffic: _Traffic) -> Iterator[str]:
+        """The senders without a port that would be assumed on another physical network, because a tenant's VLAN gains or loses their
+        subnet or their route.
+        """
+        senders = {end for part in traffic.before for end in part.senders.values() if end.port is None}
+        for end in sorted(senders, key=lambda each: each.key):
+            old, new = ({each.segment(port) for port in tenant_vlans_of(each, end)} for each in (self._before, self._after))
+            if old - new or (new and not old):
+                yield f"{end.name} would have to be on another physical network or VLAN"
 
     def _next_hops(self, traffic: _Traffic) -> Iterator[str]:
         old, new = traffic.both(Reachability.assumed_by_replies)

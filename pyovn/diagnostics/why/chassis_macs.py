@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.mac_hosts import has_own_mac, host_of_router_port
-from pyovn.diagnostics.reach.network import NO_HOST, ReadNetwork
+from pyovn.diagnostics.reach.network import NO_HOST, ReadNetwork, bridge_mappings
+from pyovn.diagnostics.reach.physical import has_gateway
 from pyovn.diagnostics.reach.space import intersect, subtract
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases, equal
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -17,7 +18,7 @@ from pyovn.schemas.sb_settings import PortOptions
 
 def doubtful_chassis_macs(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The packets whose delivery depends on the MAC addresses that a physical switch learns."""
-    for find in (_replaced_macs, _unreplaced_macs, _moved_router_macs):
+    for find in (_replaced_macs, _unreplaced_macs, _moved_router_macs, _answered_everywhere):
         yield from find(network, journey)
 
 
@@ -70,6 +71,23 @@ def _moved_router_macs(network: ReadNetwork, journey: Journey) -> Iterator[Doubt
             if (chassis := network.chassis(host)) and host != gateway and not has_own_mac(chassis, name):
                 fact = f"{port.name} has reside-on-redirect-chassis, but {chassis['name']} has no ovn-chassis-mac-mappings for {name}"
                 yield f"{fact}, so a learning switch may send the gateway's frames to that host", boxes
+
+
+def _answered_everywhere(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report IPv6 packets from a physical machine to a router port with `reside-on-redirect-chassis`.
+
+    Every host answers neighbor solicitations for that port, and those without `ovn-chassis-mac-mappings` use the port's MAC address.
+    """
+    entry = port_in(network, journey.sent.fields[INPORT])
+    if not journey.sent.ipv6 or entry is None or entry.kind != "localnet":
+        return
+    name, own = PortOptions.network_name(entry.options), {port for port, _ in network.routers(entry.datapath) if not has_gateway(port)}
+    for step, port in router_ports(network, journey, INPORT):
+        gateway = network.chassis(host_of_router_port(network, port)) if port in own else None
+        others = (row for row in network.southbound.where("Chassis") if row["_uuid"] != gateway["_uuid"]) if gateway else ()
+        if host := min((row["name"] for row in others if name in bridge_mappings(row) and not has_own_mac(row, name)), default=""):
+            fact = f"{host} has no ovn-chassis-mac-mappings for {name}, and answers neighbor solicitations for {port.name} too"
+            yield f"{fact}, so a learning switch may send the gateway's frames to that host", step.boxes
 
 
 def _redirect_network(network: ReadNetwork, port: LogicalPort) -> str:

@@ -12,11 +12,17 @@ from pyovn.diagnostics.reach.links import distances, links
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, toward_outside
-from pyovn.diagnostics.reach.physical import distributed_addresses, is_provider_network, is_routed_only_by_ovn, physical_routers
+from pyovn.diagnostics.reach.physical import (
+    distributed_addresses,
+    has_gateway,
+    is_provider_network,
+    is_routed_only_by_ovn,
+    physical_routers,
+)
 from pyovn.diagnostics.reach.segments import segment_at, segments_of
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of
 from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, gateways_of_one_host, ips_of, plain_address
-from pyovn.diagnostics.why.next_hops import ports_toward_zone
+from pyovn.diagnostics.why.next_hops import external_hops, ports_toward_zone
 from pyovn.diagnostics.why.result import Ambiguous
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.schemas.sb_settings import DatapathIds, PortOptions
@@ -26,9 +32,9 @@ FIRST_EPHEMERAL_PORT = 32768
 
 def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool = True) -> tuple[list[LogicalPort], End]:
     """The ports by which the packets of a sender without a port may enter, and the goal with the addresses that this sender uses. These
-    are its external addresses if `is_translated`, unless the sender is in another availability zone.
+    are its external addresses if `is_translated`, unless the sender is in another availability zone or on a tenant's VLAN.
     """
-    ports = ports_toward_zone(network, sender)
+    ports = own_ports(network, sender)
     if ports and (home := goal.port.datapath if goal.port else next(iter(translating(network, goal.key)), "")):
         far = distances(network, home)
         ports = sorted((port for port in ports if port.datapath in far), key=lambda port: far[port.datapath])
@@ -37,6 +43,26 @@ def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool
     goal = seen_from_outside(network, goal) if is_translated else goal
     entries = _entries_of_one_host(network, goal) or filter(None, [_entry_of(network, goal)])
     return [each for entry in entries for each in _segments_for(network, entry, goal)], goal
+
+
+def own_ports(network: ReadNetwork, sender: End) -> list[LogicalPort]:
+    """The ports behind which a sender without a port is known to be: those toward its availability zone or its VLAN."""
+    return ports_toward_zone(network, sender) or tenant_vlans_of(network, sender)
+
+
+def tenant_vlans_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
+    """The localnet ports of the tenant VLANs whose subnets have an endpoint's address, or else the next hop of a route to it."""
+    address = parse_address(end.addresses[0]) if end.addresses and end.key != INTERNET.key else None
+    if address is None:
+        return []
+    return _tenant_vlans(network, address) or [port for hop in external_hops(network, address) for port in _tenant_vlans(network, hop)]
+
+
+def _tenant_vlans(network: ReadNetwork, address: PortAddress) -> list[LogicalPort]:
+    """The first localnet port of each tenant VLAN that has an address in its subnet."""
+    ports = (network.port(name) for name, own in router_addresses(network) if own.covers(address))
+    switches = dict.fromkeys(side.datapath for port in ports if port and not has_gateway(port) and (side := network.peer(port)))
+    return [port for switch in switches for port in network.localnets(switch)[:1] if is_routed_only_by_ovn(network, switch)]
 
 
 def _segments_for(network: ReadNetwork, entry: LogicalPort, goal: End) -> list[LogicalPort]:
@@ -90,10 +116,11 @@ def _entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
     if asked is not None and not near and str(asked) in balanced(network):
         near = [*translating(network, str(asked)), *physical_ports(network)]
     found = next(filter(None, (_nearest_outside(network, datapath) for datapath in near)), [])
-    on_link = (port for port in found for _, own in network.routers(port.datapath) if asked and own.covers(asked))
+    on_link = [port for port in found for _, own in network.routers(port.datapath) if asked and own.covers(asked)]
     # A tenant's VLAN can be as near to a router as its provider network.
     providers = (port for port in found if len(found) == 1 or is_provider_network(network, port.datapath))
-    return next(chain(on_link, providers, found), None)
+    shared = (port for port in on_link if not is_routed_only_by_ovn(network, port.datapath))
+    return next(chain(shared, providers, on_link, found), None)
 
 
 @remembered

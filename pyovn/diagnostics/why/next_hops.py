@@ -45,6 +45,13 @@ def published_prefixes(network: ReadNetwork, ipv6: bool) -> list[tuple[PortAddre
     return [(route[0], port) for route in routes if _length(route) >= _SHORTEST_OWN[ipv6] for port in owners(network, route[1])]
 
 
+def external_hops(network: ReadNetwork, address: PortAddress) -> list[PortAddress]:
+    """The next hops without a port to which routes send an address. As in `published_prefixes`, short prefixes are left out."""
+    routes = (route for own in _routes(network).values() for route in own if route[1] and route[0].covers(address))
+    hops = sorted({route[1] for route in routes if _length(route) >= _SHORTEST_OWN[address.ipv6]})
+    return [hop for text in hops if not owners(network, text) and (hop := parse_address(text))]
+
+
 def _length(route: tuple[PortAddress, str]) -> int:
     return route[0].mask.bit_count()
 

@@ -33,6 +33,8 @@ from tests.lab.networks import Machine
 
 KINDS = (PacketKind(ICMP), *(PacketKind(TCP, CLIENT_PORT, port) for port in (80, 80, 22, 8080)), PacketKind(UDP, CLIENT_PORT, 53))
 BFD_PORT = 3784
+SERVER = 77
+"""The last number of the addresses of the physical server on a tenant's VLAN."""
 TRAFFIC = parse_traffic(["icmp", "tcp", "udp"])
 OUTSIDE = Machine("internet", "", PROVIDER, PHYSICAL_ROUTER_MAC, *(int(ip_address(each)) for each in INTERNET.addresses))
 PHYSICAL_ROUTER = Machine("internet", "", PROVIDER, OUTSIDE.mac, *(int(ip_address(each)) for each in ROUTER))
@@ -42,19 +44,30 @@ def _tag(vlan):
     return b"\x81\x00" + vlan.to_bytes(2) if vlan else b""
 
 
+def _server_on(cloud, switch):
+    addresses = (int(ip_address(each)) for each in cloud.both_addresses(switch, SERVER))
+    return Machine(f"server{switch}", "", switch, 0x020000070000 | switch, *addresses)
+
+
 class CloudWires(Wires):
     """Extends `Wires`, which sends and receives the VMs' packets, with the physical router. That router answers for the internet, and
     has routes to the tenants' public IPv6 subnets. It has none to private addresses, except to the tenants' VLANs while `routes_vlans`
-    is set. It also forwards between the two subnets of a provider network with DHCP.
+    is set. It also forwards between the two subnets of a provider network with DHCP. With `has_servers`, each tenant's VLAN has a physical
+    server that is in no database.
     """
 
-    def __init__(self, lab, cloud):
+    def __init__(self, lab, cloud, *, has_servers=False):
         super().__init__(lab, cloud)
         self.machines["internet"] = OUTSIDE
         # A load balancer with affinity drops the first packet of a client while it stores the backend.
         self.attempts = 1 + any("affinity_timeout" in command for command in cloud.commands)
         self._tag, self.routes_vlans = _tag(cloud.vlan), False
         self.on_vlans = {each.name: each for each in cloud.machines if each.switch in cloud.tenant_vlans}
+        # The flows do not show the subnets of a disabled router, so such a cloud gets no servers.
+        is_disabled = any("enabled=false" in each for each in cloud.commands if "Logical_Router " in each)
+        vlans = cloud.tenant_vlans if has_servers and not is_disabled else {}
+        self.servers = {_server_on(cloud, switch): _tag(vlan) for switch, vlan in vlans.items()}
+        self.machines |= {address: server for server in self.servers for address in cloud.both_addresses(server.switch, SERVER)}
         self._to_wire = lab.lans["physnet"].plug(("outside", "eth0"), self._from_wire)
         self._next_hops, self._neighbors = {}, {}
         for switch, gateway in cloud.ipv6_routes.items():
@@ -74,6 +87,7 @@ class CloudWires(Wires):
         super()._tap(device, data)
 
     def _from_wire(self, frame):
+        self._heard += [(server, parse_flow(frame[:12] + frame[16:])) for server, tag in self.servers.items() if frame[12:16] == tag]
         if frame[12:].startswith(self._tag) and (self._tag or frame[12:14] != b"\x81\x00"):
             self._heard.append((OUTSIDE, parse_flow(frame[:12] + frame[12 + len(self._tag) :])))
             if frame[:6] == OUTSIDE.mac.to_bytes(6):
@@ -88,8 +102,8 @@ class CloudWires(Wires):
                 self._to_wire(machine.mac.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + _tag(self.plan.tenant_vlans[machine.switch]) + payload)
 
     def _inject(self, machine, frame):
-        if machine is OUTSIDE:
-            self._to_wire(frame[:12] + self._tag + frame[12:])
+        if machine is OUTSIDE or machine in self.servers:
+            self._to_wire(frame[:12] + self.servers.get(machine, self._tag) + frame[12:])
         elif machine.name in self.plan.trunks:
             parent, vlan = self.plan.trunks[machine.name]
             super()._inject(self.machines[parent], frame[:12] + _tag(vlan) + frame[12:])
@@ -117,7 +131,7 @@ class CloudWires(Wires):
         return super()._hops(sender, target)
 
 
-def ask(seed, count, is_wanted=lambda source, target, kind: True):
+def ask(seed, count, is_wanted=lambda source, target, kind: True, *, has_servers=False):
     """Ask random reachability questions in the network for `seed`, and compare each answer with simulated packets.
 
     Returns the number of each kind of result, a line for each wrong answer, and the northbound settings that the network uses.
@@ -125,10 +139,12 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True):
     cloud = plan_cloud(seed)
     add_options(cloud)
     lab, random = bring_up(cloud), cloud.random
-    wires, network, results, wrong = CloudWires(lab, cloud), read(lab), Counter(), []
+    wires, network, results, wrong = CloudWires(lab, cloud, has_servers=has_servers), read(lab), Counter(), []
     questions, is_centralized = [], any("reside-on-redirect-chassis=true" in command for command in cloud.commands)
     for at, family in enumerate(("v4", "v6")[: 1 + cloud.has_ipv6]):
         ends = [End(each.name, each.name, network.port(each.name), (str(ip_address(getattr(each, family))),)) for each in cloud.machines]
+        servers = (cloud.both_addresses(server.switch, SERVER)[at] for server in wires.servers)
+        ends += [End(each, each, None, (each,)) for each in servers]
         ends.append(INTERNET._replace(addresses=INTERNET.addresses[at : at + 1]))
         targets = [*ends, *(End(each, each, None, (each,)) for each in cloud.addresses if (":" in each) == bool(at))]
         for part in survey(network, grouped(ends), grouped(targets), SurveyTerms(TRAFFIC)):
@@ -147,6 +163,11 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True):
             forget_macs(lab)
         wrong += [f"seed {seed}: {result}: {line}"] if result.startswith("wrong") else []
     return results, wrong, settings_in(lab)
+
+
+def ask_about_servers(seed, count):
+    """Like `ask`, for the traffic from or to a physical server on each tenant's VLAN."""
+    return ask(seed, count, lambda *question: any(end.endswith(str(SERVER)) for end in question[:2]), has_servers=True)
 
 
 def ask_by_names(seed, count):
@@ -212,7 +233,7 @@ def _point(start, goal, kind):
 def _compare(wires, network, part, question):
     start, goal, kind = part.senders[question[0]], part.targets[question[1]], question[2]
     answer, must = explain(Question(network, start, goal, kind)), holds(part.answered, _point(*question))
-    target = (goal if start.port else seen_from_outside(network, goal)).addresses[0]
+    target = (seen_from_outside(network, goal) if start.key == INTERNET.key else goal).addresses[0]
     packet = Packet(int(ip_address(start.addresses[0])), int(ip_address(target)), kind.number, kind.source_port, kind.port)
 
     def is_answered():

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.diagnostics.reach.cloud_changes import change
-from tests.diagnostics.reach.cloud_questions import KINDS, ask, ask_by_names
+from tests.diagnostics.reach.cloud_questions import KINDS, ask, ask_about_servers, ask_by_names
 from tests.histories.seeds import seeds
 
 
@@ -72,6 +72,14 @@ def test_public_ipv6_subnets_that_the_physical_router_connects_are_not_reported_
 @pytest.mark.parametrize("seed", [2, *(pytest.param(seed, marks=pytest.mark.long) for seed in (12, 15, 70))])
 def test_a_question_by_names_is_answered_for_both_families_and_all_external_addresses(seed):
     results, wrong = ask_by_names(seed, 25)
+    assert not wrong
+    assert results["yes"] and results["no"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", [8, 36, 126])
+def test_verdicts_for_physical_servers_on_tenant_vlans_agree_with_real_packets(seed):
+    results, wrong, _ = ask_about_servers(seed, 50)
     assert not wrong
     assert results["yes"] and results["no"]
 

@@ -144,9 +144,9 @@ def _answers(machine: Machine, flow: PacketFields) -> Iterator[bytes]:
     """The reply to a request for a machine's MAC address."""
     if flow[slot.ETH_TYPE] == ETH_ARP and (flow[slot.NW_PROTO], flow[slot.NW_DST]) == (1, machine.v4):
         reply = arp.build(arp.Arp(2, machine.mac, machine.v4, flow[slot.ARP_SHA], flow[slot.NW_SRC]))
-        yield ethernet.build(Ethernet(flow[slot.ETH_SRC], machine.mac, ETH_ARP, reply))
+        yield ethernet.build(Ethernet(flow[slot.ARP_SHA], machine.mac, ETH_ARP, reply))
     if flow[slot.ETH_TYPE] == ETH_IPV6 and (flow[slot.TP_SRC], flow[slot.ND_TARGET]) == (135, machine.v6):
         body = icmp6.build_neighbor(icmp6.Neighbor(machine.v6, ((2, machine.mac.to_bytes(6, "big")),)))
         message = icmp6.build(icmp6.Icmp6(136, 0, 0x60000000, body), machine.v6, flow[slot.IPV6_SRC])
         reply = ipv6.build(ipv6.Ipv6(machine.v6, flow[slot.IPV6_SRC], ICMPV6, message, hops=255))
-        yield ethernet.build(Ethernet(flow[slot.ETH_SRC], machine.mac, ETH_IPV6, reply))
+        yield ethernet.build(Ethernet(flow[slot.ARP_SHA] or flow[slot.ETH_SRC], machine.mac, ETH_IPV6, reply))

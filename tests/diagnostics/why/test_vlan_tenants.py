@@ -100,3 +100,29 @@ def test_distributed_floating_ip_behind_a_centralized_router_port_is_named_with_
     change(lab, fix.removeprefix("ovn-nbctl "))
     assert lab.sh("w3", "curl -m 3 172.16.0.22").status == 0
     assert "reside-on-redirect-chassis" not in lab.must("node1", "ovn-nbctl problems")
+
+
+@pytest.mark.parametrize("sender", ["10.0.2.77", "192.168.50.5"])
+def test_physical_machine_on_the_vlan_enters_by_that_vlan(lab, sender):
+    set_chassis_macs(lab)
+    change(lab, "lr-route-add r1 192.168.50.0/24 10.0.2.77 -- lr-nat-add r1 snat 172.16.0.10 192.168.50.0/24")
+    for target in ("w3", "d2", "internet"):
+        assert "assumed to enter through vlan" in lab.must("node1", f"pyovn why {sender} {target} tcp/80")
+    assert "a machine with the address 10.0.2.77 behind vlan" in lab.must("node1", f"pyovn why w3 {sender} tcp/80")
+
+
+@pytest.mark.parametrize(
+    "outage",
+    [
+        "lsp-set-enabled vlan disabled",
+        "lsp-del vlan",
+        "lrp-del r1-db -- lsp-del db-r1",
+        "lr-policy-add r1 100 'ip4.src == 10.0.2.77' drop",
+        "set Logical_Switch_Port vlan tag_request=13",
+    ],
+)
+def test_check_refuses_to_cut_off_a_physical_machine_on_the_vlan(lab, outage):
+    set_chassis_macs(lab)
+    lab.must("node1", "echo must 10.0.2.77 w3 tcp/80 > expected; pyovn check expected")
+    assert lab.sh("node1", f"ovn-nbctl --check=expected {outage}").status == 1
+    lab.must("node1", "ovn-nbctl --check=expected ls-add unrelated")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.reach.addresses import is_within, text_of
+from pyovn.diagnostics.reach.addresses import is_private, is_within, text_of
 from pyovn.diagnostics.reach.network import PHYSICAL
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.values import OUTPORT
@@ -118,6 +118,9 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
     what = "the reply" if leg is question.back else "it"
     if receiver and may_return and not (question.needs_reply and leg.stray and failing_anyway(leg.stray)):
         fact = f"{what} leaves by {where}, and the databases do not show whether that leads to the network of {receiver.name}"
+        return Cause(fact, certain=False)
+    if port.kind in PHYSICAL and leg is question.back and question.is_from_tenant_vlan and not is_private(leg.seen_destination):
+        fact = f"the reply leaves by {where}, and the databases do not show whether a router there has a route to {leg.seen_destination}"
         return Cause(fact, certain=False)
     if port.kind in PHYSICAL and leg.stray and any(back := routed_back(leg.stray)):
         fact, address = f"{what} leaves by {where}", leg.seen_destination

@@ -1,0 +1,44 @@
+"""Finds the traffic for a physical machine on a tenant's VLAN that leaves by another network, and so depends on a physical router."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.exchange import Journey
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.outside import physical_ports, subnets
+from pyovn.diagnostics.reach.physical import own_addresses, tenant_subnets
+from pyovn.diagnostics.reach.routing import in_networks
+from pyovn.diagnostics.reach.space import subtract
+from pyovn.diagnostics.reach.values import within
+from pyovn.diagnostics.why.endpoints import INTERNET
+from pyovn.diagnostics.why.entry import balanced
+from pyovn.diagnostics.why.steps import Doubt, localnet_exits
+from pyovn.diagnostics.why.words import place
+from pyovn.logical.sets import Range, merge
+
+_INTERNET = {ipv6: subnets(map(parse_address, INTERNET.addresses), ipv6=ipv6).ranges() for ipv6 in (False, True)}
+
+
+def on_other_vlans(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """The requests that leave for a physical router, although they are for a machine without a port in a tenant VLAN's subnet."""
+    for step, destination in localnet_exits(network, journey):
+        boxes = within(destination, _INTERNET[journey.sent.ipv6], step.boxes)[1]
+        boxes = in_networks(destination, [own for _, own in network.routers(step.datapath.uuid)], boxes)[1] if boxes else []
+        exits = {network.segment(port) for port in network.localnets(step.datapath.uuid)}
+        switches = physical_ports(network).items() if boxes else ()
+        for switch in (switch for switch, ports in switches if exits.isdisjoint(map(network.segment, ports))):
+            if some := in_networks(destination, tenant_subnets(network, switch), boxes)[0]:
+                some = within(destination, _inside_addresses(network, switch), some)[1]
+                some = subtract(some, (box for each in journey.steps if each.datapath.uuid == switch for box in each.boxes))
+                fact = f"the destination is in the subnet of {place(network.datapath(switch))}"
+                yield f"{fact}, and the databases do not show whether a physical router leads to its VLAN", some
+
+
+@remembered
+def _inside_addresses(network: ReadNetwork, switch: str) -> Sequence[Range]:
+    """The addresses of a switch's ports and routers, and all VIPs."""
+    vips = (each.ip for each in map(parse_address, balanced(network)) if each)
+    return merge((ip, ip) for ip in (*own_addresses(network, switch), *vips))
