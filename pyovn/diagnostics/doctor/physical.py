@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
-from pyovn.diagnostics.doctor.routing import bridged_redirects, routed_switches
+from pyovn.diagnostics.doctor.routing import bridged_redirects, centralized_ports, routed_switches
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.doctor.tunnels import tunnels
 from pyovn.diagnostics.reach.addresses import addresses_in, parse_address
@@ -214,17 +214,17 @@ def mappings(node: Node) -> Iterator[Finding]:
 
 
 def _missing_chassis_macs(node: Node) -> Iterator[Finding]:
-    """Without a MAC address of the host, a frame that is redirected to a gateway has the router's as both source and destination."""
+    """Without a MAC address of its own, a host sends from a router's, which the physical network should know only at the gateway."""
     entries = (entry.strip().partition(":") for entry in HostIds.ovn_chassis_mac_mappings(node.settings).split(","))
     macs = {network: mac for network, _, mac in entries if parse_mac(mac) is not None}
     lacking = {switch: network for switch, network in _mapped_switches(node).items() if network not in macs}
-    missing = {lacking[switch]: reason for switch, reason in bridged_redirects(node, lacking)}
+    missing = {lacking[switch]: reason for switch, reason in (*centralized_ports(node, lacking), *bridged_redirects(node, lacking))}
     wanted = ",".join(f"{network}:{mac}" for network, mac in (macs | dict.fromkeys(missing, "MAC")).items())
     setting = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-chassis-mac-mappings={wanted}")
     for network, reason in missing.items():
         # The bridge has learned the router's address from those frames, and would keep dropping the ones that are sent to it.
         fix = f"{setting} && {command('ovs-appctl', 'fdb/flush', mapped_bridges(node)[network])}  # with an unused unicast address"
-        evidence = f"{reason}; a learning switch drops these frames, which have the router's MAC address as source and destination"
+        evidence = f"{reason}; a learning switch then sends the frames for the router's MAC address to this host, and not to the gateway"
         yield Finding(f"this host has no MAC address of its own on the physical network {network}", evidence, fix)
 
 

@@ -41,6 +41,17 @@ def bridged_redirects(node: Node, switches: Collection[str]) -> Iterator[tuple[s
                 yield link.side["datapath"], f"it routes {route}, which has redirect-type=bridged"
 
 
+def centralized_ports(node: Node, switches: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Those of the `switches` on which this host sends from a router port whose frames only another host accepts, with the reason."""
+    for links in _routers(node, switches):
+        is_away = any(link.redirect and _is_elsewhere(node, link.redirect) for link in links)
+        senders = _senders(node, links) if is_away else []
+        for link in (link for link in links if senders and link.side["datapath"] in switches and _is_centralized(node, link)):
+            if _reasons(node, link, links, [], senders):
+                route = f"from {senders[0]['logical_port']} through {link.port['logical_port']}"
+                yield link.side["datapath"], f"it routes {route}, which has reside-on-redirect-chassis"
+
+
 def routed_switches(node: Node, switches: Collection[str]) -> Iterator[tuple[str, str]]:
     """Those of the `switches` on whose physical networks this host routes for machines elsewhere, with the reason."""
     for links in _routers(node, switches):

@@ -51,10 +51,13 @@ def own_ports(network: ReadNetwork, sender: End) -> list[LogicalPort]:
 
 
 def tenant_vlans_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
-    """The localnet ports of the tenant VLANs whose subnets have an endpoint's address, or else the next hop of a route to it."""
+    """`tenant_vlans_for` the address of an endpoint."""
     address = parse_address(end.addresses[0]) if end.addresses and end.key != INTERNET.key else None
-    if address is None:
-        return []
+    return tenant_vlans_for(network, address) if address else []
+
+
+def tenant_vlans_for(network: ReadNetwork, address: PortAddress) -> list[LogicalPort]:
+    """The localnet ports of the tenant VLANs whose subnets have an address, or else the next hop of a route to it."""
     return _tenant_vlans(network, address) or [port for hop in external_hops(network, address) for port in _tenant_vlans(network, hop)]
 
 

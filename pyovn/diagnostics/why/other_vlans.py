@@ -1,21 +1,21 @@
-"""Finds the traffic for a physical machine on a tenant's VLAN that leaves by another network, and so depends on a physical router."""
+"""Finds the traffic of physical machines on tenant VLANs that depends on a physical router, or on which VLAN has the machine."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, subnets
-from pyovn.diagnostics.reach.physical import own_addresses, tenant_subnets
+from pyovn.diagnostics.reach.physical import has_gateway, own_addresses, tenant_subnets
 from pyovn.diagnostics.reach.routing import in_networks
-from pyovn.diagnostics.reach.space import subtract
-from pyovn.diagnostics.reach.values import within
+from pyovn.diagnostics.reach.space import intersect, subtract
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT, cases, within
 from pyovn.diagnostics.why.endpoints import INTERNET
-from pyovn.diagnostics.why.entry import balanced
-from pyovn.diagnostics.why.steps import Doubt, localnet_exits
+from pyovn.diagnostics.why.entry import balanced, tenant_vlans_for
+from pyovn.diagnostics.why.steps import Doubt, localnet_exits, port_in, router_ports
 from pyovn.diagnostics.why.words import place
 from pyovn.logical.sets import Range, merge
 
@@ -35,6 +35,18 @@ def on_other_vlans(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
                 some = subtract(some, (box for each in journey.steps if each.datapath.uuid == switch for box in each.boxes))
                 fact = f"the destination is in the subnet of {place(network.datapath(switch))}"
                 yield f"{fact}, and the databases do not show whether a physical router leads to its VLAN", some
+
+
+def from_several_vlans(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """The requests that a physical machine sends out of its tenant, if the VLANs of several tenants may have that machine."""
+    sent, entry = journey.sent, port_in(network, journey.sent.fields[INPORT])
+    if entry is None or entry.kind != "localnet" or not tenant_subnets(network, entry.datapath):
+        return
+    leaving = [box for step, port in router_ports(network, journey, OUTPORT) if has_gateway(port) for box in step.boxes]
+    for number, boxes in cases(sent.source, intersect(sent.boxes, leaving)):
+        address = PortAddress(number, sent.ipv6, -1)
+        if len(names := sorted({port.name for port in tenant_vlans_for(network, address)})) > 1:
+            yield f"{address} may be behind {' or '.join(names)}, because their subnets overlap", boxes
 
 
 @remembered

@@ -126,3 +126,25 @@ def test_check_refuses_to_cut_off_a_physical_machine_on_the_vlan(lab, outage):
     lab.must("node1", "echo must 10.0.2.77 w3 tcp/80 > expected; pyovn check expected")
     assert lab.sh("node1", f"ovn-nbctl --check=expected {outage}").status == 1
     lab.must("node1", "ovn-nbctl --check=expected ls-add unrelated")
+
+
+def test_answer_is_unknown_if_two_vlans_have_the_subnet_of_a_physical_machine(lab):
+    set_chassis_macs(lab)
+    change(lab, "ls-add other -- lsp-add-localnet-port other vlan2 outside -- set Logical_Switch_Port vlan2 tag_request=13")
+    for name, switch, address in (("in", "other", "02:00:00:00:01:01 10.0.2.1/24"), ("out", "outside", "02:00:00:00:01:02 172.16.0.11/24")):
+        change(lab, f"--may-exist lr-add r2 -- lrp-add r2 {name} {address} -- lsp-add-router-port {switch} to-{name} {name}")
+    change(lab, "lrp-set-gateway-chassis out node1 -- lr-route-add r2 0.0.0.0/0 172.16.0.1 -- lr-nat-add r2 snat 172.16.0.11 10.0.2.0/24")
+    done = lab.sh("node1", "pyovn why 10.0.2.77 internet tcp/80")
+    assert done.status == 2 and "10.0.2.77 may be behind vlan or vlan2" in done.out
+    assert lab.sh("node1", "echo must 10.0.2.77 internet tcp/80 | pyovn check -").status == 2
+    assert "assumed to enter through vlan\n" in lab.must("node1", "pyovn why 10.0.2.77 w3 tcp/80")
+
+
+def test_doctor_reports_a_host_that_sends_from_the_mac_address_of_a_centralized_router_port(lab):
+    def is_reported(host):
+        line = f"pyovn doctor --sb=tcp:{lab.addresses['node1']}:6642"
+        return "has no MAC address of its own on the physical network outside" in lab.sh(host, line).out
+
+    assert [is_reported(host) for host in lab.nodes] == [False, True, True]
+    set_chassis_macs(lab)
+    assert not any(map(is_reported, lab.nodes))
