@@ -18,9 +18,10 @@ from pyovn.diagnostics.why.claims import Claims, is_on_link
 from pyovn.diagnostics.why.dependencies import Dependency
 from pyovn.diagnostics.why.dhcp import without_lease
 from pyovn.diagnostics.why.endpoints import INTERNET
-from pyovn.diagnostics.why.entry import is_inside_address, tenant_vlans_of
+from pyovn.diagnostics.why.entry import is_inside_address
 from pyovn.diagnostics.why.expectations import Expectation, groups_of
 from pyovn.diagnostics.why.groups import EndSet, ends_in
+from pyovn.diagnostics.why.inner_networks import inner_entries
 from pyovn.diagnostics.why.listing import explained
 from pyovn.diagnostics.why.preview import Preview, hiding
 from pyovn.diagnostics.why.result import Unclear
@@ -94,12 +95,13 @@ class Assumptions:
             yield from (f"{address} would no longer lead to its port" for address in sorted(new - old))
 
     def _entries(self, traffic: _Traffic) -> Iterator[str]:
-        """The senders without a port that would be assumed on another physical network, because a tenant's VLAN gains or loses their
-        subnet or their route.
+        """The senders without a port that would be assumed on another physical network, because an inner network of a router gains or loses
+        their subnet or their route.
         """
         senders = {end for part in traffic.before for end in part.senders.values() if end.port is None}
-        for end in sorted(senders, key=lambda each: each.key):
-            old, new = ({each.segment(port) for port in tenant_vlans_of(each, end)} for each in (self._before, self._after))
+        goals = {end.port.datapath if end.port else "": end for end in traffic.targets}.values()
+        for end, goal in product(sorted(senders, key=lambda each: each.key), goals):
+            old, new = ({each.segment(port) for port in inner_entries(each, end, goal)} for each in (self._before, self._after))
             if old - new or (new and not old):
                 yield f"{end.name} would have to be on another physical network or VLAN"
 

@@ -14,7 +14,6 @@ from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, toward_outside
 from pyovn.diagnostics.reach.physical import (
     distributed_addresses,
-    has_gateway,
     is_provider_network,
     is_routed_only_by_ovn,
     physical_routers,
@@ -22,7 +21,8 @@ from pyovn.diagnostics.reach.physical import (
 from pyovn.diagnostics.reach.segments import segment_at, segments_of
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of
 from pyovn.diagnostics.why.endpoints import ADDRESS, INTERNET, End, gateways_of_one_host, ips_of, plain_address
-from pyovn.diagnostics.why.next_hops import external_hops, ports_toward_zone
+from pyovn.diagnostics.why.inner_networks import inner_entries
+from pyovn.diagnostics.why.next_hops import ports_toward_zone, router_addresses
 from pyovn.diagnostics.why.result import Ambiguous
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.schemas.sb_settings import DatapathIds, PortOptions
@@ -32,9 +32,9 @@ FIRST_EPHEMERAL_PORT = 32768
 
 def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool = True) -> tuple[list[LogicalPort], End]:
     """The ports by which the packets of a sender without a port may enter, and the goal with the addresses that this sender uses. These
-    are its external addresses if `is_translated`, unless the sender is in another availability zone or on a tenant's VLAN.
+    are its external addresses if `is_translated`, unless the sender is in another availability zone or on an inner physical network.
     """
-    ports = own_ports(network, sender)
+    ports = ports_toward_zone(network, sender) or inner_entries(network, sender, goal)
     if ports and (home := goal.port.datapath if goal.port else next(iter(translating(network, goal.key)), "")):
         far = distances(network, home)
         ports = sorted((port for port in ports if port.datapath in far), key=lambda port: far[port.datapath])
@@ -43,29 +43,6 @@ def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool
     goal = seen_from_outside(network, goal) if is_translated else goal
     entries = _entries_of_one_host(network, goal) or filter(None, [_entry_of(network, goal)])
     return [each for entry in entries for each in _segments_for(network, entry, goal)], goal
-
-
-def own_ports(network: ReadNetwork, sender: End) -> list[LogicalPort]:
-    """The ports behind which a sender without a port is known to be: those toward its availability zone or its VLAN."""
-    return ports_toward_zone(network, sender) or tenant_vlans_of(network, sender)
-
-
-def tenant_vlans_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
-    """`tenant_vlans_for` the address of an endpoint."""
-    address = parse_address(end.addresses[0]) if end.addresses and end.key != INTERNET.key else None
-    return tenant_vlans_for(network, address) if address else []
-
-
-def tenant_vlans_for(network: ReadNetwork, address: PortAddress) -> list[LogicalPort]:
-    """The localnet ports of the tenant VLANs whose subnets have an address, or else the next hop of a route to it."""
-    return _tenant_vlans(network, address) or [port for hop in external_hops(network, address) for port in _tenant_vlans(network, hop)]
-
-
-def _tenant_vlans(network: ReadNetwork, address: PortAddress) -> list[LogicalPort]:
-    """The first localnet port of each tenant VLAN that has an address in its subnet."""
-    ports = (network.port(name) for name, own in router_addresses(network) if own.covers(address))
-    switches = dict.fromkeys(side.datapath for port in ports if port and not has_gateway(port) and (side := network.peer(port)))
-    return [port for switch in switches for port in network.localnets(switch)[:1] if is_routed_only_by_ovn(network, switch)]
 
 
 def _segments_for(network: ReadNetwork, entry: LogicalPort, goal: End) -> list[LogicalPort]:
@@ -218,13 +195,6 @@ def _balancers_by_router_port(network: ReadNetwork) -> dict[str, set[str]]:
         attached = {*as_list(router["load_balancer"]), *as_list(router["load_balancer_group"])}
         found |= {names[port]: attached for port in as_list(router["ports"]) if port in names}
     return found
-
-
-@remembered
-def router_addresses(network: ReadNetwork) -> list[tuple[str, PortAddress]]:
-    """The addresses of all router ports, each with the name of its port."""
-    rows = network.northbound.where("Logical_Router_Port", columns="name networks")
-    return [(row["name"], own) for row in rows for text in as_list(row["networks"]) if (own := parse_address(text))]
 
 
 @remembered

@@ -24,8 +24,8 @@ from pyovn.diagnostics.reach.traffic import ANY_PORT, OTHERS, PROTOCOLS, is_ping
 from pyovn.diagnostics.reach.values import OUTPORT, is_chosen, number_at, within
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
-from pyovn.diagnostics.why.entry import router_addresses
 from pyovn.diagnostics.why.groups import EndSet
+from pyovn.diagnostics.why.next_hops import router_addresses
 from pyovn.diagnostics.why.watched import addresses_of, children, is_whole, ports_of, span_of, watch_of
 from pyovn.logical.port_security import entries_in_effect
 from pyovn.packet import slot

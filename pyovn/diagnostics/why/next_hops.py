@@ -45,11 +45,24 @@ def published_prefixes(network: ReadNetwork, ipv6: bool) -> list[tuple[PortAddre
     return [(route[0], port) for route in routes if _length(route) >= _SHORTEST_OWN[ipv6] for port in owners(network, route[1])]
 
 
-def external_hops(network: ReadNetwork, address: PortAddress) -> list[PortAddress]:
-    """The next hops without a port to which routes send an address. As in `published_prefixes`, short prefixes are left out."""
-    routes = (route for own in _routes(network).values() for route in own if route[1] and route[0].covers(address))
-    hops = sorted({route[1] for route in routes if _length(route) >= _SHORTEST_OWN[address.ipv6]})
-    return [hop for text in hops if not owners(network, text) and (hop := parse_address(text))]
+@remembered
+def router_addresses(network: ReadNetwork) -> list[tuple[str, PortAddress]]:
+    """The addresses of all router ports, each with the name of its port."""
+    rows = network.northbound.where("Logical_Router_Port", columns="name networks")
+    return [(row["name"], own) for row in rows for text in as_list(row["networks"]) if (own := parse_address(text))]
+
+
+def external_hops(network: ReadNetwork, address: PortAddress) -> dict[PortAddress, dict[str, bool]]:
+    """The machines without a port to which the routers' best routes send an address, except by a default route. For a router's own
+    subnet, that is the address itself. Each has the northbound UUIDs of its routers, with whether the prefix is long enough for
+    `published_prefixes`.
+    """
+    found: dict[PortAddress, dict[str, bool]] = {}
+    for router, own in _routes(network).items():
+        best = max((route for route in own if route[0].covers(address)), key=_length, default=None)
+        if best and _length(best) and (hop := parse_address(best[1]) if best[1] else address) and not owners(network, str(hop)):
+            found.setdefault(hop, {})[router] = not best[1] or _length(best) >= _SHORTEST_OWN[address.ipv6]
+    return found
 
 
 def _length(route: tuple[PortAddress, str]) -> int:

@@ -14,7 +14,8 @@ from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import intersect, subtract
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT, cases, within
 from pyovn.diagnostics.why.endpoints import INTERNET
-from pyovn.diagnostics.why.entry import balanced, tenant_vlans_for
+from pyovn.diagnostics.why.entry import balanced
+from pyovn.diagnostics.why.inner_networks import inner_exits
 from pyovn.diagnostics.why.steps import Doubt, localnet_exits, port_in, router_ports
 from pyovn.diagnostics.why.words import place
 from pyovn.logical.sets import Range, merge
@@ -45,7 +46,7 @@ def from_several_vlans(network: ReadNetwork, journey: Journey) -> Iterator[Doubt
     leaving = [box for step, port in router_ports(network, journey, OUTPORT) if has_gateway(port) for box in step.boxes]
     for number, boxes in cases(sent.source, intersect(sent.boxes, leaving)):
         address = PortAddress(number, sent.ipv6, -1)
-        if len(names := sorted({port.name for port in tenant_vlans_for(network, address)})) > 1:
+        if len(names := sorted({each.localnet.name for each in inner_exits(network, address) if each.is_only_way})) > 1:
             yield f"{address} may be behind {' or '.join(names)}, because their subnets overlap", boxes
 
 

@@ -10,7 +10,6 @@ from pyovn.core.value import Value
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.network import ReadNetwork
-from pyovn.diagnostics.reach.physical import tenant_subnets
 from pyovn.diagnostics.reach.rows import FetchedRows
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowest
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NAMES, as_echo, with_ports
@@ -95,11 +94,6 @@ class Question(Value, frozen=True):
     def is_from_other_zone(self) -> bool:
         """Whether the first packet comes from another availability zone."""
         return self.entry is not None and self.entry.kind == "remote"
-
-    @property
-    def is_from_tenant_vlan(self) -> bool:
-        """Whether the first packet comes from a physical machine on a switch whose machines use an OVN router."""
-        return self.entry is not None and self.entry.kind == "localnet" and bool(tenant_subnets(self.network, self.entry.datapath))
 
     @property
     def legs(self) -> list[Leg]:

@@ -32,8 +32,10 @@ from pyovn.diagnostics.reach.values import OUTPORT, cases, equal
 from pyovn.diagnostics.reach.walk import Visits, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.endpoints import End, check_sender, is_one_vm, member_of
-from pyovn.diagnostics.why.entry import aliases, is_inside_address, node_ports, own_ports, ways_in
+from pyovn.diagnostics.why.entry import aliases, is_inside_address, node_ports, ways_in
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, EndSet, ends_in
+from pyovn.diagnostics.why.inner_networks import InnerExit, exits_toward
+from pyovn.diagnostics.why.next_hops import ports_toward_zone
 from pyovn.diagnostics.why.question import PacketKind
 from pyovn.logical.lexer import quote
 from pyovn.packet import slot
@@ -297,9 +299,9 @@ def _passages(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Sur
 
 def _by_entry(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[tuple[EndSet, LogicalPort, EndSet]]:
     """The external senders that enter by the same port, with that port and the targets for which they use it."""
-    alike: dict[tuple[LogicalPort, ...], list[End]] = {}
+    alike: dict[tuple[LogicalPort | InnerExit, ...], list[End]] = {}
     for sender in sorted(senders, key=lambda end: end.key):
-        alike.setdefault(tuple(own_ports(network, sender)), []).append(sender)
+        alike.setdefault((*ports_toward_zone(network, sender), *exits_toward(network, sender)), []).append(sender)
     for some in alike.values():
         behind: dict[LogicalPort, list[End]] = {}
         for entries, end in (ways_in(network, some[0], end, is_translated=not terms.by_aliases) for end in targets):

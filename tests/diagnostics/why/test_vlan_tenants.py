@@ -148,3 +148,40 @@ def test_doctor_reports_a_host_that_sends_from_the_mac_address_of_a_centralized_
     assert [is_reported(host) for host in lab.nodes] == [False, True, True]
     set_chassis_macs(lab)
     assert not any(map(is_reported, lab.nodes))
+
+
+@pytest.mark.parametrize("sender", ["10.0.2.77", "192.168.50.5"])
+def test_machine_on_a_vlan_with_a_physical_gateway_reaches_the_tenant_through_that_vlan(lab, sender):
+    set_chassis_macs(lab)
+    options = "options:router=10.0.2.254 options:server_id=10.0.2.254 options:lease_time=3600 options:server_mac='\"02:00:00:00:00:99\"'"
+    change(lab, f"--id=@dhcp create DHCP_Options cidr=10.0.2.0/24 {options} -- set Logical_Switch_Port d2 dhcpv4_options=@dhcp")
+    change(lab, "lr-route-add r1 192.0.0.0/8 10.0.2.254 -- lr-nat-add r1 dnat_and_snat 172.16.0.24 10.0.1.4")
+    assert "assumed to enter through vlan" in lab.must("node1", f"pyovn why {sender} w3 tcp/80")
+    assert "gateway chassis" not in lab.must("node1", f"pyovn why w3 {sender} tcp/80")
+    assert lab.sh("node1", f"pyovn why {sender} 172.16.0.24 tcp/80").status != 0
+    lab.must("node1", f"echo must {sender} w3 tcp/80 > expected; pyovn check expected")
+    assert lab.sh("node1", "ovn-nbctl --check=expected lrp-del r1-db -- lsp-del db-r1").status == 1
+
+
+def test_answer_is_unknown_if_the_reply_leaves_by_another_physical_network(lab):
+    change(lab, "lr-policy-add r1 100 'ip4.dst == 192.168.50.5' reroute 10.0.2.254")
+    done = lab.sh("node1", "pyovn why 192.168.50.5 w1 tcp/80")
+    assert done.status == 2 and "the reply leaves by vlan" in done.out
+    assert lab.sh("node1", "echo must 192.168.50.5 w1 tcp/80 | pyovn check -").status == 2
+
+
+def test_fix_does_not_remove_a_load_balancer_that_the_traffic_needs(lab):
+    set_chassis_macs(lab)
+    change(lab, "lb-add lb 10.0.1.100:80 10.0.1.4:80 -- lb-add other 10.0.9.9:80 10.0.1.4:80 -- ls-lb-add db lb -- ls-lb-add db other")
+    done = lab.sh("node1", "pyovn why d2 10.0.1.100 tcp/80")
+    assert done.status == 1 and "ls-lb-add db" not in done.out and "ls-lb-del" not in done.out
+
+
+def test_offline_backend_is_not_blamed_on_a_probe_source_that_a_localport_reserves(lab):
+    change(lab, "lsp-add web hm -- lsp-set-type hm localport -- lsp-set-addresses hm '02:00:00:00:00:05 10.0.1.5'")
+    check = """--id=@check create Load_Balancer_Health_Check vip='"10.0.9.9:81"' options:interval=1 options:failure_count=1"""
+    change(lab, "lb-add lb 10.0.9.9:81 10.0.1.3:81 -- ls-lb-add web lb")
+    change(lab, f"{check} -- set Load_Balancer lb health_check=@check ip_port_mappings:10.0.1.3=w2:10.0.1.5")
+    lab.wait(10)
+    done = lab.sh("node1", "pyovn why w3 10.0.9.9 tcp/81")
+    assert done.status == 1 and "offline" in done.out and "not a free address" not in done.out

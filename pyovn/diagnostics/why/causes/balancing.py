@@ -66,7 +66,7 @@ def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Ite
         if probed is None or probed[1].ipv6:
             continue
         port, source = probed
-        is_taken = any(each.datapath == port.datapath for each in owners(network, str(source)))
+        is_taken = any(each.datapath == port.datapath and each.kind != "localport" for each in owners(network, str(source)))
         if is_taken or unanswerable(network, key, port, source):
             setting = f"ip_port_mappings:{atom(key)}={atom(f'{port.name}:{free_address(network, port)}')}"
             sentence, row = (

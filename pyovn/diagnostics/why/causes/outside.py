@@ -12,7 +12,7 @@ from pyovn.diagnostics.reach.links import distances
 from pyovn.diagnostics.reach.network import PHYSICAL, ReadNetwork, bridge_mappings
 from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.packets import PacketSet
-from pyovn.diagnostics.reach.physical import has_gateway, is_routed_only_by_ovn
+from pyovn.diagnostics.reach.physical import has_gateway
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import OUTPORT, Bits, equal, within
@@ -187,18 +187,13 @@ def without_snat(question: Question, leg: Leg) -> Iterator[Cause]:
         if port := next((port for port, _ in question.network.routers(leg.departed.datapath) if port.datapath == router.uuid), None):
             fact = f"only an external route can bring replies back to {leg.source}: {called(router)} has a snat rule for it"
             found = without_gateway(question, port.datapath, leg.departed.datapath, fact)
+            is_placed = bool(question.network.ports(router.uuid, "chassisredirect"))
             if (
                 found
-                and not _is_inside(question.network, port)
+                and not is_placed
                 and any(is_within(leg.source, rule["logical_ip"]) for rule in _sources(question.network, router.northbound))
             ):
                 yield replace(found, certain=False)
-
-
-def _is_inside(network: ReadNetwork, port: LogicalPort) -> bool:
-    """Whether a router port leads to a tenant's VLAN, and the router's SNAT rules are for another port, which has a gateway chassis."""
-    side = network.peer(port)
-    return side is not None and is_routed_only_by_ovn(network, side.datapath) and bool(network.ports(port.datapath, "chassisredirect"))
 
 
 def snat_without_gateway(network: ReadNetwork, source: Bits, arrival: PacketSet) -> Iterator[tuple[str, list[Box]]]:
@@ -208,7 +203,7 @@ def snat_without_gateway(network: ReadNetwork, source: Bits, arrival: PacketSet)
     if departed is None or departed.kind not in PHYSICAL or not (boxes := equal(arrival.source, source, arrival.boxes)[0]):
         return
     for port in {port for port, own in network.routers(departed.datapath) if own.mac == arrival.fields[slot.ETH_SRC]}:
-        if not has_gateway(port) and not _is_inside(network, port):
+        if not has_gateway(port) and not network.ports(port.datapath, "chassisredirect"):
             router = network.datapath(port.datapath)
             covered = subnets((parse_address(rule["logical_ip"]) for rule in _sources(network, router.northbound)), ipv6=arrival.ipv6)
             sentence = f"only an external route can bring replies back: {called(router)} has a snat rule, but no gateway chassis"

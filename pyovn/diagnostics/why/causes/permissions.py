@@ -132,7 +132,10 @@ def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Cause
         f"makes {port.name} use conntrack, and one host sees only one direction of the connection there"
     )
     remedy = nbctl("ls-lb-del", question.record(switch), *([question.balancer_name(balancers[0])] if len(balancers) == 1 else []))
-    return Cause(fact, Row("Logical_Switch", called(switch), "load_balancer", switch.northbound), (remedy,))
+    # Suggest no fix for traffic to a VIP of this switch, which needs the load balancer.
+    steps = (step for step in question.there.tables if step.datapath is switch) if question.there else ()
+    is_needed = any(step.stage == Stage.LS_IN_LB and "backends=" in step.actions for step in steps)
+    return Cause(fact, Row("Logical_Switch", called(switch), "load_balancer", switch.northbound), () if is_needed else (remedy,))
 
 
 def by_stateless(question: Question, switch: Datapath, fact: str) -> Cause | None:

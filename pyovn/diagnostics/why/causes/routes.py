@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.reach.addresses import is_private, is_within, text_of
+from pyovn.diagnostics.reach.addresses import is_within, text_of
 from pyovn.diagnostics.reach.network import PHYSICAL
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.values import OUTPORT
@@ -15,7 +15,7 @@ from pyovn.diagnostics.why.causes.balancing import missing_backend
 from pyovn.diagnostics.why.causes.machines import port_faults
 from pyovn.diagnostics.why.causes.neighbors import in_port_security, no_such_address
 from pyovn.diagnostics.why.causes.route_commands import destination_of, network_of
-from pyovn.diagnostics.why.endpoints import ips_of
+from pyovn.diagnostics.why.endpoints import INTERNET, ips_of
 from pyovn.diagnostics.why.external_router import failing_anyway, routed_back
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.why.question import Question
@@ -119,8 +119,8 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
     if receiver and may_return and not (question.needs_reply and leg.stray and failing_anyway(leg.stray)):
         fact = f"{what} leaves by {where}, and the databases do not show whether that leads to the network of {receiver.name}"
         return Cause(fact, certain=False)
-    if port.kind in PHYSICAL and leg is question.back and question.is_from_tenant_vlan and not is_private(leg.seen_destination):
-        fact = f"the reply leaves by {where}, and the databases do not show whether a router there has a route to {leg.seen_destination}"
+    if port.kind in PHYSICAL and leg is question.back and _is_for_external_machine(question, leg):
+        fact = f"the reply leaves by {port.name}, and the databases do not show whether that network leads to {question.start.name} too"
         return Cause(fact, certain=False)
     if port.kind in PHYSICAL and leg.stray and any(back := routed_back(leg.stray)):
         fact, address = f"{what} leaves by {where}", leg.seen_destination
@@ -141,6 +141,13 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
         fact = f"{called(routed[-1].datapath)} has no better route to {leg.seen_destination} than to {where}"
         return _missing(question, leg, routed[-1], fact)
     return replace(chosen, sentence=f"{what} goes to {where} instead: to {chosen.sentence}")
+
+
+def _is_for_external_machine(question: Question, reply: Leg) -> bool:
+    """Whether a reply has the addresses that a sender without a port expects. That sender may be on several physical networks."""
+    start, there = question.start, question.there
+    is_external = start.port is None and start.key != INTERNET.key
+    return is_external and there is not None and (reply.seen_source, reply.seen_destination) == (there.destination, there.source)
 
 
 def _to_next_hop(leg: Leg, port: LogicalPort, fact: str) -> Cause:
