@@ -17,14 +17,12 @@ if TYPE_CHECKING:
 MAX_NAMES, MAX_LINES, WIDEST_COLUMN = 4, 12, 48
 HEADING = "LINE  RESULT   EXPECTATION"
 NOT_TRIED = "not tested; pyovn preview shows the other traffic that it opens"
+_SCOPE = f"  {'scope:':8} the logical network; `pyovn doctor --probe` on each host checks devices and tunnels"
 
 
 def as_text(lines: Iterable[str]) -> str:
     """Join lines, and escape the control characters in user-supplied text."""
     return "".join(f"{printable(line.rstrip(' '))}\n" for line in lines)
-
-
-_SCOPE = f"  {'scope:':8} the logical network; `pyovn doctor --probe` on each host checks devices and tunnels"
 
 
 def as_json(answer: object, indent: int | None = 2) -> str:

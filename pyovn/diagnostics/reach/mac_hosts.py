@@ -35,12 +35,11 @@ def host_of_mac(network: ReadNetwork, switch: str, mac: int) -> int:
 
 @remembered
 def _hosts_by_mac(network: ReadNetwork, switch: str) -> dict[int, int]:
-    hosts = {mac: network.host_of(port) for port in network.ports(switch, "") for mac in macs_in(port.addresses)}
-    for port, address in network.routers(switch):
-        hosts[address.mac] = host_of_router_port(network, port)
-        floating = ((each.outer.mac, network.port(each.port)) for each in distributed_addresses(network, port.datapath))
-        hosts = {mac: network.host_of(vm) for mac, vm in floating if vm} | hosts
-    return hosts
+    routers = network.routers(switch)
+    floating = (each for port, _ in routers if has_gateway(port) for each in distributed_addresses(network, port.datapath))
+    hosts = {each.outer.mac: network.host_of(vm) for each in floating if (vm := network.port(each.port))}
+    hosts |= {mac: network.host_of(port) for port in network.ports(switch, "") for mac in macs_in(port.addresses)}
+    return hosts | {address.mac: host_of_router_port(network, port) for port, address in routers}
 
 
 @remembered

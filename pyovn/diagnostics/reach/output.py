@@ -89,6 +89,7 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
     port = network.port_at(outport)
     if port is not None and port.datapath == packets.datapath.uuid:
         name = _egress_port(port)
+        # A packet from a physical network needs no bridging, because it reaches the gateway chassis too.
         if name != port.name and PortOptions.redirect_type(port.options) == "bridged" and packets.fields[HOST] != ANY_HOST:
             _bridge(walk, packets, network.port(name), network.host_of(port))
         if context.watched and name in context.watched and network.host_of(port) == NO_HOST and packets.fields[HOST] != ANY_HOST:

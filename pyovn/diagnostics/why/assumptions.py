@@ -100,8 +100,9 @@ class Assumptions:
         """
         senders = {end for part in traffic.before for end in part.senders.values() if end.port is None}
         goals = {end.port.datapath if end.port else "": end for end in traffic.targets}.values()
-        for end, goal in product(sorted(senders, key=lambda each: each.key), goals):
-            old, new = ({each.segment(port) for port in inner_entries(each, end, goal)} for each in (self._before, self._after))
+        for end in sorted(senders, key=lambda each: each.key):
+            networks = self._before, self._after
+            old, new = ({each.segment(port) for goal in goals for port in inner_entries(each, end, goal)} for each in networks)
             if old - new or (new and not old):
                 yield f"{end.name} would have to be on another physical network or VLAN"
 

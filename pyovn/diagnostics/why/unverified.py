@@ -55,11 +55,11 @@ _NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
 
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
-    of_requests = _committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, addresses_behind_vms
-    of_vlans = on_other_vlans, from_several_vlans
+    of_translations = _committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return
+    of_requests = (*of_translations, addresses_behind_vms, on_other_vlans, from_several_vlans) if journey.is_request else ()
     of_hosts = doubtful_zones, doubtful_chassis_macs, doubtful_segments
     of_paths = _ports, _arp_proxies, contested_addresses, _actions, _learned_routes
-    for find in (*of_paths, *((*of_requests, *of_vlans) if journey.is_request else ()), *of_hosts, _switches, _ties, doubtful_routers):
+    for find in (*of_paths, *of_requests, *of_hosts, _switches, _ties, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
 
@@ -218,7 +218,7 @@ def _ambiguous_vip(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
 def _balanced_on_return(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """Report packets that leave by a localnet port, and that the same switch's load balancer translates when they enter again.
 
-    The two hosts then have different conntrack entries for that port, and the model has only one.
+    The two hosts then have different conntrack entries for that port, which has not been compared with packets.
     """
     at, left = slot.IPV6_DST if journey.sent.ipv6 else slot.NW_DST, dict[LogicalPort, list[Step]]()
     for step in (each for each in journey.steps if not each.datapath.is_router):
