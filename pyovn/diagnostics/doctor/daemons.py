@@ -26,6 +26,11 @@ RECONNECTION_S = 2.0
 """How long `ovn-controller` gets to connect again, as it does after a renewal of its certificate."""
 _OLDER_DATA = re.compile(r"[^|\n]*(?:behind another server of its cluster|server has stale data).*")
 """The log messages of pyovn's daemons and of upstream's."""
+_TLS_FAILURE = re.compile(r"\balert\b|certificate verify failed|SSL_use_certificate")
+_REMOTE_FIX = (
+    "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE  # if the address is wrong; else check the server and the network"
+)
+_CERTIFICATE_FIX = "cp NEW_CERTIFICATE FILE  # from the server's CA, for this host's key; also check the CA file and the clocks"
 _REFUSED_CLIENT = re.compile(r'RBAC rules for client \\?"(.*?)\\?" role')
 _WRITE_FAILURE = re.compile(r"I/O error: (\S+): \w+ failed")
 
@@ -96,10 +101,9 @@ def _daemon_faults(node: Node) -> Iterator[Finding]:
         yield Finding("ovn-controller is paused", "its debug/status is `paused`", "ovn-appctl -t ovn-controller debug/resume")
     elif status != "connected":
         remote = HostIds.ovn_remote(node.settings)
-        evidence = f"its connection-status is `{status}`; {_failure(lambda: node.all_chassis) or 'the database answers this command'}"
-        fix = (
-            "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE  # if the address is wrong; else check the server and the network"
-        )
+        failure = _failure(lambda: node.all_chassis)
+        evidence = f"its connection-status is `{status}`; {failure or 'the database answers this command'}"
+        fix = _CERTIFICATE_FIX if _TLS_FAILURE.search(failure) else _REMOTE_FIX
         problem = f"ovn-controller is not connected to the southbound database {remote}"
         yield _older_cluster(node, "ovn-controller", "sb", problem) or Finding(problem, evidence, fix)
     elif finding := _wrong_certificate(node):

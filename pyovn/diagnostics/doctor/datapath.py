@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from typing import NamedTuple
 
-from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
-from pyovn.diagnostics.why.words import set_port
+from pyovn.diagnostics.trace.network import datapath_of
+from pyovn.diagnostics.why.words import nbctl, set_port
 
 NEARLY_FULL = 0.95
 SAMPLE_S = 0.25
@@ -61,15 +63,29 @@ def connection_table(node: Node, datapath: str) -> Table:
 def conntrack(node: Node) -> Iterator[Finding]:
     """Check that no conntrack zone is near its limit, and that the conntrack table is not nearly full."""
     for datapath in node.system.ask("ovs-vswitchd", "dpctl/dump-dps").split():
-        for zone, owner, count, limit in limited_zones(node, datapath):
-            if count >= NEARLY_FULL * limit:
-                own = set_port(owner, "options:ct-zone-limit", str(2 * limit)) if owner in node.plugged else ""
-                fix = own or f"ovs-appctl dpctl/ct-set-limits zone={zone},limit={2 * limit}"
-                evidence = f"zone {zone} has {count} of {limit} connections"
-                yield Finding(f"the conntrack zone of {owner or zone} is full", evidence, fix, owner if own else "")
+        for zone in limited_zones(node, datapath):
+            if zone.connections >= NEARLY_FULL * zone.limit:
+                yield _full_zone(node, datapath, zone)
         count, limit, setting = connection_table(node, datapath)
         if limit and count >= NEARLY_FULL * limit:
             yield Finding("the conntrack table is full", f"it has {count} of {limit} connections", f"{setting}{2 * limit}")
+
+
+def _full_zone(node: Node, datapath: str, zone: Zone) -> Finding:
+    """The finding for a zone. Its limit is raised in the northbound database if the zone is a VM's or a router's."""
+    number, owner, count, limit = zone
+    problem, evidence = f"the conntrack zone of {owner or number} is full", f"zone {number} has {count} of {limit} connections"
+    with suppress(CannotCheck):
+        if owner in node.plugged or any(row["logical_port"] == owner and not row["type"] for row in node.bound_ports):
+            return Finding(problem, evidence, set_port(owner, "options:ct-zone-limit", str(2 * limit)), owner)
+        routers = (
+            each for each in map(datapath_of, node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key external_ids")) if each.is_router
+        )
+        if router := next((each for each in routers if owner in (f"{each.name}_snat", f"{each.name}_dnat")), None):
+            return Finding(problem, evidence, nbctl("set", "Logical_Router", router.name, f"options:ct-zone-limit={2 * limit}"))
+    stored = f"ovs-vsctl set-zone-limit {datapath.partition('@')[0]} {number} {2 * limit}"
+    fix = f"ovs-appctl dpctl/ct-set-limits zone={number},limit={2 * limit}  # or, if the database has limits: {stored}"
+    return Finding(problem, evidence, fix)
 
 
 def slow_path(node: Node) -> Iterator[Finding]:

@@ -30,7 +30,7 @@ TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-c
 """Maps each TLS command-line option to its column in the SSL table."""
 _SHORT_TLS_OPTIONS = {"-p": "private-key", "-c": "certificate", "-C": "ca-cert"}
 _SEQUENCE_NUMBERS = {SWITCH: (SWITCH, "next_cfg"), NORTHBOUND: ("NB_Global", "nb_cfg"), SOUTHBOUND: ("SB_Global", "nb_cfg")}
-_BINDING = "logical_port type datapath tunnel_key chassis additional_chassis ha_chassis_group options mac nat_addresses tag up"
+_BINDING = "logical_port type datapath tunnel_key chassis additional_chassis ha_chassis_group options mac nat_addresses tag up parent_port"
 _INTERFACE = "name type ofport error admin_state link_state mtu options external_ids bfd_status"
 
 

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.daemons import local_northd
-from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.why.result import Answer
 
@@ -43,6 +43,8 @@ class LocalFault(NamedTuple):
     host: str
     check: str
     finding: Finding
+    subports: Collection[str] = ()
+    """The logical ports that use the device of the finding's port, and so share its fault."""
 
 
 def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
@@ -60,7 +62,14 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
         for check in CHECKS:
             host, result = _host_name(node), result_of(check, checks[check], node)
             # The path of an answer can show that the host needs an uplink after all.
-            yield from (LocalFault(host, check, each) for each in (*result.findings, *(result.notes if check == "uplinks" else ())))
+            for each in (*result.findings, *(result.notes if check == "uplinks" else ())):
+                yield LocalFault(host, check, each, _subports(node, each.port) if each.port and check != "conntrack" else ())
+
+
+def _subports(node: Node, parent: str) -> list[str]:
+    """The nested ports and virtual ports of a VM."""
+    columns = "parent_port", "virtual_parent"
+    return [row["logical_port"] for column in columns for row in node.rows(SOUTHBOUND, "Port_Binding", "logical_port", column, [parent])]
 
 
 def _host_name(node: Node) -> str:
@@ -80,7 +89,7 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
     """
     possible = (fault for fault in faults if not fault.host or answer.reached or fault.check in HIDDEN_CAUSES)
     relevant = [fault for fault in possible if not fault.host or _is_on_path(answer, fault)]
-    notes = (f"{f'on {host}, ' if host else ''}{finding.problem}: {finding.fix}" for host, _, finding in relevant)
+    notes = (f"{f'on {host}, ' if host else ''}{finding.problem}: {finding.fix}" for host, _, finding, _ in relevant)
     is_doubted = any(fault.host and (answer.reached or fault.check in MISLEADING) for fault in relevant)
     return replace(answer, notes=(*answer.notes, *dict.fromkeys(notes)), certain=answer.certain and not is_doubted)
 
@@ -88,6 +97,7 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
 def _is_on_path(answer: Answer, fault: LocalFault) -> bool:
     hops = [hop for hop in (*answer.way, *answer.back) if hop.host == fault.host]
     if fault.finding.port:
-        return any(fault.finding.port in (hop.inport, hop.outport) for hop in (*answer.way, *answer.back))
+        ports = {fault.finding.port, *fault.subports}
+        return any(hop.inport in ports or hop.outport in ports for hop in (*answer.way, *answer.back))
     by_uplink, by_tunnel = fault.host in answer.uplinks, bool(hops and answer.tunnels)
     return {"uplinks": by_uplink, "tunnels": by_tunnel, "underlay": by_uplink or by_tunnel}.get(fault.check, bool(hops))

@@ -104,6 +104,17 @@ def bindings(node: Node) -> Iterator[Finding]:
         elif not row["type"] and (finding := _unbound(node, row, interface)):
             yield finding
     yield from _unnamed_devices(node)
+    yield from _misplaced_subports(node)
+
+
+def _misplaced_subports(node: Node) -> Iterator[Finding]:
+    """Findings for unbound nested ports that request another host than the one that has their parent."""
+    ours, parents = node.chassis, {row["logical_port"] for row in node.bound_ports if not as_list(row["additional_chassis"])}
+    for row in (row for row in _unbound_ports(node) if only(row["parent_port"]) in parents) if parents else ():
+        port, requested = row["logical_port"], PortOptions.requested_chassis(row["options"])
+        if requested and {ours["name"], ours["hostname"]}.isdisjoint(requested.split(",")):
+            problem = f"{port} may not be bound to this host, which has its parent {only(row['parent_port'])}"
+            yield Finding(problem, f"its requested-chassis is {requested}", set_port(port, "options:requested-chassis", ours["name"]), port)
 
 
 def _unnamed_devices(node: Node) -> Iterator[Finding]:

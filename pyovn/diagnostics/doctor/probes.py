@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Iterator
 
+from pyovn.diagnostics.doctor.mtus import largest_vm
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, stale, uplinks_of, wire_vlan
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
@@ -13,7 +14,6 @@ from pyovn.diagnostics.doctor.tunnels import (
     MAX_PEERS,
     UDP_PORTS,
     blocked,
-    largest_vm,
     overhead,
     remote_of,
     route_of,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
-from pyovn.diagnostics.doctor import daemons, datapath, listeners, optional, physical, port_config, ports, probes, redundancy, tunnels
+from pyovn.diagnostics.doctor import daemons, datapath, listeners, mtus, optional, physical, port_config, ports, probes, redundancy, tunnels
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 
@@ -22,7 +22,7 @@ HOST: dict[str, Check] = {
     "uplinks": physical.uplinks,
     "flows": physical.flows,
     "OpenFlow ports": port_config.dropping_ports,
-    "MTUs": tunnels.mtus,
+    "MTUs": mtus.mtus,
     "VM devices": ports.devices,
     "port bindings": ports.bindings,
     "conntrack": datapath.conntrack,

@@ -52,6 +52,24 @@ def centralized_ports(node: Node, switches: Collection[str]) -> Iterator[tuple[s
                 yield link.side["datapath"], f"it routes {route}, which has reside-on-redirect-chassis"
 
 
+def tunneled_vms(node: Node) -> list[Row]:
+    """The ports of this host whose packets take tunnels: on a switch without a localnet port, or on their way to a gateway."""
+    bridged = [row for row in node.bound_ports if row["datapath"] in node.localnets]
+    if bridged and _always_tunnels(node):
+        return node.bound_ports
+    found = [row for row in node.bound_ports if row["datapath"] not in node.localnets]
+    for links in _routers(node, {row["datapath"] for row in bridged}):
+        gateways = [link for link in links if link.redirect and _is_elsewhere(node, link.redirect) and not _is_bridged(link.redirect)]
+        found += [
+            vm for vm in _senders(node, links) if vm["datapath"] in node.localnets and any(_uses_gateway(vm, link) for link in gateways)
+        ]
+    return found
+
+
+def _always_tunnels(node: Node) -> bool:
+    return any(GlobalOptions.always_tunnel(row["options"]) for row in node.rows(SOUTHBOUND, "SB_Global", "options"))
+
+
 def routed_switches(node: Node, switches: Collection[str]) -> Iterator[tuple[str, str]]:
     """Those of the `switches` on whose physical networks this host routes for machines elsewhere, with the reason."""
     for links in _routers(node, switches):
@@ -69,7 +87,7 @@ def _reasons(node: Node, link: Link, links: list[Link], gateways: list[Link], se
     machines.sort(key=lambda row: row["logical_port"])
     if machines and gateways and _is_centralized(node, link):
         return [f"it is the gateway of {gateways[0].port['logical_port']}, and {name} has reside-on-redirect-chassis"]
-    if any(GlobalOptions.always_tunnel(row["options"]) for row in node.rows(SOUTHBOUND, "SB_Global", "options")):
+    if _always_tunnels(node):
         return []
     central = [each for each in links if gateways and _is_centralized(node, each)]
     routes = [(vm, row) for vm in (*senders, *(each.port for each in central)) for row in machines[:1]]

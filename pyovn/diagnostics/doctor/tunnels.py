@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Iterator
 from contextlib import suppress
 from ipaddress import ip_address
@@ -11,7 +10,7 @@ from typing import NamedTuple
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, UNREGISTERED, Node
 from pyovn.diagnostics.doctor.other_zones import needed_peers
-from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.hosts import share_family, share_zone
 from pyovn.diagnostics.reach.rows import only
@@ -344,59 +343,3 @@ def route_of(node: Node, tunnel: Row) -> Row:
 def underlay_device(node: Node, tunnel: Row) -> Row:
     """The device by which a tunnel's packets leave."""
     return node.devices[route_of(node, tunnel)["dev"]]
-
-
-class VmMtu(NamedTuple):
-    """The MTU of a VM's device; 0 if unknown. A veth pair carries only the packets that fit both of its ends."""
-
-    port: str
-    mtu: int
-    is_own: bool = False
-    """Whether it is the guest's own setting, as in a container's network namespace."""
-    doubt: str = ""
-    """Why the other end of the veth pair could not be read. `mtu` is then only an upper bound."""
-
-
-def largest_vm(node: Node) -> VmMtu | None:
-    """The VM with the largest MTU, among those whose logical switch has no localnet port and so uses tunnels."""
-    return max(_vm_mtus(node), key=lambda vm: (vm.mtu, not vm.doubt), default=None)
-
-
-def _vm_mtus(node: Node) -> list[VmMtu]:
-    """The known MTUs of the VM ports that use tunnels."""
-    ports = (row["logical_port"] for row in node.bound_ports if row["datapath"] not in node.localnets)
-    return [vm for port in ports if port in node.plugged and (vm := _vm_mtu(node, port)).mtu]
-
-
-def _vm_mtu(node: Node, port: str) -> VmMtu:
-    device, mtu = node.plugged[port]["name"], only(node.plugged[port]["mtu"]) or 0
-    if isinstance(end := node.other_end(device), Device):
-        return VmMtu(port, min(mtu, end.mtu), "link_netnsid" in node.devices[device])
-    return VmMtu(port, mtu, doubt=str(end or ""))
-
-
-def mtus(node: Node) -> Iterator[Finding]:
-    """Check that the VMs' largest packets fit through the tunnels."""
-    vms = _vm_mtus(node) if tunnels(node) else []
-    if not vms:
-        return
-    devices = [(tunnel, underlay_device(node, tunnel)) for tunnel in tunnels(node)[:MAX_PEERS]]
-    tunnel, device = min(devices, key=lambda each: each[1]["mtu"] - overhead(each[0]))
-    fits = device["mtu"] - overhead(tunnel)
-    # Prefer a guest whose own setting is known. Any other is taken to follow DHCP.
-    name, mtu, is_own, doubt = max(vms, key=lambda vm: (vm.mtu > fits, vm.is_own, not vm.doubt, vm.mtu))
-    if mtu > fits and (is_own or (mtu := _dhcp_mtu(node, name) or mtu) > fits):
-        if doubt:
-            raise CannotCheck(doubt)
-        evidence = f"{name} has the MTU {mtu}, the tunnel adds {overhead(tunnel)} bytes, and {device['ifname']} has the MTU {device['mtu']}"
-        fix = command("ip", "link", "set", device["ifname"], "mtu", mtu + overhead(tunnel))
-        yield Finding(f"packets above {fits} bytes do not fit through the tunnels", evidence, f"{fix}  # or set the MTU {fits} in the VMs")
-
-
-def _dhcp_mtu(node: Node, port: str) -> int:
-    """The MTU that DHCP gives a port's guest, or 0 if unknown. It may be smaller than the MTU of the device on the host."""
-    try:
-        flows = node.rows(SOUTHBOUND, "Logical_Flow", "actions", "tags", [["map", [["in_out_port", port]]]])
-    except CannotCheck:
-        return 0
-    return next((int(found[1]) for flow in flows if (found := re.search(r"put_dhcp_opts\(.*\bmtu = (\d+)", flow["actions"]))), 0)

@@ -20,7 +20,7 @@ class InnerExit(NamedTuple):
     localnet: LogicalPort
     router: str
     is_only_way: bool
-    """Whether the machine is assumed to send all of its traffic to this router. Otherwise it sends only that for the router's VMs."""
+    """Whether the machine is assumed to use this router for all traffic, and not only for the router's own subnets."""
 
 
 @remembered
@@ -51,6 +51,13 @@ def exits_toward(network: ReadNetwork, end: End) -> tuple[InnerExit, ...]:
 def inner_entries(network: ReadNetwork, sender: End, goal: End) -> list[LogicalPort]:
     """The localnet ports of inner physical networks by which a sender without a port may send to a goal."""
     exits = exits_toward(network, sender)
-    sides = network.routers(goal.port.datapath) if exits and goal.port else ()
-    routers = {port.datapath for port, _ in sides if not has_gateway(port)}
+    routers = {port.datapath for port in _router_ports_of(network, goal) if not has_gateway(port)} if exits else set()
     return [each.localnet for each in exits if each.router in routers] or [each.localnet for each in exits if each.is_only_way]
+
+
+def _router_ports_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
+    """The router ports on an endpoint's switch, or else those whose subnet has its address."""
+    if end.port:
+        return [port for port, _ in network.routers(end.port.datapath)]
+    addresses = list(filter(None, map(parse_address, end.addresses)))
+    return [port for name, own in router_addresses(network) if any(map(own.covers, addresses)) and (port := network.port(name))]

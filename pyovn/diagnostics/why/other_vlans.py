@@ -50,6 +50,18 @@ def from_several_vlans(network: ReadNetwork, journey: Journey) -> Iterator[Doubt
             yield f"{address} may be behind {' or '.join(names)}, because their subnets overlap", boxes
 
 
+def by_other_entry(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """The requests that are assumed to come through a provider network, to a router that sends its replies to an inner network."""
+    sent, entry = journey.sent, port_in(network, journey.sent.fields[INPORT])
+    named = within(sent.source, _INTERNET[sent.ipv6], sent.boxes)[1] if entry and entry.kind == "localnet" else []
+    for number, boxes in cases(sent.source, named):
+        address = PortAddress(number, sent.ipv6, -1)
+        exits = inner_exits(network, address)
+        for localnet, router, _ in () if any(each.localnet.datapath == sent.datapath.uuid for each in exits) else exits:
+            routed = (box for step in journey.steps if step.datapath.uuid == router for box in step.boxes)
+            yield f"{address} may send through {localnet.name} instead, where a router sends its replies", intersect(boxes, routed)
+
+
 @remembered
 def _inside_addresses(network: ReadNetwork, switch: str) -> Sequence[Range]:
     """The addresses of a switch's ports and routers, and all VIPs."""

@@ -6,6 +6,7 @@ from itertools import product
 import pytest
 
 from pyovn.lab import load
+from tests.diagnostics.doctor.test_report import DEVICES, LabSystem, run
 
 CLOUD = """
 hosts: 4
@@ -169,3 +170,15 @@ def test_vm_with_a_floating_ip_needs_the_chassis_mac_for_ipv6():
     lab.must("node1", f"ovn-nbctl --wait=hv lsp-set-addresses a '{addresses} 2001:db8:1::2'")
     (fault,) = faults(lab, "node2")
     assert "ovn-chassis-mac-mappings" in fault["fix"]
+
+
+@pytest.mark.parametrize(
+    ("name", "is_tunneled"),
+    [("distributed", True), ("always_tunnel", True), ("bridged", False), ("centralized", False), ("floating IP", False)],
+)
+def test_mtu_of_a_vm_on_a_vlan_must_fit_the_tunnel_only_if_its_packets_take_one(name, is_tunneled):
+    lab = cloud(*CLOUDS[name][0])
+    system = LabSystem(lab)
+    system.replies |= {f"ip -j route get 192.168.0.{last}": '[{"dev": "ens3"}]' for last in (3, 4)}
+    system.replies["ip -j address"] = json.dumps([DEVICES[0] | {"mtu": 1500}])
+    assert ("a has the MTU 1500, the tunnel adds 58 bytes" in run(system)[1]) == is_tunneled

@@ -185,3 +185,13 @@ def test_offline_backend_is_not_blamed_on_a_probe_source_that_a_localport_reserv
     lab.wait(10)
     done = lab.sh("node1", "pyovn why w3 10.0.9.9 tcp/81")
     assert done.status == 1 and "offline" in done.out and "not a free address" not in done.out
+
+
+def test_machine_on_a_vlan_with_a_physical_gateway_gets_no_wrong_answer_for_a_vip(lab):
+    set_chassis_macs(lab)
+    change(lab, "lr-route-add r1 192.0.0.0/8 10.0.2.254")
+    for name, vip in (("inner", "10.0.1.100"), ("outer", "172.16.0.50")):
+        change(lab, f"lb-add {name} {vip}:80 10.0.1.2:80 -- lr-lb-add r1 {name} -- ls-lb-add db {name}")
+    assert "assumed to enter through vlan" in lab.must("node1", "pyovn why 192.168.50.5 10.0.1.100 tcp/80")
+    done = lab.sh("node1", "pyovn why 192.168.50.5 172.16.0.50 tcp/80")
+    assert done.status == 2 and "192.168.50.5 may send through vlan instead" in done.out
