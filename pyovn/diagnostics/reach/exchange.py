@@ -15,7 +15,7 @@ from pyovn.diagnostics.reach.leases import NO_ROUTE, ON_LINK
 from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
 from pyovn.diagnostics.reach.packets import PacketSet, entering
-from pyovn.diagnostics.reach.parties import Party, PartyMember
+from pyovn.diagnostics.reach.parties import Party, PartyMember, on_segments
 from pyovn.diagnostics.reach.physical import physical_routers, vm_addresses
 from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import (
@@ -206,7 +206,15 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
         # Exclude packets for another VM's address, which arrive here if this port has the VIP and has answered the ARP request for it.
         own, others = neighbors.owned(context, port, last.copy(anywhere))
         anywhere = own + (within(last.destination, vm_addresses(context.network, last.ipv6), others)[1] if others else [])
-    return equal(outport, target.port, boxes)[0] + anywhere
+    return equal(outport, target.port, boxes)[0] + anywhere + (_at_external_port(context, last) if target.external else [])
+
+
+def _at_external_port(context: WalkContext, last: PacketSet) -> list[Box]:
+    """The frames for a target of type `external` that have left by a localnet port of its switch. Its machine is on that network."""
+    target, outport = context.receiver, last.fields[OUTPORT]
+    port = context.network.port_at(outport) if isinstance(outport, int) else None
+    machines = target.external & on_segments(context.network, target).get(port, 0) if port else 0
+    return equal(last.fields[slot.ETH_DST], target.mac, divide(last.boxes, TARGET, machines)[0])[0]
 
 
 def _is_bystander(context: WalkContext, port: LogicalPort, last: PacketSet) -> bool:

@@ -44,6 +44,7 @@ class Party:
         self.everybody = self._those(lambda each: True)
         self.portless = self._those(lambda each: each.port is None)
         self.internet = self._those(lambda each: each.is_internet)
+        self.external = self._those(lambda each: each.port is not None and each.port.kind == "external")
         self.virtual = self._those(lambda each: each.is_virtual)
         self.entitled = self._those(_is_entitled)
         """The set of members whose port security is known to allow their own addresses, so that it need not be evaluated."""

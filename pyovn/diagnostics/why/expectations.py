@@ -155,6 +155,8 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
     """
     limits = list(_strangers(network, {end for group in groups for end in group.get(OUTSIDE, ())}))
     limits += [FORWARDED] if OUTSIDE in groups[0] | groups[1] and all_remote_ports(network) else []
+    external = sorted(end.port.name for end in ends_in(groups[1]) if end.port and end.port.kind == "external")
+    limits += [f"forged packets for the external port {name}" for name in dict.fromkeys(external)]
     known = [grouped(end for end in ends_in(group) if end.addresses) for group in groups]
     parts = survey(network, known[0], known[1], SurveyTerms(expected.traffic, False, by_aliases=True)) if all(known) else []
     plain = _judged(network, expected, parts, on_hosts=False)

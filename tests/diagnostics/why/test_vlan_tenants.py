@@ -195,3 +195,20 @@ def test_machine_on_a_vlan_with_a_physical_gateway_gets_no_wrong_answer_for_a_vi
     assert "assumed to enter through vlan" in lab.must("node1", "pyovn why 192.168.50.5 10.0.1.100 tcp/80")
     done = lab.sh("node1", "pyovn why 192.168.50.5 172.16.0.50 tcp/80")
     assert done.status == 2 and "192.168.50.5 may send through vlan instead" in done.out
+
+
+def test_packets_for_an_external_port_arrive_by_the_localnet_port(lab):
+    set_chassis_macs(lab)
+    change(lab, "ha-chassis-group-add g -- ha-chassis-group-add-chassis g node1 1 -- lr-nat-add r1 dnat_and_snat 172.16.0.88 10.0.2.88")
+    change(lab, "lsp-add db xp -- lsp-set-type xp external -- lsp-set-addresses xp '02:00:00:00:00:88 10.0.2.88'")
+    change(lab, "--id=@g get HA_Chassis_Group g -- set Logical_Switch_Port xp ha_chassis_group=@g")
+    # OVN applies no ACL at an external port.
+    change(lab, """acl-add db to-lport 1000 'outport == "xp" && ip' drop""")
+    for source in ("d2", "w3", "internet"):
+        lines = (f"pyovn why {source} xp tcp/80", *(f"echo {word} {source} xp tcp/80 | pyovn check -" for word in ("must", "never")))
+        assert [lab.sh("node1", line).status for line in lines] == [0, 0, 1]
+    lab.must("node1", "echo must d2 xp tcp/80 > expected")
+    assert lab.sh("node1", "ovn-nbctl --check=expected lsp-set-enabled vlan disabled").status == 1
+    change(lab, "lr-policy-add r1 100 'ip4.dst == 10.0.2.88' drop")
+    assert lab.sh("node1", "pyovn why w3 xp tcp/80").status == 1
+    assert "forged packets for the external port xp" in lab.must("node1", "echo never w3 xp tcp/80 | pyovn check -")

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import NamedTuple
 
-from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
+from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, parse_address
 from pyovn.diagnostics.reach.neighbors import resolve_by_router
 from pyovn.diagnostics.reach.packets import entering
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, number_at
@@ -57,7 +57,7 @@ def _answers(leg: Leg, binding: UsedBinding) -> set[int]:
     packets = entering(step.datapath, step.packet[INPORT], step.packet[HOST], leg.journey.steps[-1].boxes)
     packets.fields[:] = step.packet
     resolutions, _ = resolve_by_router(leg.context, packets, port, address.ip, ipv6=address.ipv6)
-    return {number_at(mac, 0) for each in resolutions for mac, _, assumed in each.found if not assumed}
+    return {number_at(mac, 0) for each in resolutions for mac, _, assumed in each.found if not assumed} - {UNKNOWN_MAC}
 
 
 def _stale(question: Question, binding: UsedBinding, right: int) -> Cause:
