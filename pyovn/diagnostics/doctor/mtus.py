@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
-from pyovn.diagnostics.doctor.physical import mapped_bridges, network_of, uplinks_of
+from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, uplinks_of, wire_vlan
 from pyovn.diagnostics.doctor.routing import tunneled_vms
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding
 from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, overhead, tunnels, underlay_device
@@ -62,19 +62,26 @@ def mtus(node: Node) -> Iterator[Finding]:
 
 
 def _narrow_uplinks(node: Node) -> Iterator[Finding]:
-    for network, bridge in mapped_bridges(node).items():
-        fits, uplink = _narrowest_uplink(node, bridge)
-        bound = (row for row in node.bound_ports if network in map(network_of, node.localnets.get(row["datapath"], ()))) if fits else ()
-        ports = (port for row in bound if (port := row["logical_port"]) in node.plugged and (only(node.plugged[port]["mtu"]) or 0) > fits)
-        if vm := _too_large(node, [_vm_mtu(node, port) for port in ports], fits):
+    bridges, by_uplink = mapped_bridges(node), dict[tuple[str, int, str], list[VmMtu]]()
+    for row in (row for row in node.bound_ports if row["logical_port"] in node.plugged) if bridges else ():
+        for localnet in (each for each in node.localnets.get(row["datapath"], ()) if bridges.get(network_of(each)) in node.bridges):
+            bridge = bridges[network_of(localnet)]
+            fits, uplink = _narrowest_uplink(node, bridge, bridge_vlan(node, bridge, localnet))
+            vms = [_vm_mtu(node, row["logical_port"])] if 0 < fits < (only(node.plugged[row["logical_port"]]["mtu"]) or 0) else []
+            by_uplink.setdefault((bridge, fits, uplink), []).extend(vms)
+    for (bridge, fits, uplink), vms in by_uplink.items():
+        if vm := _too_large(node, vms, fits):
             evidence = f"{vm.port} has the MTU {vm.mtu}, and {uplink} has the MTU {fits}"
             yield Finding(f"packets above {fits} bytes do not fit through the uplink of {bridge}", evidence, _fix(uplink, vm.mtu, fits))
 
 
-def _narrowest_uplink(node: Node, bridge: str) -> tuple[int, str]:
-    """The smallest MTU among a bridge's uplinks, and that uplink's name. The MTU is 0 if none is known."""
+def _narrowest_uplink(node: Node, bridge: str, vlan: int | None = None) -> tuple[int, str]:
+    """The smallest MTU among a bridge's uplinks, and that uplink's name; the MTU is 0 if none is known. With `vlan`, only the working
+    uplinks that carry it count.
+    """
     uplinks = uplinks_of(node, bridge) if bridge in node.bridges else ()
-    return min(((mtu, row["name"]) for row in uplinks if (mtu := only(row["mtu"]))), default=(0, ""))
+    used = (row for row in uplinks if vlan is None or (only(row["link_state"]) != "down" and wire_vlan(row, vlan) is not None))
+    return min(((mtu, row["name"]) for row in used if (mtu := only(row["mtu"]))), default=(0, ""))
 
 
 def _too_large(node: Node, vms: list[VmMtu], fits: int) -> VmMtu | None:

@@ -19,6 +19,7 @@ from pyovn.diagnostics.why.duplicates import duplicates_on
 from pyovn.diagnostics.why.endpoints import INTERNET, End, ips_of
 from pyovn.diagnostics.why.entry import balanced, external_addresses
 from pyovn.diagnostics.why.external_router import failing_anyway, routed_back
+from pyovn.diagnostics.why.physical_machines import beside_external_ports
 from pyovn.diagnostics.why.question import Question, kind_of
 from pyovn.diagnostics.why.result import Answer
 from pyovn.diagnostics.why.shared_address import for_host
@@ -35,8 +36,9 @@ def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = T
     for passage in part.passages:
         returning = (boxes for stray in passage.strayed for boxes in _may_return(stray, needs_reply=needs_reply))
         shared = (boxes for journey in passage.journeys for _, boxes in for_host(network, journey))
+        beside = (boxes for journey in passage.journeys if journey.is_request for _, boxes in beside_external_ports(network, journey))
         # A host is not the VM that has the same address as a VIP, so only targets without a port count.
-        for boxes in (*returning, *(divide(boxes, TARGET, passage.context.receiver.portless)[0] for boxes in shared)):
+        for boxes in (*returning, *beside, *(divide(boxes, TARGET, passage.context.receiver.portless)[0] for boxes in shared)):
             boxes = to_others(subtract(as_traffic(boxes), part.answered))
             answer = _explained(network, part, passage, min(boxes), needs_reply=needs_reply) if boxes else None
             if answer and not answer.certain:

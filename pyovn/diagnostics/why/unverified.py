@@ -24,8 +24,15 @@ from pyovn.diagnostics.why.chassis_macs import doubtful_chassis_macs
 from pyovn.diagnostics.why.contested import contested_addresses
 from pyovn.diagnostics.why.dhcp import doubtful_routers, proxied_by
 from pyovn.diagnostics.why.entry import balanced
-from pyovn.diagnostics.why.other_vlans import by_other_entry, from_several_vlans, on_other_vlans
 from pyovn.diagnostics.why.other_zones import doubtful_zones
+from pyovn.diagnostics.why.physical_machines import (
+    balanced_on_entry,
+    beside_external_ports,
+    by_other_entry,
+    from_several_vlans,
+    on_other_vlans,
+    to_external_ports,
+)
 from pyovn.diagnostics.why.segments import doubtful_segments
 from pyovn.diagnostics.why.stages import ACL_EVAL, stage_named
 from pyovn.diagnostics.why.steps import Doubt, is_gateway_port, port_in, router_ports
@@ -55,8 +62,8 @@ _NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
 
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
-    of_translations = _committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return
-    of_machines = addresses_behind_vms, on_other_vlans, from_several_vlans, by_other_entry
+    of_translations = _committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, balanced_on_entry
+    of_machines = addresses_behind_vms, on_other_vlans, from_several_vlans, by_other_entry, beside_external_ports, to_external_ports
     of_requests = (*of_translations, *of_machines) if journey.is_request else ()
     of_hosts = doubtful_zones, doubtful_chassis_macs, doubtful_segments
     of_paths = _ports, _arp_proxies, contested_addresses, _actions, _learned_routes

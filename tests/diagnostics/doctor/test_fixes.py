@@ -52,18 +52,20 @@ def test_full_zone_of_a_router_is_fixed_in_the_northbound_database(lab):
     assert {fault["fix"] for fault in findings(lab, "conntrack")} == {"ovn-nbctl set Logical_Router r1 options:ct-zone-limit=4"}
 
 
-def interface(name, mtu, kind=""):
-    return {"name": name, "type": kind, "mtu": mtu, "options": {}, "external_ids": {"iface-id": name}}
+def interface(name, mtu, kind="", tag=(), link="up"):
+    row = {"name": name, "type": kind, "mtu": mtu, "options": {}, "external_ids": {"iface-id": name}, "link_state": link}
+    return row | {"port": {"tag": tag or [], "trunks": [], "vlan_mode": []}}
 
 
 @pytest.mark.parametrize(("uplink", "fixes"), [(1500, ["ip link set eth1 mtu 9000"]), (9000, []), ([], [])])
 def test_uplink_with_a_smaller_mtu_than_a_vm_on_its_network_is_reported(uplink, fixes):
+    unused = [interface("br-ex", 1400, "internal"), interface("other", 1400, tag=30), interface("spare", 1400, link="down")]
     node = node_with(
         {"Logical_Flow": []},
         settings={"ovn-bridge-mappings": "physnet:br-ex"},
-        bridges={"br-int": [interface("vm", 9000)], "br-ex": [interface("br-ex", 1400, "internal"), interface("eth1", uplink)]},
+        bridges={"br-int": [interface("vm", 9000)], "br-ex": [*unused, interface("eth1", uplink)]},
         bound_ports=[{"logical_port": "vm", "datapath": "vlan"}],
-        localnets={"vlan": [{"options": {"network_name": "physnet"}}]},
+        localnets={"vlan": [{"logical_port": "wire", "tag": 101, "options": {"network_name": "physnet"}}]},
         devices={},
     )
     assert [finding.fix.partition("  #")[0] for finding in mtus.mtus(node)] == fixes

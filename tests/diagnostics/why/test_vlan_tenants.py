@@ -192,7 +192,7 @@ def test_machine_on_a_vlan_with_a_physical_gateway_gets_no_wrong_answer_for_a_vi
     change(lab, "lr-route-add r1 192.0.0.0/8 10.0.2.254")
     for name, vip in (("inner", "10.0.1.100"), ("outer", "172.16.0.50")):
         change(lab, f"lb-add {name} {vip}:80 10.0.1.2:80 -- lr-lb-add r1 {name} -- ls-lb-add db {name}")
-    assert "assumed to enter through vlan" in lab.must("node1", "pyovn why 192.168.50.5 10.0.1.100 tcp/80")
+    assert "assumed to enter through vlan" in lab.sh("node1", "pyovn why 192.168.50.5 10.0.1.100 tcp/80").out
     done = lab.sh("node1", "pyovn why 192.168.50.5 172.16.0.50 tcp/80")
     assert done.status == 2 and "192.168.50.5 may send through vlan instead" in done.out
 
@@ -206,9 +206,26 @@ def test_packets_for_an_external_port_arrive_by_the_localnet_port(lab):
     change(lab, """acl-add db to-lport 1000 'outport == "xp" && ip' drop""")
     for source in ("d2", "w3", "internet"):
         lines = (f"pyovn why {source} xp tcp/80", *(f"echo {word} {source} xp tcp/80 | pyovn check -" for word in ("must", "never")))
-        assert [lab.sh("node1", line).status for line in lines] == [0, 0, 1]
+        assert [lab.sh("node1", line).status for line in lines] == [2, 2, 1]
     lab.must("node1", "echo must d2 xp tcp/80 > expected")
     assert lab.sh("node1", "ovn-nbctl --check=expected lsp-set-enabled vlan disabled").status == 1
     change(lab, "lr-policy-add r1 100 'ip4.dst == 10.0.2.88' drop")
     assert lab.sh("node1", "pyovn why w3 xp tcp/80").status == 1
     assert "forged packets for the external port xp" in lab.must("node1", "echo never w3 xp tcp/80 | pyovn check -")
+
+
+def test_traffic_from_outside_to_an_external_port_on_the_same_network_is_unknown(lab):
+    change(lab, "lsp-add outside xq -- lsp-set-type xq external -- lsp-set-addresses xq '02:00:00:00:00:89 172.16.0.89'")
+    change(lab, "ha-chassis-group-add g -- ha-chassis-group-add-chassis g node1 1")
+    change(lab, "--id=@g get HA_Chassis_Group g -- set Logical_Switch_Port xq ha_chassis_group=@g")
+    change(lab, "acl-add outside to-lport 1000 ip drop")
+    checks = (f"echo {word} 172.16.0.1 xq tcp/80 | pyovn check --well-behaved -" for word in ("must", "never"))
+    for done in (lab.sh("node1", line) for line in ("pyovn why 172.16.0.1 xq tcp/80", *checks)):
+        assert done.status == 2 and "do not pass OVN" in done.out, done.out
+
+
+def test_answer_is_unknown_if_a_switch_balances_the_frames_that_every_host_receives(lab):
+    set_chassis_macs(lab)
+    change(lab, "lb-add lb 10.0.1.100:80 10.0.1.4:80 -- lr-lb-add r1 lb -- ls-lb-add db lb")
+    done = lab.sh("node1", "pyovn why 10.0.2.77 10.0.1.100 tcp/80")
+    assert done.status == 2 and "several hosts may translate" in done.out

@@ -1,24 +1,27 @@
-"""Finds the traffic of physical machines on tenant VLANs that depends on a physical router, or on which VLAN has the machine."""
+"""Finds the traffic of physical machines whose outcome depends on their physical network, or on which network has them."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
+from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, parse_address
 from pyovn.diagnostics.reach.exchange import Journey
+from pyovn.diagnostics.reach.mac_hosts import host_of_router_port
 from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.network import NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, subnets
 from pyovn.diagnostics.reach.physical import has_gateway, own_addresses, tenant_subnets
 from pyovn.diagnostics.reach.routing import in_networks
-from pyovn.diagnostics.reach.space import intersect, subtract
-from pyovn.diagnostics.reach.values import INPORT, OUTPORT, cases, within
+from pyovn.diagnostics.reach.space import Box, intersect, subtract
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT, Bits, cases, equal, within
+from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.endpoints import INTERNET
 from pyovn.diagnostics.why.entry import balanced
 from pyovn.diagnostics.why.inner_networks import inner_exits
 from pyovn.diagnostics.why.steps import Doubt, localnet_exits, port_in, router_ports
 from pyovn.diagnostics.why.words import place
 from pyovn.logical.sets import Range, merge
+from pyovn.packet import slot
 
 _INTERNET = {ipv6: subnets(map(parse_address, INTERNET.addresses), ipv6=ipv6).ranges() for ipv6 in (False, True)}
 
@@ -60,6 +63,39 @@ def by_other_entry(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
         for localnet, router, _ in () if any(each.localnet.datapath == sent.datapath.uuid for each in exits) else exits:
             routed = (box for step in journey.steps if step.datapath.uuid == router for box in step.boxes)
             yield f"{address} may send through {localnet.name} instead, where a router sends its replies", intersect(boxes, routed)
+
+
+def beside_external_ports(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """The requests from a physical network to the machine of an `external` port on that same network."""
+    sent, entry = journey.sent, port_in(network, journey.sent.fields[INPORT])
+    for port in network.ports(entry.datapath, "external") if entry and entry.kind == "localnet" else ():
+        sentence = f"{port.name} is on the physical network of its sender, so the packets do not pass OVN"
+        yield sentence, _for_port(port, sent.destination, sent.boxes, ipv6=sent.ipv6)
+
+
+def to_external_ports(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """The requests that leave for the machine of an `external` port. Its replies depend on the host that has bound the port."""
+    for step, destination in localnet_exits(network, journey):
+        for port in network.ports(step.datapath.uuid, "external"):
+            sentence = f"the path depends on {port.name}, an external port, which is not analyzed"
+            yield sentence, _for_port(port, destination, step.boxes, ipv6=journey.sent.ipv6)
+
+
+def _for_port(port: LogicalPort, destination: Bits, boxes: list[Box], *, ipv6: bool) -> list[Box]:
+    """The packets whose destination is an address of a port."""
+    return within(destination, merge((each.ip, each.ip) for each in addresses_in(port.addresses) if each.ipv6 == ipv6), boxes)[0]
+
+
+def balanced_on_entry(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """The requests from a physical machine that a switch's load balancer translates on their way to a router port with
+    `reside-on-redirect-chassis`. If the frame is flooded, the backend's host translates it too, and so can translate the reply.
+    """
+    sent, entry = journey.sent, port_in(network, journey.sent.fields[INPORT])
+    inner = (port for port, _ in network.routers(entry.datapath) if not has_gateway(port)) if entry and entry.kind == "localnet" else ()
+    if any(host_of_router_port(network, port) > NO_HOST for port in inner):
+        sentence = f"several hosts may translate the packets for a load balancer of {place(sent.datapath)}, which is not analyzed"
+        for step in (each for each in journey.steps if each.fields[INPORT] == sent.fields[INPORT]):
+            yield sentence, equal(step.fields[slot.IPV6_DST if sent.ipv6 else slot.NW_DST], sent.destination, step.boxes)[1]
 
 
 @remembered
