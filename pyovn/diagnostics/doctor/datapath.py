@@ -11,6 +11,7 @@ from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.trace.network import datapath_of
 from pyovn.diagnostics.why.words import nbctl, set_port
+from pyovn.schemas.sb_settings import DatapathIds
 
 NEARLY_FULL = 0.95
 SAMPLE_S = 0.25
@@ -72,15 +73,14 @@ def conntrack(node: Node) -> Iterator[Finding]:
 
 
 def _full_zone(node: Node, datapath: str, zone: Zone) -> Finding:
-    """The finding for a zone. Its limit is raised in the northbound database if the zone is a VM's or a router's."""
+    """The finding for a zone. Its limit is raised in the northbound database for a VM, and for a router that has its limit there."""
     number, owner, count, limit = zone
     problem, evidence = f"the conntrack zone of {owner or number} is full", f"zone {number} has {count} of {limit} connections"
     with suppress(CannotCheck):
         if owner in node.plugged or any(row["logical_port"] == owner and not row["type"] for row in node.bound_ports):
             return Finding(problem, evidence, set_port(owner, "options:ct-zone-limit", str(2 * limit)), owner)
-        routers = (
-            each for each in map(datapath_of, node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key external_ids")) if each.is_router
-        )
+        rows = node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key external_ids")
+        routers = (each for row in rows if DatapathIds.ct_zone_limit in row["external_ids"] and (each := datapath_of(row)).is_router)
         if router := next((each for each in routers if owner in (f"{each.name}_snat", f"{each.name}_dnat")), None):
             return Finding(problem, evidence, nbctl("set", "Logical_Router", router.name, f"options:ct-zone-limit={2 * limit}"))
     stored = f"ovs-vsctl set-zone-limit {datapath.partition('@')[0]} {number} {2 * limit}"
