@@ -60,6 +60,23 @@ def test_working_rows_and_rows_managed_by_a_cms_are_not_reported(commands):
     assert found(commands) == {}
 
 
+@pytest.mark.parametrize(
+    ("parent", "requested", "then", "fact"),
+    [
+        ("vm1", "node2", "", "the port asks for node2, but its parent vm1 is on hv1"),
+        ("vm1", "hv8", "", "the port asks for hv8, but its parent vm1 is on hv1"),
+        ("vm1", "node2,hv1", "", ""),
+        ("vm1", "hv2", "ovn-sbctl lsp-bind sub hv1", ""),
+        ("vm2", "hv1", "", ""),
+        ("vm2", "node2", "ovn-sbctl lsp-bind vm2 hv2", ""),
+    ],
+)
+def test_unbound_subport_must_request_the_host_of_its_parent(parent, requested, then, fact):
+    problems = found(f"ovn-nbctl lsp-add web sub {parent} 5 -- lsp-set-options sub requested-chassis={requested}\n{then}")
+    expected = f"options:requested-chassis: {fact}", "ovn-nbctl set Logical_Switch_Port sub options:requested-chassis=hv1"
+    assert problems == ({"Logical_Switch_Port sub": expected} if fact else {})
+
+
 def test_network_without_hosts_reports_no_unbound_ports():
     made = Databases("ovn-nbctl ls-add web -- lsp-add web vm1 -- set Logical_Switch_Port vm1 options:requested-chassis=hv1")
     assert shown([*made.nb.take_changes(), *made.sb.take_changes()]) == []

@@ -98,13 +98,30 @@ def group(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def requested(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a switch port whose `requested-chassis` does not exist."""
+    """Reports a switch port whose `requested-chassis` does not exist, or is not the host of its parent port."""
     row = db.get(LogicalSwitchPort, ref)
-    for name in SwitchPortOptions.requested_chassis(row.options).split(",") if row else ():
-        wrong = _chassis(db, name, by_host=True)
-        if row and wrong:
-            remedy = nbctl("set", PORT, row.name, f"options:requested-chassis={wrong[1]}")
-            yield Problem(PORT, row.name, f"options:requested-chassis: {wrong[0]}", remedy)
+    if row is None:
+        return
+    names = SwitchPortOptions.requested_chassis(row.options)
+    away = _away_from_parent(db, row.name, names) if row.parent_name and names else None
+    for fact, meant in [away] if away else filter(None, (_chassis(db, name, by_host=True) for name in names.split(","))):
+        remedy = nbctl("set", PORT, row.name, f"options:requested-chassis={meant}")
+        yield Problem(PORT, row.name, f"options:requested-chassis: {fact}", remedy)
+
+
+def _away_from_parent(db: Engine, port: str, names: str) -> tuple[str, str] | None:
+    """If a subport is unbound and its parent is on none of the chassis `names`, returns a message and the parent's chassis."""
+    own = _binding(db, port)
+    parent = _binding(db, own.parent_port) if own and own.parent_port and not own.chassis else None
+    # A parent with an additional chassis is in a live migration.
+    host = db.get(sb.Chassis, parent.chassis) if parent and parent.chassis and not parent.additional_chassis else None
+    if parent and host and {host.name, host.hostname}.isdisjoint(names.split(",")):
+        return f"the port asks for {names}, but its parent {parent.logical_port} is on {host.name}", host.name
+    return None
+
+
+def _binding(db: Engine, port: str) -> sb.PortBinding | None:
+    return next((db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "logical_port", port)), None)
 
 
 def physical(db: Engine, ref: str) -> Iterator[Problem]:
