@@ -109,12 +109,19 @@ def bindings(node: Node) -> Iterator[Finding]:
 
 def _misplaced_subports(node: Node) -> Iterator[Finding]:
     """Findings for unbound nested ports that request another host than the one that has their parent."""
-    ours, parents = node.chassis, {row["logical_port"] for row in node.bound_ports if not as_list(row["additional_chassis"])}
-    for row in (row for row in _unbound_ports(node) if only(row["parent_port"]) in parents) if parents else ():
-        port, requested = row["logical_port"], PortOptions.requested_chassis(row["options"])
-        if requested and {ours["name"], ours["hostname"]}.isdisjoint(requested.split(",")):
-            problem = f"{port} may not be bound to this host, which has its parent {only(row['parent_port'])}"
-            yield Finding(problem, f"its requested-chassis is {requested}", set_port(port, "options:requested-chassis", ours["name"]), port)
+    parents = {row["logical_port"] for row in node.bound_ports if not as_list(row["additional_chassis"])}
+    for row in _unbound_ports(node) if parents else ():
+        if (parent := only(row["parent_port"])) in parents and (finding := _requested_elsewhere(node, row)):
+            yield finding._replace(problem=f"{finding.problem}, which has its parent {parent}", port=row["logical_port"])
+
+
+def _requested_elsewhere(node: Node, row: Row) -> Finding | None:
+    """The finding if a port's `requested-chassis` excludes this host."""
+    port, requested, ours = row["logical_port"], PortOptions.requested_chassis(row["options"]), node.chassis
+    if not requested or not {ours["name"], ours["hostname"]}.isdisjoint(requested.split(",")):
+        return None
+    evidence = f"its requested-chassis is {requested}; this host has the system-id {ours['name']} and the hostname {ours['hostname']}"
+    return Finding(f"{port} may not be bound to this host", evidence, set_port(port, "options:requested-chassis", ours["name"]))
 
 
 def _unnamed_devices(node: Node) -> Iterator[Finding]:
@@ -151,18 +158,17 @@ def _unknown_port(node: Node, port: str, interface: Row) -> Finding:
 def _unbound(node: Node, row: Row, interface: Row) -> Finding | None:
     port, device, ours = row["logical_port"], interface["name"], node.chassis
     version, given = PortOptions.iface_id_ver(row["options"]), InterfaceIds.iface_id_ver(interface["external_ids"])
-    requested, holder = PortOptions.requested_chassis(row["options"]), node.host_name(row["chassis"])
+    holder = node.host_name(row["chassis"])
     if version and version != given:
         evidence = f"the port has {version}, and {device} has {given or 'none'}"
         return Finding(f"the iface-id-ver of {device} is not that of {port}", evidence, _set_id(device, "iface-id-ver", version))
     if ours["_uuid"] in (only(row["chassis"]), *as_list(row["additional_chassis"])):
         return None
-    if requested and {ours["name"], ours["hostname"]}.isdisjoint(requested.split(",")):
-        evidence = f"its requested-chassis is {requested}; this host has the system-id {ours['name']} and the hostname {ours['hostname']}"
+    if finding := _requested_elsewhere(node, row):
         if holder and _is_from_nova(interface):
             problem = f"{port} is bound to {holder}, which is normal at the end of a live migration"
-            return Note(problem, evidence, vsctl("del-port", device) + "  # if its instance has left, and Nova does not unplug it")
-        return Finding(f"{port} may not be bound to this host", evidence, set_port(port, "options:requested-chassis", ours["name"]))
+            return Note(problem, finding.evidence, vsctl("del-port", device) + "  # if its instance has left, and Nova does not unplug it")
+        return finding
     if holder:
         return Finding(f"{port} is bound to another host", f"{holder} has it, too", vsctl("del-port", device) + "  # on the wrong host")
     if node.locks_out_controller:
