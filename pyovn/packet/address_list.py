@@ -111,3 +111,10 @@ def parse_address_list(text: str) -> AddressList | None:
 def parse_address_lists(texts: tuple[str, ...]) -> list[AddressList]:
     """Parse the elements of a column that begin with a MAC address. Keywords such as `unknown` and `router` are skipped."""
     return [parsed for parsed in map(parse_address_list, texts) if parsed is not None]
+
+
+def parse_mac_mappings(text: str) -> tuple[list[tuple[str, int]], list[str]]:
+    """Parse `NETWORK:MAC,…`, as in `ovn-chassis-mac-mappings`. Returns the (physical network, address) pairs, and the invalid parts."""
+    macs = {part: parse_mac(part.partition(":")[2]) for part in map(str.strip, text.split(",")) if part}
+    pairs = [(part.partition(":")[0], mac) for part, mac in macs.items() if mac is not None]
+    return pairs, [part for part, mac in macs.items() if mac is None]

@@ -13,14 +13,13 @@ from typing import NamedTuple
 from pyovn.controller.binding.local_datapaths import is_peered, leads_on, peer_of, port_ref
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import chassis_ref
-from pyovn.controller.host.settings import listed, setting
+from pyovn.controller.host.settings import setting
 from pyovn.controller.physical.ports import LOCALNET, PATCH, Plug, PortKeys, enter, localnet_of, plug_of, port_keys, untagged
 from pyovn.controller.rule import Rule, cookie_of, put
 from pyovn.controller.tables import OUTPORT, OFTable
 from pyovn.openflow.action import Conjunction, Output
 from pyovn.openflow.match import Asked, Match
-from pyovn.packet.address import parse_mac
-from pyovn.packet.address_list import IpAddress, parse_address_list
+from pyovn.packet.address_list import IpAddress, parse_address_list, parse_mac_mappings
 from pyovn.query import Engine, index, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
@@ -74,15 +73,12 @@ listed.
 """
 
 
-def parse_mappings(text: str) -> Iterator[tuple[str, int]]:
-    """Parse `NETWORK:MAC,…` to (physical network, address) pairs; invalid parts are ignored."""
-    for part in listed(text):
-        network, _, address = part.partition(":")
-        mac = parse_mac(address)
-        if mac is not None:
-            yield network, mac
-        else:
-            log.warning('Parsing of ovn-chassis-mac-mappings failed for: "%s", the correct format is "br-name1:MAC1".', part)
+def _mappings(text: str) -> list[tuple[str, int]]:
+    """The (physical network, address) pairs of `ovn-chassis-mac-mappings`; invalid parts are logged."""
+    pairs, invalid = parse_mac_mappings(text)
+    for part in invalid:
+        log.warning('Parsing of ovn-chassis-mac-mappings failed for: "%s", the correct format is "br-name1:MAC1".', part)
+    return pairs
 
 
 def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
@@ -90,7 +86,7 @@ def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
     row, keys, plug = db.get(sb.PortBinding, ref), port_keys(db, ref), plug_of(db, ref)
     if row is None or row.type != LOCALNET or keys is None or plug is None:
         return
-    own = dict(parse_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or "")).get(PortOptions.network_name(row.options))
+    own = dict(_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or "")).get(PortOptions.network_name(row.options))
     routers = sorted(ROUTER_PORTS(db, row.datapath), key=lambda router: (router.is_centralized, router.mac, router.ref))
     if routers:
         yield from _restored(db, row, keys, plug, routers)
@@ -137,6 +133,6 @@ def other_chassis_rules(db: Engine, ref: str) -> Iterator[Rule]:
     row = db.get(sb.Chassis, ref)
     if row is None or ref == chassis_ref(db):
         return
-    for _, mac in parse_mappings(ChassisConfig.ovn_chassis_mac_mappings(row.other_config)):
+    for _, mac in _mappings(ChassisConfig.ovn_chassis_mac_mappings(row.other_config)):
         part = (Conjunction(CONJUNCTION, 1, 2),)
         yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 180, Match.of({"eth_src": mac}), part, cookie_of(ref))

@@ -15,6 +15,7 @@ from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.diagnostics.why.words import command, nearest, some_of, vsctl
 from pyovn.packet.address import format_mac, parse_mac
+from pyovn.packet.address_list import parse_mac_mappings
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 
@@ -215,8 +216,8 @@ def mappings(node: Node) -> Iterator[Finding]:
 
 def _missing_chassis_macs(node: Node) -> Iterator[Finding]:
     """Without a MAC address of its own, a host sends from a router's, which the physical network should know only at the gateway."""
-    entries = (entry.strip().partition(":") for entry in HostIds.ovn_chassis_mac_mappings(node.settings).split(","))
-    macs = {network: mac for network, _, mac in entries if parse_mac(mac) is not None}
+    pairs, _ = parse_mac_mappings(HostIds.ovn_chassis_mac_mappings(node.settings))
+    macs = {network: format_mac(mac) for network, mac in pairs}
     lacking = {switch: network for switch, network in _mapped_switches(node).items() if network not in macs}
     missing = {lacking[switch]: reason for switch, reason in (*centralized_ports(node, lacking), *bridged_redirects(node, lacking))}
     wanted = ",".join(f"{network}:{mac}" for network, mac in (macs | dict.fromkeys(missing, "MAC")).items())
