@@ -115,7 +115,7 @@ def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
 def replies(context: WalkContext, arrival: PacketSet) -> Iterator[Sending]:
     """Send the receiver's replies to the packets in `arrival`."""
     port = arrival.fields[OUTPORT]
-    host = ANY_HOST if kind_of_port(context, port) == "localnet" else arrival.fields[HOST]
+    host = ANY_HOST if context.network.kind_at(port) == "localnet" else arrival.fields[HOST]
     packets = entering(arrival.datapath, port, host, arrival.boxes)
     packets.connections, packets.choices = arrival.connections, arrival.choices
     put_ends(packets.fields, turned(ends_of(arrival.fields)))
@@ -175,12 +175,6 @@ def _with_headers(packets: PacketSet, mac: Bits, flags: Bits, *, ipv6: bool) -> 
     return packets
 
 
-def kind_of_port(context: WalkContext, number: Bits) -> str:
-    """The type of the port with this number; empty if the port is unknown or the number is symbolic."""
-    port = context.network.port_at(number) if isinstance(number, int) else None
-    return port.kind if port else ""
-
-
 def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[Box]:
     """The packets that have reached their target: its port, or any port if the target is only an address."""
     target, outport = context.receiver, last.fields[OUTPORT]
@@ -191,7 +185,7 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
         # Report no arrival: the packet has no L4 ports and was sent to the router's SNAT address, so conntrack has mistaken it for a
         # reply. Hairpin traffic of a load balancer looks the same, but has a `ct_mark`.
         return []
-    port = context.network.port_at(outport) if anywhere and isinstance(outport, int) else None
+    port = context.network.port_at(outport) if anywhere else None
     if port and port.kind in OUTWARD and outport == context.sender.port:
         anywhere = []
     elif port and _is_bystander(context, port, last):
@@ -212,7 +206,7 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
 def _at_external_port(context: WalkContext, last: PacketSet) -> list[Box]:
     """The frames for a target of type `external` that have left by a localnet port of its switch. Its machine is on that network."""
     target, outport = context.receiver, last.fields[OUTPORT]
-    port = context.network.port_at(outport) if isinstance(outport, int) else None
+    port = context.network.port_at(outport)
     machines = target.external & on_segments(context.network, target).get(port, 0) if port else 0
     return equal(last.fields[slot.ETH_DST], target.mac, divide(last.boxes, TARGET, machines)[0])[0]
 
@@ -228,7 +222,7 @@ def _is_bystander(context: WalkContext, port: LogicalPort, last: PacketSet) -> b
 def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
     """Whether a VM has received frames for the MAC address of a machine on its physical network."""
     outport, mac = last.fields[OUTPORT], last.fields[slot.ETH_DST]
-    port = context.network.port_at(outport) if isinstance(outport, int) else None
+    port = context.network.port_at(outport)
     is_unicast = isinstance(mac, int) and not mac >> MULTICAST_BIT & 1
     return port is not None and is_unicast and _is_bystander(context, port, last) and mac not in macs_in(port.addresses)
 
@@ -236,7 +230,7 @@ def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
 def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
     """Send packets by the routes that their sender has from DHCP. Without such a route, send them by the addresses of the switch."""
     left, routers = packets.boxes, [own for _, own in context.network.routers(packets.datapath.uuid)]
-    is_external = kind_of_port(context, packets.fields[INPORT]) == "localnet"
+    is_external = context.network.kind_at(packets.fields[INPORT]) == "localnet"
     by_hop = {ON_LINK: routing.beyond_routers(context, packets)} if is_external else routing.by_next_hop(context.network, packets)
     if unrouted := by_hop.pop(NO_ROUTE, []):
         left = subtract(left, unrouted)
@@ -257,7 +251,7 @@ def _by_subnets(
     """Send packets directly if their receiver is in the sender's subnet. Otherwise try each router of the subnet until they arrive."""
     routers = [address for _, address in context.network.routers(packets.datapath.uuid) if address.ipv6 == packets.ipv6]
     # A VM can use only the routers in its own subnet, whereas an external router can use every router on the switch.
-    forwards = forwards or kind_of_port(context, packets.fields[INPORT]) in OUTWARD
+    forwards = forwards or context.network.kind_at(packets.fields[INPORT]) in OUTWARD
     routed, alone = (packets.boxes, []) if forwards and routers else in_networks(packets.source, routers, packets.boxes)
     if context.answering and routers and alone:
         routed, alone, forwards = packets.boxes, [], True
@@ -265,7 +259,7 @@ def _by_subnets(
         others, alone = divide(alone, context.sender.dimension, routing.with_router(context.sender, routers))
         yield from _by_subnets(context, packets.copy(others), arrived, forwards=True) if others else ()
     near, far = routing.on_link(packets, routers, routed, forwards=forwards)
-    if kind_of_port(context, packets.fields[INPORT]) in PHYSICAL and not context.tracing:
+    if context.network.kind_at(packets.fields[INPORT]) in PHYSICAL and not context.tracing:
         # Drop packets from the internet to private addresses, to which it has no routes. When tracing, send them anyway, because their
         # path shows which NAT rule is missing.
         far = subtract(far, in_networks(packets.destination, PRIVATE, routing.from_internet(context, packets.copy(far), routers))[0])
@@ -293,7 +287,7 @@ def _by_subnets(
 def _to_hop(context: WalkContext, packets: PacketSet, hop: Bits, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
     """Resolve the MAC address of the next hop, and send the packets to it."""
     asker = packets.copy()
-    if not packets.ipv6 and kind_of_port(context, packets.fields[INPORT]) in OUTWARD:
+    if not packets.ipv6 and context.network.kind_at(packets.fields[INPORT]) in OUTWARD:
         # Send an external router's ARP request from an address in the next hop's subnet, because OVN routers answer no others.
         asker.fields[slot.NW_SRC] = _neighbor_of(hop, packets.boxes)
     resolution = neighbors.Resolution(context, asker, hop)

@@ -126,7 +126,7 @@ class ForgedWalk(SetWalk):
     def _of_interest(self, packets: PacketSet) -> list[Box]:
         """Of the packets that enter an egress pipeline, return those whose delivery matters for the `Watch`."""
         outport, watch = packets.fields[OUTPORT], self._watch
-        port = self.network.port_at(outport) if isinstance(outport, int) else None
+        port = self.network.port_at(outport)
         if port is None or port.kind not in MACHINES or port.name in watch.ports:
             return packets.boxes if port else []
         is_diverted = not is_chosen(packets.fields[slot.ETH_DST]) or port.name in watch.relays
@@ -296,7 +296,7 @@ class Attack:
     def _returning(self, packets: PacketSet) -> Iterator[PacketSet]:
         """Packets that have left by a localnet port, as they enter again: directly, or through an external router."""
         outport = packets.fields[OUTPORT]
-        port = self.network.port_at(outport) if isinstance(outport, int) else None
+        port = self.network.port_at(outport)
         if port is None or port.kind != "localnet":
             return
         network, mac, outsiders = self.network, packets.fields[slot.ETH_DST], self._able_to_send(packets)

@@ -57,9 +57,8 @@ def is_flooded(network: ReadNetwork, packets: PacketSet) -> bool:
     """Whether packets have entered by a localnet port, and are for a router port with `reside-on-redirect-chassis` whose host sends
     from its own MAC address. The physical network never learns the router port's address, so all hosts receive the frames for it.
     """
-    inport = packets.fields[INPORT]
-    localnet = network.port_at(inport) if isinstance(inport, int) else None
-    if localnet is None or localnet.kind != "localnet":
+    localnet = network.localnet_at(packets.fields[INPORT])
+    if localnet is None:
         return False
     ports = (port for port, address in network.routers(localnet.datapath) if address.mac == packets.fields[slot.ETH_DST])
     hosts = (network.chassis(host_of_router_port(network, port)) for port in ports if not has_gateway(port))

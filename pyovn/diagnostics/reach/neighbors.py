@@ -120,7 +120,7 @@ class Resolution:
 
     def _reply(self, received: PacketSet) -> PacketSet:
         number, network = received.fields[OUTPORT], self._scene.network
-        port = network.port_at(number) if isinstance(number, int) else None
+        port = network.port_at(number)
         assert port is not None
         reply = entering(received.datapath, number, ANY_HOST if port.kind == "localnet" else received.fields[HOST], received.boxes)
         reply.fields[: slot.REG0] = received.fields[: slot.REG0]
@@ -203,7 +203,7 @@ def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequ
     """`get_arp(PORT, IP);` uses a MAC binding, or else resolves the address."""
     network, ipv6 = walk.network, action.address.bits != 32
     number, target = (read(packets.fields, subfield_of(ref)) for ref in (action.port, action.address))
-    port = network.port_at(number) if isinstance(number, int) else None
+    port = network.port_at(number)
     packets.fields[slot.ETH_DST] = 0
     if port is None:
         return None

@@ -9,6 +9,7 @@ from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, parse_a
 from pyovn.diagnostics.reach.flows import LogicalTables
 from pyovn.diagnostics.reach.memory import ResultCache, RowListCache, remembered
 from pyovn.diagnostics.reach.rows import NORTHBOUND, SOUTHBOUND, Fetch, FetchedRows
+from pyovn.diagnostics.reach.values import Bits
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of, port_of
 from pyovn.packet.address import parse_mac
 from pyovn.schemas.nb_settings import GlobalOptions
@@ -104,9 +105,19 @@ class ReadNetwork:
         assigned = (text for each in own for text in as_list(each["dynamic_addresses"]))
         return (*assigned, *(text for text in as_list(binding["mac"]) if "dynamic" not in text))
 
-    def port_at(self, number: int) -> LogicalPort | None:
-        """The port with this `port_number`."""
-        return self.port(self.port_number.names[number]) if number else None
+    def port_at(self, number: Bits) -> LogicalPort | None:
+        """The port with this `port_number`; None if the number is symbolic, as that of a set of VMs is."""
+        return self.port(self.port_number.names[number]) if number and isinstance(number, int) else None
+
+    def kind_at(self, number: Bits) -> str:
+        """The type of the port with this `port_number`; empty if the number is symbolic or no port has it."""
+        port = self.port_at(number)
+        return port.kind if port else ""
+
+    def localnet_at(self, number: Bits) -> LogicalPort | None:
+        """The port with this `port_number`, if it is of type localnet."""
+        port = self.port_at(number)
+        return port if port and port.kind == "localnet" else None
 
     def peer(self, port: LogicalPort) -> LogicalPort | None:
         """The other end of a link between datapaths."""

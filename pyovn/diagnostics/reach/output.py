@@ -201,7 +201,7 @@ def on_wire(packets: PacketSet) -> PacketSet:
 def _leave(walk: SetWalk, packets: PacketSet) -> None:
     """Output packets from the egress pipeline: out of the logical network, or into the port's peer datapath."""
     network, outport = walk.network, _cleared(packets).fields[OUTPORT]
-    port = network.port_at(outport) if isinstance(outport, int) else None
+    port = network.port_at(outport)
     if port is not None and port.kind == "localnet":
         _to_physical(walk, packets, port)
     if not isinstance(outport, int) or (port is not None and (port.kind not in PAIRED or walk.exits(packets))):

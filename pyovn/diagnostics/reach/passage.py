@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pyovn.diagnostics.reach.addresses import PortAddress
-from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, acknowledgment, kind_of_port, replies, requests, understood
+from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, acknowledgment, replies, requests, understood
 from pyovn.diagnostics.reach.flows import TableId
 from pyovn.diagnostics.reach.forging import Attack
 from pyovn.diagnostics.reach.matches import match_predicate
@@ -80,7 +80,7 @@ class Passage:
 
     def _note_router(self, sending: Sending) -> None:
         packets, hop = sending.packets, sending.next_hop
-        is_routed = hop != packets.destination and kind_of_port(self.context, packets.fields[INPORT]) not in OUTWARD
+        is_routed = hop != packets.destination and self.context.network.kind_at(packets.fields[INPORT]) not in OUTWARD
         if sending.arrivals and isinstance(hop, int) and is_routed:
             self.routers.append((packets.datapath, PortAddress(hop, packets.ipv6, -1), sending.is_guessed))
 

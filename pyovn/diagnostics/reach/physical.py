@@ -271,7 +271,7 @@ def next_hops(network: ReadNetwork, packets: PacketSet) -> set[int]:
         return set()
     if mac == UNKNOWN_MAC:
         return {address for address, _ in packets.assumed[-1:] if isinstance(address, int)}
-    side = network.port_at(inport) if isinstance(inport, int) else None
+    side = network.port_at(inport)
     port = network.peer(side) if side else None
     return {ip for (ip, ipv6), own in network.mac_bindings(port.name).items() if (own, ipv6) == (mac, packets.ipv6)} if port else set()
 

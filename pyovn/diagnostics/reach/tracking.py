@@ -39,7 +39,7 @@ def _zone(walk: SetWalk, packets: PacketSet, of_router: str) -> Zone:
         return nat_zone(packets, of_router)
     for at in (INPORT,) if packets.pipeline is Pipeline.INGRESS else (OUTPORT, INPORT):
         number = packets.fields[at]
-        port = walk.network.port_at(number) if isinstance(number, int) else None
+        port = walk.network.port_at(number)
         has_acls = port is not None and SwitchPortOptions.enable_router_port_acl in port.options
         if has_acls or port is None or port.kind != "patch":
             break

@@ -18,7 +18,7 @@ from pyovn.diagnostics.why.next_hops import (
     published_prefixes,
     vms_on_routes,
 )
-from pyovn.diagnostics.why.steps import Doubt, localnet_exits, port_in
+from pyovn.diagnostics.why.steps import Doubt, localnet_exits
 from pyovn.logical.sets import merge
 
 _NAMED_PUBLIC = {ipv6: (PUBLIC[ipv6] - subnets(map(parse_address, INTERNET.addresses), ipv6=ipv6)).ranges() for ipv6 in (False, True)}
@@ -33,8 +33,8 @@ def addresses_behind_vms(network: ReadNetwork, journey: Journey) -> Iterator[Dou
 
 def _source_behind_port(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """Report packets that are assumed to come from a physical network, although a VM probably uses their source address."""
-    sent, entry = journey.sent, port_in(network, journey.sent.fields[INPORT])
-    for address, boxes in cases(sent.source, sent.boxes) if entry and entry.kind == "localnet" else ():
+    sent, entry = journey.sent, network.localnet_at(journey.sent.fields[INPORT])
+    for address, boxes in cases(sent.source, sent.boxes) if entry else ():
         source = PortAddress(address, sent.ipv6, -1)
         if str(source) not in INTERNET.addresses and (ports := likely_ports_before(network, source)):
             yield behind_port(str(source), ports[0]), boxes

@@ -11,7 +11,7 @@ from pyovn.diagnostics.reach.physical import has_gateway
 from pyovn.diagnostics.reach.space import intersect, subtract
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases, equal
 from pyovn.diagnostics.trace.network import LogicalPort
-from pyovn.diagnostics.why.steps import Doubt, is_gateway_port, port_in, router_ports
+from pyovn.diagnostics.why.steps import Doubt, is_gateway_port, router_ports
 from pyovn.diagnostics.why.words import called
 from pyovn.schemas.sb_settings import PortOptions
 
@@ -28,12 +28,11 @@ def _replaced_macs(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     The host puts its own MAC address on the router's ARP requests. OVN's responders reply to that address, and the reply is lost.
     """
     for at, step in enumerate(journey.steps):
-        inport = port_in(network, step.fields[INPORT])
-        outport = port_in(network, step.fields[OUTPORT]) if inport and inport.kind == "l3gateway" else None
-        if not inport or not outport or outport.kind != "localnet":
+        inport = network.port_at(step.fields[INPORT])
+        outport = network.localnet_at(step.fields[OUTPORT]) if inport and inport.kind == "l3gateway" else None
+        if not inport or not outport:
             continue
-        later = ((each, port_in(network, each.fields[INPORT])) for each in journey.steps[at + 1 :])
-        entering = [box for each, port in later if port and port.kind == "localnet" for box in each.boxes]
+        entering = [box for each in journey.steps[at + 1 :] if network.localnet_at(each.fields[INPORT]) for box in each.boxes]
         for host, boxes in cases(step.fields[HOST], intersect(step.boxes, entering)) if entering else ():
             chassis, name = network.chassis(host), PortOptions.network_name(outport.options)
             if chassis and has_own_mac(chassis, name):
@@ -60,8 +59,8 @@ def _moved_router_macs(network: ReadNetwork, journey: Journey) -> Iterator[Doubt
     A learning switch then sends the frames for that port to the sending host, which drops them.
     """
     for at, step in enumerate(journey.steps):
-        outport = port_in(network, step.fields[OUTPORT])
-        side = port_in(network, step.fields[INPORT]) if outport and outport.kind == "localnet" else None
+        outport = network.localnet_at(step.fields[OUTPORT])
+        side = network.port_at(step.fields[INPORT]) if outport else None
         port = network.peer(side) if side and side.kind == "patch" else None
         if not outport or not port or is_gateway_port(port) or (gateway := host_of_router_port(network, port)) <= NO_HOST:
             continue
@@ -78,8 +77,8 @@ def _answered_everywhere(network: ReadNetwork, journey: Journey) -> Iterator[Dou
 
     Every host answers neighbor solicitations for that port, and those without `ovn-chassis-mac-mappings` use the port's MAC address.
     """
-    entry = port_in(network, journey.sent.fields[INPORT])
-    if not journey.sent.ipv6 or entry is None or entry.kind != "localnet":
+    entry = network.localnet_at(journey.sent.fields[INPORT])
+    if not journey.sent.ipv6 or entry is None:
         return
     name, own = PortOptions.network_name(entry.options), {port for port, _ in network.routers(entry.datapath) if not has_gateway(port)}
     for step, port in router_ports(network, journey, INPORT):

@@ -63,7 +63,7 @@ def _switch_of(network: ReadNetwork, step: Step) -> str:
     outport = step.fields[OUTPORT]
     if not step.datapath.is_router:
         return step.datapath.uuid
-    port = network.port_at(outport) if isinstance(outport, int) else None
+    port = network.port_at(outport)
     peer = network.peer(port) if port else None
     return peer.datapath if peer and not network.datapath(peer.datapath).is_router else ""
 

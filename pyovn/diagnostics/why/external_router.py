@@ -152,9 +152,8 @@ def _doubted(network: ReadNetwork, journey: Journey) -> Iterator[list[Box]]:
 def _unroutable(stray: Stray) -> list[Box]:
     """The packets that have left for a physical network, but are for the private address of a VM whose switch has no localnet port."""
     context, _, left = stray
-    network, receiver, outport = context.network, context.receiver, left.fields[OUTPORT]
-    port = network.port_at(outport) if isinstance(outport, int) else None
-    if port is None or port.kind != "localnet":
+    network, receiver = context.network, context.receiver
+    if not network.localnet_at(left.fields[OUTPORT]):
         return []
     inside = (at for at, each in receiver.members.items() if each.port and each.port.datapath not in physical_ports(network))
     return divide(_for_private_address(stray), receiver.dimension, sum(1 << at for at in inside))[0]

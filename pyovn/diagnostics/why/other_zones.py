@@ -15,7 +15,7 @@ from pyovn.diagnostics.why.next_hops import (
     all_remote_ports,
     ports_on_route,
 )
-from pyovn.diagnostics.why.steps import Doubt, port_in
+from pyovn.diagnostics.why.steps import Doubt
 from pyovn.diagnostics.why.words import called
 from pyovn.packet import slot
 from pyovn.schemas.sb_settings import ChassisConfig
@@ -35,7 +35,7 @@ def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     them the tunnels.
     """
     steps = [each for each in journey.steps if not each.datapath.is_router and network.remote_ports(each.datapath.uuid)]
-    ends = ((step, port_in(network, step.fields[at])) for step in steps for at in (INPORT, OUTPORT))
+    ends = ((step, network.port_at(step.fields[at])) for step in steps for at in (INPORT, OUTPORT))
     crossing = [box for step, port in ends if port and port.kind == "remote" for box in step.boxes]
     for step in steps if crossing else ():
         for host, boxes in cases(step.fields[HOST], intersect(step.boxes, crossing)):
@@ -50,8 +50,8 @@ def _past_other_zones(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]
     """
     ipv6 = journey.sent.ipv6
     for step in (each for each in journey.steps if not each.datapath.is_router):
-        inport, outport = (port_in(network, step.fields[at]) for at in (INPORT, OUTPORT))
-        side = network.peer(inport) if inport and outport and outport.kind == "localnet" and all_remote_ports(network) else None
+        inport, outport = network.port_at(step.fields[INPORT]), network.localnet_at(step.fields[OUTPORT])
+        side = network.peer(inport) if inport and outport and all_remote_ports(network) else None
         if side is None:
             continue
         router = network.datapath(side.datapath)
@@ -65,8 +65,8 @@ def _untranslated_for_other_zones(network: ReadNetwork, journey: Journey) -> Ite
     """Report packets from a physical network that a gateway router passes to another availability zone without SNAT. In ovn-kubernetes,
     their replies leave by that zone's own gateway router.
     """
-    sent, entry = journey.sent, port_in(network, journey.sent.fields[INPORT])
-    steps = [(step, port_in(network, step.fields[OUTPORT])) for step in journey.steps] if entry and entry.kind == "localnet" else []
+    sent, entry = journey.sent, network.localnet_at(journey.sent.fields[INPORT])
+    steps = [(step, network.port_at(step.fields[OUTPORT])) for step in journey.steps] if entry else []
     if any(port and port.kind == "l3gateway" for _, port in steps):
         for step in (step for step, port in steps if port and port.kind == "remote"):
             boxes = equal(step.fields[slot.IPV6_SRC if sent.ipv6 else slot.NW_SRC], sent.source, step.boxes)[0]
@@ -77,7 +77,7 @@ def _back_through_transit_router(network: ReadNetwork, journey: Journey) -> Iter
     """Report packets that cross a transit router and then leave for another availability zone by a switch, as on ovn-kubernetes' layer 2
     networks. That zone's copy of the router forwards their replies.
     """
-    exits = ((step, port_in(network, step.fields[OUTPORT])) for step in journey.steps if not step.datapath.is_router)
+    exits = ((step, network.port_at(step.fields[OUTPORT])) for step in journey.steps if not step.datapath.is_router)
     leaving = [box for step, port in exits if port and port.kind == "remote" for box in _from_other_subnets(network, journey, step)]
     for step in (each for each in journey.steps if leaving and each.datapath.is_router and network.remote_ports(each.datapath.uuid)):
         sentence = f"the replies may return through the transit router {called(step.datapath)}, which is not analyzed"

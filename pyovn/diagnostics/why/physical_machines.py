@@ -18,7 +18,7 @@ from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.endpoints import INTERNET
 from pyovn.diagnostics.why.entry import balanced
 from pyovn.diagnostics.why.inner_networks import inner_exits
-from pyovn.diagnostics.why.steps import Doubt, localnet_exits, port_in, router_ports
+from pyovn.diagnostics.why.steps import Doubt, localnet_exits, router_ports
 from pyovn.diagnostics.why.words import place
 from pyovn.logical.sets import Range, merge
 from pyovn.packet import slot
@@ -43,8 +43,8 @@ def on_other_vlans(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
 
 def from_several_vlans(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The requests that a physical machine sends out of its tenant, if the VLANs of several tenants may have that machine."""
-    sent, entry = journey.sent, port_in(network, journey.sent.fields[INPORT])
-    if entry is None or entry.kind != "localnet" or not tenant_subnets(network, entry.datapath):
+    sent, entry = journey.sent, network.localnet_at(journey.sent.fields[INPORT])
+    if entry is None or not tenant_subnets(network, entry.datapath):
         return
     leaving = [box for step, port in router_ports(network, journey, OUTPORT) if has_gateway(port) for box in step.boxes]
     for number, boxes in cases(sent.source, intersect(sent.boxes, leaving)):
@@ -55,8 +55,8 @@ def from_several_vlans(network: ReadNetwork, journey: Journey) -> Iterator[Doubt
 
 def by_other_entry(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The requests that are assumed to come through a provider network, to a router that sends its replies to an inner network."""
-    sent, entry = journey.sent, port_in(network, journey.sent.fields[INPORT])
-    named = within(sent.source, _INTERNET[sent.ipv6], sent.boxes)[1] if entry and entry.kind == "localnet" else []
+    sent, entry = journey.sent, network.localnet_at(journey.sent.fields[INPORT])
+    named = within(sent.source, _INTERNET[sent.ipv6], sent.boxes)[1] if entry else []
     for number, boxes in cases(sent.source, named):
         address = PortAddress(number, sent.ipv6, -1)
         exits = inner_exits(network, address)
@@ -67,8 +67,8 @@ def by_other_entry(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
 
 def beside_external_ports(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The requests from a physical network to the machine of an `external` port on that same network."""
-    sent, entry = journey.sent, port_in(network, journey.sent.fields[INPORT])
-    for port in network.ports(entry.datapath, "external") if entry and entry.kind == "localnet" else ():
+    sent, entry = journey.sent, network.localnet_at(journey.sent.fields[INPORT])
+    for port in network.ports(entry.datapath, "external") if entry else ():
         sentence = f"{port.name} is on the physical network of its sender, so the packets do not pass OVN"
         yield sentence, _for_port(port, sent.destination, sent.boxes, ipv6=sent.ipv6)
 
@@ -90,8 +90,8 @@ def balanced_on_entry(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]
     """The requests from a physical machine that a switch's load balancer translates on their way to a router port with
     `reside-on-redirect-chassis`. If the frame is flooded, the backend's host translates it too, and so can translate the reply.
     """
-    sent, entry = journey.sent, port_in(network, journey.sent.fields[INPORT])
-    inner = (port for port, _ in network.routers(entry.datapath) if not has_gateway(port)) if entry and entry.kind == "localnet" else ()
+    sent, entry = journey.sent, network.localnet_at(journey.sent.fields[INPORT])
+    inner = (port for port, _ in network.routers(entry.datapath) if not has_gateway(port)) if entry else ()
     if any(host_of_router_port(network, port) > NO_HOST for port in inner):
         sentence = f"several hosts may translate the packets for a load balancer of {place(sent.datapath)}, which is not analyzed"
         for step in (each for each in journey.steps if each.fields[INPORT] == sent.fields[INPORT]):

@@ -36,7 +36,7 @@ def crossings(network: ReadNetwork, journey: Journey) -> Iterator[Crossing]:
         inport, outport = step.fields[INPORT], step.fields[OUTPORT]
         if left and (entry := _segment(network, inport)):
             yield from _crossing(step, network.segment(entry), left)
-        if isinstance(outport, int) and (port := network.port_at(outport)) and port.kind == "localnet":
+        if port := network.localnet_at(outport):
             left.setdefault(network.segment(port), []).extend(step.boxes)
 
 

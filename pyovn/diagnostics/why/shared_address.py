@@ -25,7 +25,7 @@ def for_host(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     ipv6 = journey.sent.ipv6
     for step in journey.steps if journey.is_request else ():
         number = step.fields[INPORT]
-        port = network.port_at(number) if step.datapath.is_router and isinstance(number, int) else None
+        port = network.port_at(number) if step.datapath.is_router else None
         if port is None or port.kind != "l3gateway":
             continue
         for own in (each for each in addresses_in(port.addresses) if each.ipv6 == ipv6):

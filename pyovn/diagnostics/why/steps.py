@@ -18,14 +18,9 @@ Doubt: TypeAlias = tuple[str, list[Box]]
 """A sentence that says why the outcome of some packets is unknown, and those packets."""
 
 
-def port_in(network: ReadNetwork, number: Bits) -> LogicalPort | None:
-    """The port with this number; None if the number is symbolic, as that of a set of VMs is."""
-    return network.port_at(number) if isinstance(number, int) else None
-
-
 def router_ports(network: ReadNetwork, journey: Journey, at: int) -> Iterator[tuple[Step, LogicalPort]]:
     """The steps in routers, each with the port in the field `at`."""
-    return ((step, port) for step in journey.steps if step.datapath.is_router and (port := port_in(network, step.fields[at])))
+    return ((step, port) for step in journey.steps if step.datapath.is_router and (port := network.port_at(step.fields[at])))
 
 
 def is_gateway_port(port: LogicalPort) -> bool:
@@ -35,5 +30,5 @@ def is_gateway_port(port: LogicalPort) -> bool:
 def localnet_exits(network: ReadNetwork, journey: Journey) -> Iterator[tuple[Step, Bits]]:
     """The steps that send packets to a localnet port, each with the packets' destination address."""
     for step in journey.steps:
-        if (port := port_in(network, step.fields[OUTPORT])) and port.kind == "localnet":
+        if network.localnet_at(step.fields[OUTPORT]):
             yield step, step.fields[slot.IPV6_DST if journey.sent.ipv6 else slot.NW_DST]

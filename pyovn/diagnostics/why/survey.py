@@ -157,7 +157,7 @@ class Reachability:
         requests = ((passage, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply)
         for passage, each in requests:
             outport = each.fields[OUTPORT]
-            if isinstance(outport, int) and (port := self._network.port_at(outport)) and port.kind in kinds:
+            if (port := self._network.port_at(outport)) and port.kind in kinds:
                 yield passage, each, port
 
     def localnets(self) -> set[LogicalPort]:
@@ -206,7 +206,7 @@ class Reachability:
         """
         for context, each in ((passage.context, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply):
             outport, address, port = each.fields[OUTPORT], each.destination, each.fields[slot.TP_DST]
-            there = context.network.port_at(outport) if isinstance(outport, int) else None
+            there = context.network.port_at(outport)
             for target, boxes in cases(context.receiver.ip, divide(each.boxes, TARGET, context.receiver.portless)[0]):
                 text = text_of(address, ipv6=each.ipv6) if isinstance(address, int) and address != target else ""
                 if there is not None and (text or there.kind not in OUTWARD):

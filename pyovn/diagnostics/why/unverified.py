@@ -35,7 +35,7 @@ from pyovn.diagnostics.why.physical_machines import (
 )
 from pyovn.diagnostics.why.segments import doubtful_segments
 from pyovn.diagnostics.why.stages import ACL_EVAL, stage_named
-from pyovn.diagnostics.why.steps import Doubt, is_gateway_port, port_in, router_ports
+from pyovn.diagnostics.why.steps import Doubt, is_gateway_port, router_ports
 from pyovn.diagnostics.why.words import called, place
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
@@ -116,7 +116,7 @@ def _arp_proxies(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The packets that a router takes from a physical network for an address in its `arp_proxy`. Several hosts may answer for it."""
     ipv6 = journey.sent.ipv6
     for step in (each for each in journey.steps if not each.datapath.is_router and network.localnets(each.datapath.uuid)):
-        port = port_in(network, step.fields[OUTPORT])
+        port = network.port_at(step.fields[OUTPORT])
         if port is not None and (words := proxied_by(network, port)):
             proxied = subnets(map(parse_address, words), ipv6=ipv6).ranges()
             sentence = f"the path depends on {port.name}, an ARP proxy on a physical network, which is not analyzed"
@@ -230,12 +230,12 @@ def _balanced_on_return(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     """
     at, left = slot.IPV6_DST if journey.sent.ipv6 else slot.NW_DST, dict[LogicalPort, list[Step]]()
     for step in (each for each in journey.steps if not each.datapath.is_router):
-        inport, outport = port_in(network, step.fields[INPORT]), port_in(network, step.fields[OUTPORT])
+        inport, outport = network.port_at(step.fields[INPORT]), network.localnet_at(step.fields[OUTPORT])
         if inport in left and step.fields[_VIP_REGISTER] and isinstance(step.fields[at], int):
             boxes = intersect(step.boxes, (box for each in left[inport] for box in each.boxes))
             for earlier in left[inport]:
                 boxes = equal(step.fields[at], earlier.fields[at], boxes)[1]
             fact = f"a load balancer of {place(step.datapath)} translates packets that another host has sent through {inport.name}"
             yield f"{fact}, which is not analyzed", boxes
-        if outport and outport.kind == "localnet":
+        if outport:
             left.setdefault(outport, []).append(step)

@@ -199,7 +199,7 @@ def without_snat(question: Question, leg: Leg) -> Iterator[Cause]:
 def snat_without_gateway(network: ReadNetwork, source: Bits, arrival: PacketSet) -> Iterator[tuple[str, list[Box]]]:
     """Like `without_snat`, for a set of packets that were sent from `source`. Yields a sentence with the affected packets."""
     outport = arrival.fields[OUTPORT]
-    departed = network.port_at(outport) if isinstance(outport, int) else None
+    departed = network.port_at(outport)
     if departed is None or departed.kind not in PHYSICAL or not (boxes := equal(arrival.source, source, arrival.boxes)[0]):
         return
     for port in {port for port, own in network.routers(departed.datapath) if own.mac == arrival.fields[slot.ETH_SRC]}:
