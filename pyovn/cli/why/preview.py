@@ -111,7 +111,9 @@ def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, up:
     needs = preview.dependencies()
     gate = Gate(preview, needs, well_behaved=trial.well_behaved, up=up or ())
     failing = list(gate.newly_failing(expectations))
-    not_examined = (*([] if up is None else [NO_HOSTS]), *gate.no_longer_covered(expectations))
+    blocking = {each.line for each in failing}
+    partly = gate.partly_protected([each for each in expectations if each.line not in blocking])
+    not_examined = (*([] if up is None else [NO_HOSTS]), *partly, *gate.no_longer_covered(expectations))
     refusal = f"{counted(len(failing), 'line')} of {trial.check} would newly fail; nothing was committed" if failing else ""
     if not trial.preview:
         return as_text(_check_lines(failing) if failing else limit_lines("Not examined", [*not_examined, *map(_need, needs)])), refusal

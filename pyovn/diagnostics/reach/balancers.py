@@ -48,14 +48,19 @@ class HairpinSource(NamedTuple):
 
 
 @remembered
-def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, list[HairpinSource]]:
-    """The `hairpin_snat_ip` settings for each VIP of a switch that has any."""
-    northbound, sources_by_vip = network.northbound, dict[int, list[HairpinSource]]()
-    owner = network.datapath(switch).northbound
+def balancers_of(network: ReadNetwork, switch: str) -> set[str]:
+    """The UUIDs of the load balancers that a switch has, directly or by a group."""
+    northbound, owner = network.northbound, network.datapath(switch).northbound
     rows = northbound.where("Logical_Switch", "_uuid", owner, columns="load_balancer load_balancer_group") if owner else []
     groups = northbound.among("Load_Balancer_Group", "_uuid", [uuid for row in rows for uuid in as_list(row["load_balancer_group"])])
-    attached = {uuid for row in (*rows, *groups) for uuid in as_list(row["load_balancer"])}
-    for balancer in (row for row in northbound.where("Load_Balancer") if row["_uuid"] in attached):
+    return {uuid for row in (*rows, *groups) for uuid in as_list(row["load_balancer"])}
+
+
+@remembered
+def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, list[HairpinSource]]:
+    """The `hairpin_snat_ip` settings for each VIP of a switch that has any."""
+    attached, sources_by_vip = balancers_of(network, switch), dict[int, list[HairpinSource]]()
+    for balancer in (row for row in network.northbound.where("Load_Balancer") if row["_uuid"] in attached):
         sources = filter(None, map(parse_address, LoadBalancerOptions.hairpin_snat_ip(balancer["options"]).split()))
         if source := next((each for each in sources if each.ipv6 == ipv6), None):
             vips = ((parse_address(without_port(vip)), _port_of(vip)) for vip, _ in vips_of(network, balancer))

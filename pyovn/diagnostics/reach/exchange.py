@@ -205,10 +205,12 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
 
 def _at_external_port(context: WalkContext, last: PacketSet) -> list[Box]:
     """The frames for a target of type `external` that have left by a localnet port of its switch. Its machine is on that network."""
-    target, outport = context.receiver, last.fields[OUTPORT]
-    port = context.network.port_at(outport)
-    machines = target.external & on_segments(context.network, target).get(port, 0) if port else 0
-    return equal(last.fields[slot.ETH_DST], target.mac, divide(last.boxes, TARGET, machines)[0])[0]
+    target, mac, port = context.receiver, last.fields[slot.ETH_DST], context.network.port_at(last.fields[OUTPORT])
+    boxes = divide(last.boxes, TARGET, target.external & on_segments(context.network, target).get(port, 0) if port else 0)[0]
+    if mac == UNKNOWN_MAC and last.assumed:
+        # The machine of a disabled port has answered ARP from the physical network.
+        return equal(last.assumed[-1][0], target.ip, boxes)[0]
+    return equal(mac, target.mac, boxes)[0]
 
 
 def _is_bystander(context: WalkContext, port: LogicalPort, last: PacketSet) -> bool:

@@ -16,7 +16,17 @@ from pyovn.diagnostics.why.causes.machines import duplicate_addresses
 from pyovn.diagnostics.why.causes.ordered import causes
 from pyovn.diagnostics.why.causes.owners import owner_of
 from pyovn.diagnostics.why.depends import depends, used_tunnels, used_uplinks
-from pyovn.diagnostics.why.endpoints import INTERNET, End, check_sender, find_end, is_one_vm, member_of, plain_address, unknown_name
+from pyovn.diagnostics.why.endpoints import (
+    INTERNET,
+    End,
+    check_sender,
+    find_end,
+    is_one_vm,
+    member_of,
+    plain_address,
+    sending_port,
+    unknown_name,
+)
 from pyovn.diagnostics.why.entry import aliases, as_target, is_inside_address, ways_in
 from pyovn.diagnostics.why.notes import doubts, notes
 from pyovn.diagnostics.why.packet_trace import packet_traces
@@ -122,7 +132,7 @@ def explain(question: Question) -> Answer:
     if start.port is question.goal.port and (start.addresses == question.goal.addresses or _is_to_own_address(question)):
         raise Unclear(f"the source and the destination are both {start.name}")
     check_sender(network, start)
-    entries, goal = ([start.port], question.goal) if start.port else ways_in(network, start, question.goal)
+    entries, goal = ([sending_port(network, start.port)], question.goal) if start.port else ways_in(network, start, question.goal)
     question = _by_best_entry([replace(question, goal=goal, entry=entry) for entry in entries or (None,)])
     attempts = [(each, list(causes(each))) for each in _sent(question)]
     if contested := [(each, [*found, *reasons]) for each, reasons in attempts if (found := list(duplicate_addresses(each)))]:
@@ -134,7 +144,15 @@ def explain(question: Question) -> Answer:
         result = _yes([each for each, reasons in attempts if not reasons], [reasons[0] for _, reasons in attempts if reasons])
     journeys = (journey for each, _ in attempts for journey in each.journeys)
     unverified = dict.fromkeys(line for journey in journeys for line, _ in unverified_features(network, journey))
-    return replace(result, notes=(*result.notes, *unverified), certain=False) if unverified else result
+    return _doubted(result, list(unverified)) if unverified else result
+
+
+def _doubted(found: Answer, reasons: list[str]) -> Answer:
+    """Make an answer *unknown*. The cause of a *no* becomes a note and loses its fix, because the packets may pass."""
+    if found.reached or not found.certain:
+        return replace(found, notes=(*found.notes, *reasons), certain=False)
+    seen = (*reasons[1:], f"according to the logical flows: {found.sentence}", *found.notes)
+    return replace(found, sentence=reasons[0], notes=seen, row=None, remedy=(), owner=(), certain=False)
 
 
 def _by_best_entry(questions: list[Question]) -> Question:

@@ -6,7 +6,7 @@ column that is not listed is never mistaken for harmless.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from typing import Any
 
@@ -22,7 +22,7 @@ from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import defaults_of, table_schema
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import SwitchConfig, SwitchPortOptions
+from pyovn.schemas.nb_settings import RouterPortOptions, SwitchConfig, SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 
 PORT, ROUTER_PORT, ROUTE, POLICY = "Logical_Switch_Port", "Logical_Router_Port", "Logical_Router_Static_Route", "Logical_Router_Policy"
@@ -150,7 +150,9 @@ def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: C
         is_critical = (need or table == PORT) and not (
             _adds_standbys(after, key, old, new) or _keeps_vms_connected(after, network, change, key)
         )
-        ports = _ports(after, row) if is_critical else ()
+        ports = set(_ports(after, row)) if is_critical else set()
+        if need == _GATEWAY:
+            ports |= _centralized_with(after, ports)
         if need == _KEY:
             # Another zone may send its replies by a shared switch or router that the requests do not cross.
             shared = (each for each in _with_same_key(after, row) if any(map(network.remote_ports, _datapaths_of(network, each))))
@@ -235,13 +237,14 @@ def _adds_standbys(after: Store, key: str, old: Any, new: Any) -> bool:
 
 
 def _removes_standbys(after: Store, southbound: Store, change: Change, key: str) -> bool:
-    """Whether a list of gateway chassis only loses members, and each gateway port that uses the list is bound to a chassis that stays."""
+    """Whether a list of gateway chassis only loses members, and each port that uses the list is bound to a chassis that stays."""
     if key not in ("gateway_chassis", "ha_chassis") or not set(getattr(change.new, key)) < set(getattr(change.old, key, ())):
         return False
     rows: Mapping[Any, Any] = after.rows(nb.GatewayChassis) if key == "gateway_chassis" else after.rows(nb.HAChassis)
     names = {rows[uuid].chassis_name for uuid in getattr(change.new, key)}
     staying = {row.uuid for row in southbound.rows(sb.Chassis).values() if row.name in names}
-    served = {PortOptions.distributed_port(row.options) for row in southbound.rows(sb.PortBinding).values() if row.chassis in staying}
+    bound = (row for row in southbound.rows(sb.PortBinding).values() if row.chassis in staying)
+    served = {PortOptions.distributed_port(row.options) or row.logical_port for row in bound}
     ports = set(_ports(after, change.new))
     return bool(ports) and ports <= served
 
@@ -264,7 +267,16 @@ def _ports(after: Store, row: Any) -> Iterable[str]:
     if isinstance(row, nb.DHCPOptions):
         return [port.name for port in switches if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)]
     groups = {each.uuid for each in after.rows(nb.HAChassisGroup).values() if row.uuid in (each.uuid, *each.ha_chassis)}
-    return [port.name for port in routers if row.uuid in port.gateway_chassis or port.ha_chassis_group in groups]
+    gateways = [port.name for port in routers if row.uuid in port.gateway_chassis or port.ha_chassis_group in groups]
+    return gateways + [port.name for port in switches if port.type == "external" and port.ha_chassis_group in groups]
+
+
+def _centralized_with(after: Store, names: Collection[str]) -> set[str]:
+    """The router ports with `reside-on-redirect-chassis` that move to another host together with some gateway ports."""
+    rows = after.rows(nb.LogicalRouterPort)
+    moved = {uuid for uuid, port in rows.items() if port.name in names}
+    beside = (rows[uuid] for router in after.rows(nb.LogicalRouter).values() if not moved.isdisjoint(router.ports) for uuid in router.ports)
+    return {port.name for port in beside if RouterPortOptions.reside_on_redirect_chassis(port.options)}
 
 
 def _with_same_key(after: Store, row: Any) -> list[Any]:

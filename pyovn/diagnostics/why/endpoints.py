@@ -168,6 +168,11 @@ def plain_address(text: str) -> str:
     return "" if "/" in text else str(parse_address(text) or "")
 
 
+def sending_port(network: ReadNetwork, port: LogicalPort) -> LogicalPort:
+    """The port by which the packets of a port's machine enter OVN. The machine of an `external` port is on the physical network."""
+    return next(iter(network.localnets(port.datapath)), port) if port.kind == "external" else port
+
+
 def member_of(end: End, address: str, port: LogicalPort | None, *, is_virtual: bool = False) -> PartyMember:
     """Convert an endpoint with one of its addresses to a member of a `Party`."""
     asked = parse_address(address, mac_in((*end.port.addresses, *end.port.security)) if end.port else UNKNOWN_MAC)

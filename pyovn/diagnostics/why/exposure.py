@@ -23,7 +23,7 @@ from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, Box, divide, m
 from pyovn.diagnostics.reach.traffic import ANY_PORT, OTHERS, PROTOCOLS, is_ping
 from pyovn.diagnostics.reach.values import OUTPORT, is_chosen, number_at, within
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
-from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
+from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, sending_port
 from pyovn.diagnostics.why.groups import EndSet
 from pyovn.diagnostics.why.next_hops import router_addresses
 from pyovn.diagnostics.why.watched import addresses_of, children, is_whole, ports_of, span_of, watch_of
@@ -171,14 +171,15 @@ def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms)
         named = (parse_address(text, mac_in((*port.addresses, *port.security))) for text in end.addresses)
         own = next((each for each in named if each and each.ipv6 == ipv6), PortAddress(1, ipv6, -1, mac_in(port.addresses)))
         secured = None if is_named or port.datapath in watch.near else _secured(port, ipv6=ipv6)
+        entry = sending_port(network, port)
         if secured is not None and not terms.well_behaved:
-            yield from (Spoofer(PartyMember(port, each), None, ANY_MAC, anywhere) for each in secured)
+            yield from (Spoofer(PartyMember(entry, each), None, ANY_MAC, anywhere) for each in secured)
         elif not terms.well_behaved or is_named:
-            yield Spoofer(PartyMember(port, own), span_of(end, ipv6=ipv6) if is_named else anywhere, ANY_MAC, anywhere)
+            yield Spoofer(PartyMember(entry, own), span_of(end, ipv6=ipv6) if is_named else anywhere, ANY_MAC, anywhere)
         else:
             usable = {each.ip: each for each in (*allowed_by(port.security), *addresses_in(port.addresses)) if each.ipv6 == ipv6}
             usable = usable if usable or not end.family(ipv6=ipv6) else {own.ip: own}
-            yield from (Spoofer(PartyMember(port, each), None, UNICAST, anywhere - MULTICAST[ipv6]) for each in usable.values())
+            yield from (Spoofer(PartyMember(entry, each), None, UNICAST, anywhere - MULTICAST[ipv6]) for each in usable.values())
 
 
 def _secured(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | None:

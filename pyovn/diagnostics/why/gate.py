@@ -45,6 +45,13 @@ class Gate:
             elif expected.must and (doubt := next(self._assumptions.of(expected), "")):
                 yield CheckResult(expected.line, expected.text, UNCLEAR, doubt)
 
+    def partly_protected(self, expectations: Sequence[Expectation]) -> Iterator[str]:
+        """A phrase for each of these lines that fails or is unclear. They must not be among the newly failing ones."""
+        for expected in expectations:
+            if (result := check(self._after, expected, False, self._well_behaved).result) != OK:
+                state = "is already unclear" if result == UNCLEAR else "already fails"
+                yield f"some traffic of line {expected.line}, which {state}: {expected.text}"
+
     def no_longer_covered(self, expectations: Sequence[Expectation]) -> Iterator[str]:
         """A phrase for each line that would stop naming some VMs, although their ports remain."""
         for expected in expectations:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, parse_address
+from pyovn.diagnostics.reach.balancers import balancers_of
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.mac_hosts import host_of_router_port
 from pyovn.diagnostics.reach.memory import remembered
@@ -24,6 +25,7 @@ from pyovn.logical.sets import Range, merge
 from pyovn.packet import slot
 
 _INTERNET = {ipv6: subnets(map(parse_address, INTERNET.addresses), ipv6=ipv6).ranges() for ipv6 in (False, True)}
+_EXTERNAL = "the path depends on {}, an external port, which is not analyzed"
 
 
 def on_other_vlans(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
@@ -73,17 +75,29 @@ def beside_external_ports(network: ReadNetwork, journey: Journey) -> Iterator[Do
         yield sentence, _for_port(port, sent.destination, sent.boxes, ipv6=sent.ipv6)
 
 
+def from_external_ports(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """The requests from the machine of an `external` port. Only the host that has bound the port routes them."""
+    sent, entry = journey.sent, network.localnet_at(journey.sent.fields[INPORT])
+    for port in network.ports(entry.datapath, "external") if entry else ():
+        yield _EXTERNAL.format(port.name), _for_port(port, sent.source, sent.boxes, ipv6=sent.ipv6)
+
+
 def to_external_ports(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
-    """The requests that leave for the machine of an `external` port. Its replies depend on the host that has bound the port."""
+    """The requests that leave for the machine of an `external` port. Only the host that has bound the port routes its replies, and that
+    host need not have tracked the request.
+    """
     for step, destination in localnet_exits(network, journey):
-        for port in network.ports(step.datapath.uuid, "external"):
-            sentence = f"the path depends on {port.name}, an external port, which is not analyzed"
-            yield sentence, _for_port(port, destination, step.boxes, ipv6=journey.sent.ipv6)
+        switch = step.datapath
+        for port in network.ports(switch.uuid, "external"):
+            boxes = _for_port(port, destination, step.boxes, ipv6=journey.sent.ipv6)
+            yield _EXTERNAL.format(port.name), boxes
+            if boxes and switch is not journey.sent.datapath and balancers_of(network, switch.uuid):
+                yield f"{place(switch)} has a load balancer, so hosts may drop the routed replies of {port.name} as invalid", boxes
 
 
-def _for_port(port: LogicalPort, destination: Bits, boxes: list[Box], *, ipv6: bool) -> list[Box]:
-    """The packets whose destination is an address of a port."""
-    return within(destination, merge((each.ip, each.ip) for each in addresses_in(port.addresses) if each.ipv6 == ipv6), boxes)[0]
+def _for_port(port: LogicalPort, address: Bits, boxes: list[Box], *, ipv6: bool) -> list[Box]:
+    """The packets in which `address` belongs to a port."""
+    return within(address, merge((each.ip, each.ip) for each in addresses_in(port.addresses) if each.ipv6 == ipv6), boxes)[0]
 
 
 def balanced_on_entry(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:

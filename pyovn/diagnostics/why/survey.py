@@ -31,7 +31,7 @@ from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NO_PORT, as_traffic
 from pyovn.diagnostics.reach.values import OUTPORT, cases, equal
 from pyovn.diagnostics.reach.walk import Visits, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
-from pyovn.diagnostics.why.endpoints import End, check_sender, is_one_vm, member_of
+from pyovn.diagnostics.why.endpoints import End, check_sender, is_one_vm, member_of, sending_port
 from pyovn.diagnostics.why.entry import aliases, is_inside_address, node_ports, ways_in
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, EndSet, ends_in
 from pyovn.diagnostics.why.inner_networks import InnerExit, exits_toward
@@ -313,13 +313,14 @@ def _by_entry(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Sur
 @remembered
 def _parties(network: ReadNetwork, ends: EndSet, dimension: int, ipv6: bool, entry: LogicalPort | None) -> list[Party]:
     """Split the endpoints into sets with one address each: a `Party` with every endpoint's first address of a family, another with the
-    second addresses, and so on.
+    second addresses, and so on. The senders of `external` ports get sets of their own.
     """
-    ranks: dict[int, dict[int, PartyMember]] = {}
+    ranks: dict[tuple[int, bool], dict[int, PartyMember]] = {}
     for number, end in _numbered(network, ends).items():
         is_virtual = dimension == TARGET and is_inside_address(network, end)
+        port = sending_port(network, end.port) if end.port and dimension == SENDER else end.port
         for rank, address in enumerate(end.family(ipv6=ipv6)):
-            ranks.setdefault(rank, {})[number] = member_of(end, address, end.port or entry, is_virtual=is_virtual)
+            ranks.setdefault((rank, port is end.port), {})[number] = member_of(end, address, port or entry, is_virtual=is_virtual)
     return [Party(network, dimension, members) for members in ranks.values()]
 
 

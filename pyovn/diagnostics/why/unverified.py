@@ -29,6 +29,7 @@ from pyovn.diagnostics.why.physical_machines import (
     balanced_on_entry,
     beside_external_ports,
     by_other_entry,
+    from_external_ports,
     from_several_vlans,
     on_other_vlans,
     to_external_ports,
@@ -63,8 +64,9 @@ _NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
     of_translations = _committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, balanced_on_entry
-    of_machines = addresses_behind_vms, on_other_vlans, from_several_vlans, by_other_entry, beside_external_ports, to_external_ports
-    of_requests = (*of_translations, *of_machines) if journey.is_request else ()
+    of_machines = addresses_behind_vms, on_other_vlans, from_several_vlans, by_other_entry
+    of_external_ports = beside_external_ports, from_external_ports, to_external_ports
+    of_requests = (*of_translations, *of_machines, *of_external_ports) if journey.is_request else ()
     of_hosts = doubtful_zones, doubtful_chassis_macs, doubtful_segments
     of_paths = _ports, _arp_proxies, contested_addresses, _actions, _learned_routes
     for find in (*of_paths, *of_requests, *of_hosts, _switches, _ties, doubtful_routers):

@@ -93,3 +93,14 @@ def test_check_names_a_vm_that_leaves_the_group_of_a_line(net):
     net.must("node1", "ovn-nbctl --wait=sb pg-add clients vm1 vm3; printf 'must vm1 vm3\\nnever internet @clients\\n' > expected")
     done = net.sh("node1", "ovn-nbctl --check=expected pg-set-ports clients vm1")
     assert done.status == 0 and "vm3, which would no longer be in the groups of line 2" in done.err, done
+
+
+def test_check_names_the_lines_that_do_not_hold_before_the_change(lab):
+    lab.must("node1", "printf 'must nested b\\nmust nobody b\\nnever nested b\\n' > expected")
+    done = lab.sh("node1", "ovn-nbctl --check=expected lsp-add blue new")
+    assert done.status == 0
+    assert done.err.splitlines() == [
+        "Not examined:",
+        "  some traffic of line 2, which is already unclear: must nobody b",
+        "  some traffic of line 3, which already fails: never nested b",
+    ]

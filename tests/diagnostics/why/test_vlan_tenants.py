@@ -6,7 +6,7 @@ from itertools import product
 import pytest
 
 from pyovn.lab import load
-from tests.diagnostics.why.test_across_hosts import change, verdicts
+from tests.diagnostics.why.test_across_hosts import change, gate, verdicts
 
 TUNNELED_AND_VLAN = """
 hosts: 3
@@ -197,11 +197,52 @@ def test_machine_on_a_vlan_with_a_physical_gateway_gets_no_wrong_answer_for_a_vi
     assert done.status == 2 and "192.168.50.5 may send through vlan instead" in done.out
 
 
-def test_packets_for_an_external_port_arrive_by_the_localnet_port(lab):
+def add_external_port(lab):
     set_chassis_macs(lab)
     change(lab, "ha-chassis-group-add g -- ha-chassis-group-add-chassis g node1 1 -- lr-nat-add r1 dnat_and_snat 172.16.0.88 10.0.2.88")
     change(lab, "lsp-add db xp -- lsp-set-type xp external -- lsp-set-addresses xp '02:00:00:00:00:88 10.0.2.88'")
     change(lab, "--id=@g get HA_Chassis_Group g -- set Logical_Switch_Port xp ha_chassis_group=@g")
+
+
+def test_check_refuses_changes_that_move_or_unbind_an_external_port_or_its_router(lab):
+    add_external_port(lab)
+    change(lab, "lb-add lb 10.0.9.9:80 10.0.1.3:80")
+    for commands in (
+        "ha-chassis-group-remove-chassis g node1",
+        "ha-chassis-group-add-chassis g node2 20",
+        "clear Logical_Switch_Port xp ha_chassis_group",
+        "lrp-set-gateway-chassis r1-outside node3 200",
+        "ls-lb-add db lb",
+    ):
+        assert gate(lab, "must w3 xp tcp/80", commands).status == 1, commands
+    for commands in ("ha-chassis-group-add-chassis g node2 0", "lr-lb-add r1 lb", "lsp-add db d9"):
+        assert gate(lab, "must w3 xp tcp/80", commands).status == 0, commands
+
+
+def test_disabled_external_port_still_gets_the_packets_of_its_switch(lab):
+    add_external_port(lab)
+    change(lab, "lsp-set-enabled xp disabled")
+    lines = "pyovn why d2 xp tcp/80", "echo never d2 xp tcp/80 | pyovn check -"
+    assert [lab.sh("node1", line).status for line in lines] == [2, 1]
+
+
+def test_packets_of_an_external_port_enter_by_the_localnet_port_and_miss_its_acls(lab):
+    add_external_port(lab)
+    change(lab, """acl-add db from-lport 1000 'inport == "xp" && ip' drop""")
+    for target in ("d2", "w3", "internet"):
+        done = lab.sh("node1", f"pyovn why xp {target} tcp/80")
+        assert done.status == 2 and f"xp reaches {target}".replace("internet", "the internet") in done.out, done.out
+        lines = (f"echo {line} {target} tcp/80 | pyovn check -" for line in ("must xp", "never xp", "never switch:db,-d1,-d2"))
+        assert [lab.sh("node1", line).status for line in lines] == [2, 1, 1]
+    change(lab, "acl-add web to-lport 1000 'ip4.src == 10.0.2.88' drop")
+    assert lab.sh("node1", "echo never xp w3 | pyovn check --well-behaved -").status == 0
+    # No port security applies either.
+    change(lab, "lsp-set-port-security xp '02:00:00:00:00:88 10.0.2.88'")
+    assert lab.sh("node1", "echo never xp w3 | pyovn check -").status == 1
+
+
+def test_packets_for_an_external_port_arrive_by_the_localnet_port(lab):
+    add_external_port(lab)
     # OVN applies no ACL at an external port.
     change(lab, """acl-add db to-lport 1000 'outport == "xp" && ip' drop""")
     for source in ("d2", "w3", "internet"):
@@ -228,4 +269,4 @@ def test_answer_is_unknown_if_a_switch_balances_the_frames_that_every_host_recei
     set_chassis_macs(lab)
     change(lab, "lb-add lb 10.0.1.100:80 10.0.1.4:80 -- lr-lb-add r1 lb -- ls-lb-add db lb")
     done = lab.sh("node1", "pyovn why 10.0.2.77 10.0.1.100 tcp/80")
-    assert done.status == 2 and "several hosts may translate" in done.out
+    assert done.status == 2 and done.out.startswith("unknown: several hosts may translate") and "fix:" not in done.out

@@ -39,7 +39,7 @@ def _of(row: Columns, column: str) -> Row:
 
 
 def disabled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    if only(row["enabled"]) is False:
+    if only(row["enabled"]) is False and port.kind != "external":
         yield Cause(f"{port.name} is disabled", _of(row, "enabled"), (nbctl("lsp-set-enabled", port.name, "enabled"),))
 
 
