@@ -6,14 +6,14 @@ import calendar
 import math
 import operator
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
 
 from pyovn.core.tls_settings import EXPIRY_WARNING_S
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer
+from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer
 from pyovn.diagnostics.why.words import command, counted, some_of, vsctl
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
@@ -26,11 +26,9 @@ RECONNECTION_S = 2.0
 """How long `ovn-controller` gets to connect again, as it does after a renewal of its certificate."""
 _OLDER_DATA = re.compile(r"[^|\n]*(?:behind another server of its cluster|server has stale data).*")
 """The log messages of pyovn's daemons and of upstream's."""
-_TLS_FAILURE = re.compile(r"\balert\b|certificate verify failed|SSL_use_certificate")
 _REMOTE_FIX = (
     "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE  # if the address is wrong; else check the server and the network"
 )
-_CERTIFICATE_FIX = "cp NEW_CERTIFICATE FILE  # from the server's CA, for this host's key; also check the CA file and the clocks"
 _REFUSED_CLIENT = re.compile(r'RBAC rules for client \\?"(.*?)\\?" role')
 _WRITE_FAILURE = re.compile(r"I/O error: (\S+): \w+ failed")
 
@@ -101,11 +99,12 @@ def _daemon_faults(node: Node) -> Iterator[Finding]:
         yield Finding("ovn-controller is paused", "its debug/status is `paused`", "ovn-appctl -t ovn-controller debug/resume")
     elif status != "connected":
         remote = HostIds.ovn_remote(node.settings)
-        failure = _failure(lambda: node.all_chassis)
+        # On a central node, the other checks use the local socket, which needs no TLS.
+        failure = _failure(lambda: node.all_chassis) or (_failure(lambda: node.try_southbound(remote)) if "ssl:" in remote else "")
         evidence = f"its connection-status is `{status}`; {failure or 'the database answers this command'}"
-        fix = _CERTIFICATE_FIX if _TLS_FAILURE.search(failure) else _REMOTE_FIX
+        cause, fix = _tls_fault(node.client_tls_files(), failure) or ("", _REMOTE_FIX)
         problem = f"ovn-controller is not connected to the southbound database {remote}"
-        yield _older_cluster(node, "ovn-controller", "sb", problem) or Finding(problem, evidence, fix)
+        yield _older_cluster(node, "ovn-controller", "sb", problem) or Finding(problem + f", because {cause}" * bool(cause), evidence, fix)
     elif finding := _wrong_certificate(node):
         yield finding
     elif reason := _registration_failure(node):
@@ -113,6 +112,26 @@ def _daemon_faults(node: Node) -> Iterator[Finding]:
     else:
         yield from _refused_rows(node, "ovn-controller")
         yield from () if node.locks_out_controller else _late_hosts(node, [HostIds.system_id(node.settings)])
+
+
+def _tls_fault(files: Mapping[str, str], failure: str) -> tuple[str, str] | None:
+    """The cause and the fix, if a connection with these TLS files has failed because of a key or certificate."""
+    key, own, authority = (files.get(option, "FILE") for option in TLS_OPTIONS)
+    replace = command("cp", "NEW_CERTIFICATE", own) + " && ovn-ctl restart_controller"
+    # OpenSSL finds no certificate for a key of another algorithm.
+    if re.search("key (values|type) mismatch|no certificate assigned", failure):
+        return f"the key {key} does not match the certificate {own}", f"{replace}  # one for that key; or restore the right key"
+    if failure.startswith(UNUSABLE_TLS_FILES):
+        advice = "restore the one that is missing or damaged; if the daemon runs in a container, run pyovn doctor there"
+        return "its TLS files cannot be loaded", f"{command('ls', '-l', key, own, authority)}  # {advice}"
+    if re.search("certificate verify failed: certificate (has expired|is not yet valid)", failure):
+        return f"the server's certificate or the CA in {authority} is not valid now", "date  # if that is right, renew the certificate"
+    if "certificate verify failed" in failure:
+        fix = f"cat SERVER_CA_CERTIFICATE >> {command(authority)} && ovn-ctl restart_controller  # if the server is the right one"
+        return f"the CA file {authority} does not cover the server's certificate", fix
+    if re.search(r"\balert\b.*(certificate|unknown ca|decrypt error|access denied)", failure):
+        return f"the server refuses the certificate {own}", f"{replace}  # from a CA that the server trusts; also check the clocks"
+    return None
 
 
 def _older_cluster(node: Node, daemon: str, short: str, problem: str) -> Finding | None:

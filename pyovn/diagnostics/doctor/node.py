@@ -249,10 +249,14 @@ class Node:
         """All rows of a table, or those that have one of the values in `column`."""
         return self._rows_at(self.remote(database), database, table, columns, _conditions(column, values))
 
+    def try_southbound(self, remote: str) -> None:
+        """Raise `CannotCheck` if the southbound database does not answer at `remote`."""
+        self._rows_at(remote, SOUTHBOUND, "SB_Global", "", [[]])
+
     def _rows_at(self, remote: str, database: str, table: str, columns: str, conditions: list[list[Any]]) -> list[Row]:
         if (key := (remote, database)) not in self._connections:
             try:
-                self._connections[key] = self.system.database(database, remote, self._tls() if "ssl:" in remote else {})
+                self._connections[key] = self.system.database(database, remote, self.client_tls_files() if "ssl:" in remote else {})
             except CannotCheck as error:
                 self._connections[key] = error
         if isinstance(fetch := self._connections[key], CannotCheck):
@@ -270,7 +274,8 @@ class Node:
             self._sequence_numbers[database] = sum(row[column] for row in self.rows(database, table, column)), self.system.now()
         return self._sequence_numbers[database]
 
-    def _tls(self) -> dict[str, str]:
+    def client_tls_files(self) -> dict[str, str]:
+        """The TLS files for connections to the databases: those of the options, or else those of `ovn-controller`."""
         given = {name: self._options[name] for name in TLS_OPTIONS if name in self._options}
         return self.tls_files("ovn-controller", SWITCH) | given if len(given) < len(TLS_OPTIONS) else given
 

@@ -7,6 +7,9 @@ from typing import NamedTuple, Protocol
 
 from pyovn.diagnostics.reach.rows import Fetch
 
+UNUSABLE_TLS_FILES = "cannot load the TLS files"
+"""The beginning of the error of `System.database` if a key or certificate is missing, damaged or mismatched."""
+
 
 class CannotCheck(Exception):
     """Some input of a check is missing; the text says why."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import socket
 import sys
 import threading
@@ -17,7 +18,7 @@ from typing import TypeVar
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.why.servers import fetch_through
 from pyovn.core.paths import paths_of
-from pyovn.diagnostics.doctor.system import CannotCheck, Device, Exit, NoAnswer
+from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Device, Exit, NoAnswer
 from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.packet import arp, ethernet, icmp6, ipv6
 from pyovn.packet.address import format_mac, link_local
@@ -68,12 +69,15 @@ class LocalSystem:
             reason = error.error.get("details") or error.error.get("error") if isinstance(error.error, dict) else error.error
             raise CannotCheck(f"{peer}: {str(reason).strip()}") from None
         except _FAILURES as error:
-            raise CannotCheck(f"{peer}: {error}") from None
+            details = "; ".join(_without_codes(text) for _, _, text in error.log) if isinstance(error, Unreachable) else ""
+            raise CannotCheck(f"{peer}: {error}" + f": {details}" * bool(details)) from None
 
     def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
         """Connect to a database. One attempt starts at each cluster member in parallel, so that a hung member does not use up
         the time-out.
         """
+        if tls:
+            _load_tls_files(tls)
         members = remote.split(",")
         orders = (",".join(members[at:] + members[:at]) for at in range(len(members)))
         targets = (Target(order, name, leader_only=False, shuffle=False, tls=dict(tls)) for order in orders)
@@ -173,6 +177,22 @@ class LocalSystem:
 
     def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
+
+
+def _load_tls_files(tls: Mapping[str, str]) -> None:
+    """Raise `CannotCheck` if the files are unusable. An attempt to connect would only log the reason, once for each server."""
+    # Imported here, because the module `ssl` loads slowly.
+    from pyovn.core.tls_settings import TlsSettings
+    from pyovn.runtime.io.tls import load_error
+
+    settings = TlsSettings(**{name.replace("-", "_"): path for name, path in tls.items()})
+    if error := load_error(settings):
+        raise CannotCheck(f"{UNUSABLE_TLS_FILES} {', '.join(settings.files)}: {_without_codes(error)}")
+
+
+def _without_codes(error: str) -> str:
+    """An error of OpenSSL without its function, its code and its place in Python's source."""
+    return re.sub(r"^(SSL_connect: )?\[.*?\] | \(_ssl\.c:\d+\)$", "", error)
 
 
 def _arp_probe(mac: int, target: int) -> bytes:

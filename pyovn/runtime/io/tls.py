@@ -159,6 +159,15 @@ def _stamp(name: str) -> object:
     return status.st_ino, status.st_mtime_ns, status.st_size, status.st_uid, status.st_gid, status.st_mode
 
 
+def load_error(settings: TlsSettings) -> str:
+    """The reason why the files of `settings` cannot be used, or "". Nothing is logged."""
+    try:
+        _contexts(settings, False)
+    except (OSError, ValueError) as error:
+        return str(error)
+    return ""
+
+
 def _contexts(settings: TlsSettings, bootstrapping: bool) -> tuple[ssl.SSLContext | None, ssl.SSLContext | None]:
     if not settings.private_key or not settings.certificate or not settings.authority:
         return None, None

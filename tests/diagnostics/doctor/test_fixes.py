@@ -1,12 +1,18 @@
 """`pyovn doctor` and `pyovn why` on trunks, full conntrack zones, small MTUs and refused certificates, with fixes that work."""
 
 import json
+import socket
+import ssl
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from unittest.mock import Mock
 
 import pytest
 
 from pyovn.diagnostics.doctor import daemons, mtus, ports
 from pyovn.diagnostics.doctor.system import CannotCheck
 from pyovn.lab import load
+from pyovn.programs.client.local_system import LocalSystem
 from tests.diagnostics.doctor.test_kubernetes_node import node_with
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
 
@@ -85,13 +91,74 @@ def test_fix_for_a_tunnel_endpoint_on_a_bridge_names_the_uplink(monkeypatch):
     assert [finding.fix.partition("  #")[0] for finding in mtus.mtus(node)] == ["ip link set eth0 mtu 1458"]
 
 
-@pytest.mark.parametrize(("error", "start"), [("tlsv1 alert unknown ca", "cp NEW_CERTIFICATE"), ("Connection refused", "ovs-vsctl set")])
-def test_fix_for_a_refused_connection_depends_on_the_error(error, start):
-    def refuse(*_):
-        raise CannotCheck(error)
-
+def disconnected(database, *arguments, remote="ssl:192.0.2.9:6642", **cached):
+    """The finding for an `ovn-controller` with these arguments that is not connected. `database` is the method of `System`."""
     state = {"connection-status": "not connected", "debug/status": "running"}
-    node = node_with(state, settings={"system-id": "host1", "ovn-remote": "ssl:192.0.2.9:6642"}, has_northbound_server=False)
-    node.system.command_line = lambda daemon: ["ovn-controller", "--certificate=/host.pem"]
-    node.system.sleep, node.system.database = lambda seconds: None, refuse
-    assert next(daemons.controller(node)).fix.startswith(start)
+    node = node_with(state, settings={"system-id": "host1", "ovn-remote": remote}, _options={"sb": remote}, **cached)
+    node.system.command_line = lambda daemon: ["ovn-controller", *arguments]
+    node.system.sleep, node.system.database = lambda seconds: None, database
+    return next(daemons.controller(node))
+
+
+@pytest.mark.parametrize(
+    ("error", "start"),
+    [
+        ("tlsv1 alert unknown ca", "cp NEW_CERTIFICATE /host.pem &&"),
+        ("sslv3 alert certificate expired", "cp NEW_CERTIFICATE /host.pem &&"),
+        ("certificate verify failed: certificate has expired", "date  #"),
+        ("certificate verify failed: certificate is not yet valid", "date  #"),
+        ("Connection refused", "ovs-vsctl set"),
+    ],
+)
+def test_fix_for_a_refused_connection_depends_on_the_error(error, start):
+    assert disconnected(Mock(side_effect=CannotCheck(error)), "--certificate=/host.pem").fix.startswith(start)
+
+
+def test_remote_of_ovn_controller_is_tried_although_the_local_server_answers():
+    finding = disconnected(Mock(side_effect=CannotCheck("tlsv1 alert unknown ca")), "--certificate=/host.pem", all_chassis=[])
+    assert finding.problem.endswith(", because the server refuses the certificate /host.pem")
+
+
+@pytest.fixture(scope="module")
+def pki_folder(tmp_path_factory):
+    """A directory with self-signed certificates and their keys."""
+    folder = tmp_path_factory.mktemp("pki")
+    for name, kind in (("host", "ed25519"), ("server", "ed25519"), ("other", "ed448")):
+        words = f"openssl req -x509 -newkey {kind} -nodes -subj /CN={name} -keyout {name}.key -out {name}.pem"
+        subprocess.run(words.split(), cwd=folder, check=True, capture_output=True)
+    (folder / "empty.pem").touch()
+    return folder
+
+
+@pytest.fixture
+def in_pki(pki_folder, monkeypatch):
+    monkeypatch.chdir(pki_folder)
+
+
+@pytest.mark.parametrize(
+    ("key", "authority", "cause", "fix"),
+    [
+        ("server.key", "server.pem", "the key server.key does not match the certificate host.pem", "cp NEW_CERTIFICATE host.pem &&"),
+        ("other.key", "server.pem", "the key other.key does not match the certificate host.pem", "cp NEW_CERTIFICATE host.pem &&"),
+        ("host.key", "empty.pem", "its TLS files cannot be loaded", "ls -l host.key host.pem empty.pem  #"),
+        ("gone.key", "server.pem", "its TLS files cannot be loaded", "ls -l gone.key host.pem server.pem  #"),
+    ],
+)
+@pytest.mark.usefixtures("in_pki")
+def test_unusable_tls_files_are_named_once(caplog, key, authority, cause, fix):
+    finding = disconnected(LocalSystem(30).database, f"-p{key}", "-chost.pem", f"-C{authority}", remote="ssl:127.0.0.1:0,ssl:127.0.0.2:0")
+    assert finding.problem.endswith(f", because {cause}") and finding.fix.startswith(fix), finding
+    assert "_ssl.c" not in finding.evidence and not caplog.records
+
+
+@pytest.mark.usefixtures("in_pki")
+def test_ca_file_that_does_not_cover_the_server_is_named():
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain("server.pem", "server.key")
+    with context.wrap_socket(socket.create_server(("127.0.0.1", 0)), server_side=True) as server, ThreadPoolExecutor() as threads:
+        server.settimeout(30)
+        threads.submit(server.accept)
+        remote = f"ssl:127.0.0.1:{server.getsockname()[1]}"
+        finding = disconnected(LocalSystem(30).database, "-phost.key", "-chost.pem", "-Cother.pem", remote=remote)
+    assert finding.problem.endswith(", because the CA file other.pem does not cover the server's certificate"), finding
+    assert finding.fix.startswith("cat SERVER_CA_CERTIFICATE >> other.pem &&") and "certificate verify failed" in finding.evidence
