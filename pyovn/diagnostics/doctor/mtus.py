@@ -2,107 +2,117 @@
 
 from __future__ import annotations
 
-import re
+import math
 from collections.abc import Iterator
+from functools import cache, partial
 from typing import NamedTuple
 
-from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.guests import Guest, guests, tunneled_guests
+from pyovn.diagnostics.doctor.node import SWITCH, Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, uplinks_of, wire_vlan
-from pyovn.diagnostics.doctor.routing import tunneled_vms
-from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, overhead, tunnels, underlay_device
 from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.why.words import command
+from pyovn.diagnostics.trace.network import Row
+from pyovn.diagnostics.why.words import command, vsctl
 
 
-class VmMtu(NamedTuple):
-    """The MTU of a VM's device; 0 if unknown. A veth pair carries only the packets that fit both of its ends."""
+class Hop(NamedTuple):
+    """A device with a known MTU."""
 
-    port: str
     mtu: int
-    is_own: bool = False
-    """Whether it is the guest's own setting, as in a container's network namespace."""
-    doubt: str = ""
-    """Why the other end of the veth pair could not be read. `mtu` is then only an upper bound."""
+    name: str
+    needs_request: bool = False
+    """Whether only `mtu_request` can change its MTU."""
 
 
-def largest_vm(node: Node) -> VmMtu | None:
-    """The VM with the largest MTU, among those that use tunnels."""
-    return max(_vm_mtus(node), key=lambda vm: (vm.mtu, not vm.doubt), default=None)
+class Way(NamedTuple):
+    """The devices by which packets may leave the host."""
 
+    hops: tuple[Hop, ...]
+    sure_mtu: float
+    """The size above which packets are certainly lost. They may avoid some of the `hops`."""
+    overhead: int = 0
 
-def _vm_mtus(node: Node) -> list[VmMtu]:
-    """The known MTUs of the VM ports that use tunnels."""
-    ports = (row["logical_port"] for row in tunneled_vms(node))
-    return [vm for port in ports if port in node.plugged and (vm := _vm_mtu(node, port)).mtu]
-
-
-def _vm_mtu(node: Node, port: str) -> VmMtu:
-    device, mtu = node.plugged[port]["name"], only(node.plugged[port]["mtu"]) or 0
-    if isinstance(end := node.other_end(device), Device):
-        return VmMtu(port, min(mtu, end.mtu), "link_netnsid" in node.devices[device])
-    return VmMtu(port, mtu, doubt=str(end or ""))
+    @property
+    def fits(self) -> int:
+        """The size up to which a VM's packets certainly pass."""
+        return min(self.hops).mtu - self.overhead
 
 
 def mtus(node: Node) -> Iterator[Finding]:
     """Check that the VMs' largest packets fit through the tunnels, or through the uplinks of their physical network."""
-    yield from _narrow_uplinks(node)
-    vms = _vm_mtus(node) if tunnels(node) else []
+    for (bridge, way), ports in _ports_by_uplinks(node).items():
+        yield from _too_large(guests(node, ports, way.fits), way, f"the uplink of {bridge}")
+    if tunnels(node) and any(only(row["mtu"]) for row in node.plugged.values()):
+        devices = [(underlay_device(node, tunnel), overhead(tunnel)) for tunnel in tunnels(node)[:MAX_PEERS]]
+        distinct = sorted({(device["ifname"], device["mtu"], extra) for device, extra in devices})
+        way = min((_underlay(node, name, mtu)._replace(overhead=extra) for name, mtu, extra in distinct), key=lambda way: way.fits)
+        yield from _too_large(tunneled_guests(node, way.fits), way, "the tunnels")
+
+
+def _ports_by_uplinks(node: Node) -> dict[tuple[str, Way], list[Row]]:
+    """The host's ports on physical networks, by their provider bridge and the uplinks that carry their VLAN."""
+    bridges, uplinks, found = mapped_bridges(node), cache(partial(_uplinks, node)), dict[tuple[str, Way], list[Row]]()
+    for row in node.bound_ports if bridges and node.plugged else ():
+        for localnet in node.localnets.get(row["datapath"], ()):
+            bridge = bridges.get(network_of(localnet), "")
+            if bridge in node.bridges and (way := uplinks(bridge, bridge_vlan(node, bridge, localnet))).hops:
+                found.setdefault((bridge, way), []).append(row)
+    return found
+
+
+def _uplinks(node: Node, bridge: str, vlan: int) -> Way:
+    """The working uplinks that carry a VLAN. A bond may use any of its members, but of several ports, only one need lead to the network."""
+    rows = [row for row in uplinks_of(node, bridge) if only(row["link_state"]) != "down" and wire_vlan(row, vlan) is not None]
+    ports = dict[str, list[float]]()
+    for row in rows:
+        ports.setdefault(row["port"]["name"], []).append(only(row["mtu"]) or math.inf)
+    return Way(_hops(rows), max(map(min, ports.values()), default=math.inf))
+
+
+def _hops(interfaces: list[Row]) -> tuple[Hop, ...]:
+    known = (row for row in interfaces if only(row["mtu"]))
+    return tuple(Hop(only(row["mtu"]), row["name"], bool(only(row["mtu_request"])) or row["type"].startswith("dpdk")) for row in known)
+
+
+def _underlay(node: Node, device: str, mtu: int) -> Way:
+    """The way through the device by which a tunnel's packets leave, and through its bridge if it is an internal port."""
+    found = ((bridge, row) for bridge, rows in node.bridges.items() for row in rows if row["name"] == device and row["type"] == "internal")
+    bridge, own = next(found, ("", None))
+    if own is None:
+        return Way((Hop(mtu, device),), mtu)
+    uplinks, is_pinned = _uplinks(node, bridge, only(own["port"]["tag"]) or 0), bool(only(own["mtu_request"]))
+    # Without mtu_request, ovs-vswitchd gives an internal port the smallest MTU of the bridge's other devices, even of unused ones.
+    members = () if is_pinned else _hops(uplinks_of(node, bridge))
+    hops = members if members and min(members).mtu == mtu else (Hop(mtu, device, is_pinned), *uplinks.hops)
+    # The userspace datapath sends a tunnel's packets straight to the uplinks.
+    in_userspace = {row["name"] for row in node.rows(SWITCH, "Bridge", "name datapath_type") if row["datapath_type"] == "netdev"}
+    return Way(hops, uplinks.sure_mtu if node.integration_bridge in in_userspace else min(mtu, uplinks.sure_mtu))
+
+
+def _too_large(vms: list[Guest], way: Way, name: str) -> Iterator[Finding]:
+    """The finding for the worst of the `vms`, whose MTUs all exceed `way.fits`. It is a note unless packets are certainly lost."""
+
+    def is_lost(vm: Guest) -> bool:
+        return vm.sure_mtu + way.overhead > way.sure_mtu
+
     if not vms:
         return
-    devices = [(tunnel, underlay_device(node, tunnel)) for tunnel in tunnels(node)[:MAX_PEERS]]
-    tunnel, device = min(devices, key=lambda each: each[1]["mtu"] - overhead(each[0]))
-    fits = device["mtu"] - overhead(tunnel)
-    if vm := _too_large(node, vms, fits):
-        # ovs-vswitchd gives a bridge the smallest MTU of its ports.
-        mtu, uplink = _narrowest_uplink(node, device["ifname"])
-        name = uplink if mtu == device["mtu"] else device["ifname"]
-        evidence = f"{vm.port} has the MTU {vm.mtu}, the tunnel adds {overhead(tunnel)} bytes, and {name} has the MTU {device['mtu']}"
-        yield Finding(f"packets above {fits} bytes do not fit through the tunnels", evidence, _fix(name, vm.mtu + overhead(tunnel), fits))
-
-
-def _narrow_uplinks(node: Node) -> Iterator[Finding]:
-    bridges, by_uplink = mapped_bridges(node), dict[tuple[str, int, str], list[VmMtu]]()
-    for row in (row for row in node.bound_ports if row["logical_port"] in node.plugged) if bridges else ():
-        for localnet in (each for each in node.localnets.get(row["datapath"], ()) if bridges.get(network_of(each)) in node.bridges):
-            bridge = bridges[network_of(localnet)]
-            fits, uplink = _narrowest_uplink(node, bridge, bridge_vlan(node, bridge, localnet))
-            vms = [_vm_mtu(node, row["logical_port"])] if 0 < fits < (only(node.plugged[row["logical_port"]]["mtu"]) or 0) else []
-            by_uplink.setdefault((bridge, fits, uplink), []).extend(vms)
-    for (bridge, fits, uplink), vms in by_uplink.items():
-        if vm := _too_large(node, vms, fits):
-            evidence = f"{vm.port} has the MTU {vm.mtu}, and {uplink} has the MTU {fits}"
-            yield Finding(f"packets above {fits} bytes do not fit through the uplink of {bridge}", evidence, _fix(uplink, vm.mtu, fits))
-
-
-def _narrowest_uplink(node: Node, bridge: str, vlan: int | None = None) -> tuple[int, str]:
-    """The smallest MTU among a bridge's uplinks, and that uplink's name; the MTU is 0 if none is known. With `vlan`, only the working
-    uplinks that carry it count.
-    """
-    uplinks = uplinks_of(node, bridge) if bridge in node.bridges else ()
-    used = (row for row in uplinks if vlan is None or (only(row["link_state"]) != "down" and wire_vlan(row, vlan) is not None))
-    return min(((mtu, row["name"]) for row in used if (mtu := only(row["mtu"]))), default=(0, ""))
-
-
-def _too_large(node: Node, vms: list[VmMtu], fits: int) -> VmMtu | None:
-    """A VM whose packets can exceed `fits` bytes. A guest is taken to follow DHCP, unless its own setting is known."""
-    vm = max(vms, key=lambda vm: (vm.mtu > fits, vm.is_own, not vm.doubt, vm.mtu), default=None)
-    if vm is None or vm.mtu <= fits:
-        return None
-    mtu = vm.mtu if vm.is_own else _dhcp_mtu(node, vm.port) or vm.mtu
-    if mtu > fits and vm.doubt:
+    vm, narrowest = max(vms, key=lambda vm: (is_lost(vm), not vm.doubt, vm.mtu)), min(way.hops)
+    if vm.doubt:
         raise CannotCheck(vm.doubt)
-    return vm._replace(mtu=mtu) if mtu > fits else None
+    problem, needed = f"packets above {way.fits} bytes do not fit through {name}", vm.mtu + way.overhead
+    evidence = f"{vm.port} has the MTU {vm.mtu}, " + f"the tunnel adds {way.overhead} bytes, " * bool(way.overhead)
+    evidence += f"and {narrowest.name} has the MTU {narrowest.mtu}"
+    evidence += f"; {vm.port} is on a physical network, but {vm.reason}" * bool(vm.reason)
+    fix = " && ".join(_widening(hop, needed) for hop in way.hops if hop.mtu < needed) + f"  # or set the MTU {way.fits} in the VMs"
+    fix += f", or options:gateway_mtu={way.fits} on {vm.router_port}" * bool(vm.router_port and is_lost(vm))
+    condition = vm.condition if vm.sure_mtu <= way.fits else f"they pass {narrowest.name}"
+    yield Finding(problem, evidence, fix) if is_lost(vm) else Note(f"{problem}, which matters only if {condition}", evidence, fix)
 
 
-def _fix(device: str, needed: int, fits: int) -> str:
-    return f"{command('ip', 'link', 'set', device, 'mtu', needed)}  # or set the MTU {fits} in the VMs"
-
-
-def _dhcp_mtu(node: Node, port: str) -> int:
-    """The MTU that DHCP gives a port's guest, or 0 if unknown. It may be smaller than the MTU of the device on the host."""
-    try:
-        flows = node.rows(SOUTHBOUND, "Logical_Flow", "actions", "tags", [["map", [["in_out_port", port]]]])
-    except CannotCheck:
-        return 0
-    return next((int(found[1]) for flow in flows if (found := re.search(r"put_dhcp_opts\(.*\bmtu = (\d+)", flow["actions"]))), 0)
+def _widening(hop: Hop, mtu: int) -> str:
+    if hop.needs_request:
+        return vsctl("set", "Interface", hop.name, f"mtu_request={mtu}")
+    return command("ip", "link", "set", hop.name, "mtu", mtu)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from functools import cached_property
@@ -14,7 +14,7 @@ from pyovn.diagnostics.doctor.system import CannotCheck, Device, System
 from pyovn.diagnostics.reach.rows import Fetch, only
 from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, parse_cluster_status
-from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas.sb_settings import GlobalOptions, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 
 SWITCH, NORTHBOUND, SOUTHBOUND = "Open_vSwitch", "OVN_Northbound", "OVN_Southbound"
@@ -23,6 +23,8 @@ SERVERS, RELAY = {NORTHBOUND: "ovnnb_db", SOUTHBOUND: "ovnsb_db"}, "ovnsb_relay_
 RECOVERY_S, RECOVERY_STEP_S = 10, 0.5
 """How long an election, or a restart of a server and the reconnection to it, may take before it is reported."""
 RECENT_S, RECENT_LINES = 60, 200
+FEW_DATAPATHS = 8
+"""The number of datapaths whose flows are read one by one. Upstream's server scans all flows for each of them."""
 CONTROLLER_PROTOCOL = "OpenFlow15"
 UNREGISTERED = "this host has no Chassis row"
 _State = TypeVar("_State")
@@ -31,7 +33,7 @@ TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-c
 _SHORT_TLS_OPTIONS = {"-p": "private-key", "-c": "certificate", "-C": "ca-cert"}
 _SEQUENCE_NUMBERS = {SWITCH: (SWITCH, "next_cfg"), NORTHBOUND: ("NB_Global", "nb_cfg"), SOUTHBOUND: ("SB_Global", "nb_cfg")}
 _BINDING = "logical_port type datapath tunnel_key chassis additional_chassis ha_chassis_group options mac nat_addresses tag up parent_port"
-_INTERFACE = "name type ofport error admin_state link_state mtu options external_ids bfd_status"
+_INTERFACE = "name type ofport error admin_state link_state mtu mtu_request options external_ids bfd_status"
 
 
 def _conditions(column: str, values: Iterable[Any]) -> list[list[Any]]:
@@ -67,6 +69,7 @@ class Node:
         self._connections: dict[tuple[str, str], Fetch | CannotCheck] = {}
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
         self._outputs: dict[tuple[str, ...], str | CannotCheck] = {}
+        self._flows: dict[str, list[Row]] = {}
         self._other_ends: dict[str, Device | CannotCheck | None] = {}
 
     @cached_property
@@ -399,6 +402,19 @@ class Node:
     def ports_on(self, datapaths: Iterable[str]) -> list[Row]:
         """The port bindings of the switches or routers with these datapath UUIDs."""
         return self.bindings("datapath", (["uuid", uuid] for uuid in sorted(set(datapaths))))
+
+    def flows(self, stage: str, datapaths: Collection[str]) -> list[Row]:
+        """Logical flows that include those of a stage which belong to only one of these datapaths."""
+        conditions: dict[str, list[Any]] = {uuid: ["logical_datapath", "==", ["uuid", uuid]] for uuid in datapaths}
+        if len(datapaths) > FEW_DATAPATHS or stage in self._flows:
+            conditions = {stage: ["external_ids", "includes", ["map", [["stage-name", stage]]]]}
+        for key in conditions.keys() - self._flows.keys():
+            self._flows[key] = self._rows_at(self.remote(SOUTHBOUND), SOUTHBOUND, "Logical_Flow", "match actions tags", [conditions[key]])
+        return [row for key in conditions for row in self._flows[key]]
+
+    @cached_property
+    def always_tunnels(self) -> bool:
+        return any(GlobalOptions.always_tunnel(row["options"]) for row in self.rows(SOUTHBOUND, "SB_Global", "options"))
 
     @cached_property
     def bound_ports(self) -> list[Row]:

@@ -6,7 +6,7 @@ import json
 import re
 from collections.abc import Iterator
 
-from pyovn.diagnostics.doctor.mtus import largest_vm
+from pyovn.diagnostics.doctor.guests import tunneled_guests
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, stale, uplinks_of, wire_vlan
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
@@ -121,11 +121,11 @@ def _packet_out(tunnel: Row, frame: bytes, keys: tuple[int, int, int]) -> str:
 
 def path_mtus(node: Node) -> Iterator[Finding]:
     """Check that the underlay network carries the largest packets of the tunnels."""
-    vm = largest_vm(node) if _to_probe(node) else None
-    if vm is None:
+    vm = max(tunneled_guests(node, 0) if _to_probe(node) else (), key=lambda vm: (vm.sure_mtu, not vm.doubt), default=None)
+    if vm is None or not vm.sure_mtu:
         return
     peers = {remote_of(tunnel): tunnel for tunnel in tunnels(node)[:MAX_PEERS]}
-    sizes = {peer: min(vm.mtu + overhead(tunnel), underlay_device(node, tunnel)["mtu"]) for peer, tunnel in peers.items()}
+    sizes = {peer: min(vm.sure_mtu + overhead(tunnel), underlay_device(node, tunnel)["mtu"]) for peer, tunnel in peers.items()}
     unsent: dict[str, str] = {}
     suspects = _lost_pings(node, sizes, unsent)
     silent = _lost_pings(node, dict.fromkeys(suspects, SMALL_PING), unsent)

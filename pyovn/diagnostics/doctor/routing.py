@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
-from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.reach.addresses import addresses_in
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.diagnostics.trace.network import Row, as_list
-from pyovn.schemas.sb_settings import GlobalOptions, PortOptions
+from pyovn.schemas.sb_settings import PortOptions
 
 
 class Link(NamedTuple):
@@ -52,22 +52,14 @@ def centralized_ports(node: Node, switches: Collection[str]) -> Iterator[tuple[s
                 yield link.side["datapath"], f"it routes {route}, which has reside-on-redirect-chassis"
 
 
-def tunneled_vms(node: Node) -> list[Row]:
-    """The ports of this host whose packets take tunnels: on a switch without a localnet port, or on their way to a gateway."""
-    bridged = [row for row in node.bound_ports if row["datapath"] in node.localnets]
-    if bridged and _always_tunnels(node):
-        return node.bound_ports
-    found = [row for row in node.bound_ports if row["datapath"] not in node.localnets]
-    for links in _routers(node, {row["datapath"] for row in bridged}):
+def redirected_vms(node: Node) -> Iterator[tuple[Row, Link, Link]]:
+    """The local VMs on physical networks whose router reaches its gateway through a tunnel, each with its own link and the gateway's."""
+    for links in _routers(node, {row["datapath"] for row in node.bound_ports} & node.localnets.keys()):
         gateways = [link for link in links if link.redirect and _is_elsewhere(node, link.redirect) and not _is_bridged(link.redirect)]
-        found += [
-            vm for vm in _senders(node, links) if vm["datapath"] in node.localnets and any(_uses_gateway(vm, link) for link in gateways)
-        ]
-    return found
-
-
-def _always_tunnels(node: Node) -> bool:
-    return any(GlobalOptions.always_tunnel(row["options"]) for row in node.rows(SOUTHBOUND, "SB_Global", "options"))
+        entries = [link for link in links if link.side["datapath"] in node.localnets and not link.redirect]
+        for vm in _senders(node, entries) if gateways else ():
+            own = (link for link in entries if link.side["datapath"] == vm["datapath"])
+            yield from ((vm, entry, gateway) for entry in own for gateway in gateways if _uses_gateway(vm, gateway))
 
 
 def routed_switches(node: Node, switches: Collection[str]) -> Iterator[tuple[str, str]]:
@@ -87,7 +79,7 @@ def _reasons(node: Node, link: Link, links: list[Link], gateways: list[Link], se
     machines.sort(key=lambda row: row["logical_port"])
     if machines and gateways and _is_centralized(node, link):
         return [f"it is the gateway of {gateways[0].port['logical_port']}, and {name} has reside-on-redirect-chassis"]
-    if _always_tunnels(node):
+    if node.always_tunnels:
         return []
     central = [each for each in links if gateways and _is_centralized(node, each)]
     routes = [(vm, row) for vm in (*senders, *(each.port for each in central)) for row in machines[:1]]
@@ -119,8 +111,12 @@ def _is_centralized(node: Node, link: Link) -> bool:
 
 def _uses_gateway(vm: Row, gateway: Link) -> bool:
     """Whether a VM's traffic with the outside passes a gateway's host. That of a distributed floating IP does not, but its IPv6 does."""
-    has_ipv6 = (any(address.ipv6 for address in addresses_in(tuple(as_list(row["mac"])))) for row in (vm, gateway.port))
-    return vm["logical_port"] not in gateway.announcers or all(has_ipv6)
+    return vm["logical_port"] not in gateway.announcers or have_ipv6(vm, gateway.port)
+
+
+def have_ipv6(*ports: Row) -> bool:
+    """Whether each of these ports has an IPv6 address."""
+    return all(any(address.ipv6 for address in addresses_in(tuple(as_list(row["mac"])))) for row in ports)
 
 
 def _is_bridged(redirect: Row) -> bool:

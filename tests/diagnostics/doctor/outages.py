@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import sys
 import time
 from functools import partial
@@ -45,7 +46,7 @@ OUTAGES = {
     "bridge mapping": Outage(
         "node1", "ovs-vsctl remove open . external_ids ovn-bridge-mappings", "maps no bridge to the physical network physnet1"
     ),
-    "MTU": Outage("node2", "SET_MTU1500", "do not fit through the tunnels", "SET_MTU9000"),
+    "MTU": Outage("node2", "SET_MTU1500", "do not fit through the tunnels"),
     "ovn-controller killed": Outage(
         "node2", "kill -9 $(cat $OVN_RUNDIR/ovn-controller.pid)", "ovn-controller does not answer", "ovn-ctl start_controller"
     ),
@@ -123,20 +124,21 @@ def assert_nothing_is_blamed_from_containers(net):
         assert outcome.status == status and ("another network namespace" in outcome.out) == bool(status), outcome
 
 
-def set_mtu(net):
-    """The beginning of the command that sets the MTU of the device with the tunnel endpoint."""
-    return "ovs-vsctl set interface br-phy mtu_request=" if net.bridge_settings else "ip link set ens3 mtu "
+def with_mtu(net, text):
+    """Replace `SET_MTUn` with the commands that set the MTU of the underlay. Its bridge, if any, gets an `mtu_request`."""
+    bridge = r" && ovs-vsctl set interface br-phy mtu_request=\1" if net.bridge_settings else ""
+    return re.sub(r"SET_MTU(\d+)", rf"ip link set ens3 mtu \1{bridge}", text)
 
 
 def cause(net, outage):
     """Cause an outage, and assert that the doctor reports it and that the host is healthy again after the undo."""
     run = net._wiring if outage.host == WIRES else partial(net.must, outage.host)
-    run(outage.cause.replace("SET_MTU", set_mtu(net)))
+    run(with_mtu(net, outage.cause))
     host = outage.asked or outage.host
     found = faults(net, host, outage.option, lambda found, status: status == 1 and any(outage.fault in each["problem"] for each in found))
     fix = next(each["fix"] for each in found if outage.fault in each["problem"])
     if outage.undo:
-        run(outage.undo.replace("FIX", fix).replace("SET_MTU", set_mtu(net)))
+        run(outage.undo.replace("FIX", fix))
         assert_healthy(net, host, outage.option)
 
 
@@ -148,7 +150,7 @@ def main(names):
     net.must("node2", "ip link add tap4 up type veth peer name guest4 && ip link set guest4 up")
     net.must("node2", "ovs-vsctl add-port br-int tap4 -- set interface tap4 external_ids:iface-id=vm4")
     for host in net.hosts():
-        net.must(host, f"{set_mtu(net)}9000")
+        net.must(host, with_mtu(net, "SET_MTU9000"))
     for host in net.hosts():
         assert_healthy(net, host, "--probe")
     assert_nothing_is_blamed_from_containers(net)

@@ -10,7 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 from pyovn.diagnostics.doctor import daemons, mtus, ports
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.doctor.system import CannotCheck, Note
 from pyovn.lab import load
 from pyovn.programs.client.local_system import LocalSystem
 from tests.diagnostics.doctor.test_kubernetes_node import node_with
@@ -58,37 +58,92 @@ def test_full_zone_of_a_router_is_fixed_in_the_northbound_database(lab):
     assert {fault["fix"] for fault in findings(lab, "conntrack")} == {"ovn-nbctl set Logical_Router r1 options:ct-zone-limit=4"}
 
 
-def interface(name, mtu, kind="", tag=(), link="up"):
-    row = {"name": name, "type": kind, "mtu": mtu, "options": {}, "external_ids": {"iface-id": name}, "link_state": link}
-    return row | {"port": {"tag": tag or [], "trunks": [], "vlan_mode": []}}
+def interface(name, mtu, kind="", *, tag=(), bond="", **columns):
+    row = {"name": name, "type": kind, "mtu": mtu, "mtu_request": [], "options": {}, "external_ids": {"iface-id": name}, "link_state": "up"}
+    return row | columns | {"port": {"name": bond or name, "tag": tag or [], "trunks": [], "vlan_mode": []}}
 
 
-@pytest.mark.parametrize(("uplink", "fixes"), [(1500, ["ip link set eth1 mtu 9000"]), (9000, []), ([], [])])
-def test_uplink_with_a_smaller_mtu_than_a_vm_on_its_network_is_reported(uplink, fixes):
-    unused = [interface("br-ex", 1400, "internal"), interface("other", 1400, tag=30), interface("spare", 1400, link="down")]
-    node = node_with(
-        {"Logical_Flow": []},
+def advice(node):
+    """The commands for the MTU faults of a node. Those of notes begin with `note: `."""
+    return ["note: " * isinstance(each, Note) + each.fix.partition("  #")[0] for each in mtus.mtus(node)]
+
+
+def on_vlans(uplinks, offers):
+    """A host with VMs of the MTU 9000, each on its own VLAN. `offers` has the MTU that DHCP gives each."""
+    names = [f"vm{number}" for number in range(len(offers))]
+    flows = [
+        {"logical_datapath": name, "external_ids": ["map", [["stage-name", "ls_in_dhcp_options"]]], "tags": {"in_out_port": name}}
+        | {"actions": f"reg0[3] = put_dhcp_opts(offerip = 10.0.0.2, mtu = {mtu}, router = 10.0.0.1); next;"}
+        for name, mtu in zip(names, offers)
+    ]
+    return node_with(
+        {"Logical_Flow": flows},
         settings={"ovn-bridge-mappings": "physnet:br-ex"},
-        bridges={"br-int": [interface("vm", 9000)], "br-ex": [*unused, interface("eth1", uplink)]},
-        bound_ports=[{"logical_port": "vm", "datapath": "vlan"}],
-        localnets={"vlan": [{"logical_port": "wire", "tag": 101, "options": {"network_name": "physnet"}}]},
+        bridges={"br-int": [interface(name, 9000) for name in names], "br-ex": [interface("br-ex", 1400, "internal"), *uplinks]},
+        bound_ports=[{"logical_port": name, "datapath": name} for name in names],
+        localnets={name: [{"logical_port": "wire", "tag": 101, "options": {"network_name": "physnet"}}] for name in names},
         devices={},
     )
-    assert [finding.fix.partition("  #")[0] for finding in mtus.mtus(node)] == fixes
 
 
-def test_fix_for_a_tunnel_endpoint_on_a_bridge_names_the_uplink(monkeypatch):
-    tunnel = interface("ovn-1", [], "geneve") | {"options": {"remote_ip": "192.0.2.2"}, "external_ids": {}}
+UNUSED = [interface("other", 1400, tag=30), interface("spare", 1400, link_state="down")]
+UPLINKS = {
+    "narrow": ([*UNUSED, interface("eth1", 1500)], ["ip link set eth1 mtu 9000"]),
+    "wide": ([*UNUSED, interface("eth1", 9000)], []),
+    "unknown": ([*UNUSED, interface("eth1", [])], []),
+    "mtu_request": ([interface("eth1", 1500, mtu_request=1500)], ["ovs-vsctl set Interface eth1 mtu_request=9000"]),
+    "DPDK": ([interface("nic", 1500, "dpdk")], ["ovs-vsctl set Interface nic mtu_request=9000"]),
+    "member of a bond": ([interface("eth1", 9000, bond="b"), interface("eth2", 1500, bond="b")], ["ip link set eth2 mtu 9000"]),
+    "whole bond": ([interface(name, 1500, bond="b") for name in "xy"], ["ip link set x mtu 9000 && ip link set y mtu 9000"]),
+    "beside a wide port": ([interface("eth1", 9000), interface("veth", 1400)], ["note: ip link set veth mtu 9000"]),
+    "beside a patch port": ([interface("patch", [], "patch"), interface("veth", 1400)], ["note: ip link set veth mtu 9000"]),
+}
+
+
+@pytest.mark.parametrize("name", UPLINKS)
+def test_uplink_with_a_smaller_mtu_than_a_vm_on_its_network_is_reported(name):
+    uplinks, fixes = UPLINKS[name]
+    assert advice(on_vlans(uplinks, [9000])) == fixes
+
+
+@pytest.mark.parametrize("count", [1, 20])
+@pytest.mark.parametrize(("mtu", "fixes"), [(1500, []), (8000, ["ip link set eth1 mtu 8000"])])
+def test_mtu_from_dhcp_is_checked_for_every_network_of_an_uplink(count, mtu, fixes):
+    assert advice(on_vlans([interface("eth1", 1500)], [*[1500] * count, mtu, 1400])) == fixes
+
+
+def endpoint(mtu, *, is_pinned=False, **more):
+    return interface("end", mtu, "internal", mtu_request=mtu if is_pinned else [], **more)
+
+
+WIDER, PINNED = "ip link set eth0 mtu 1500", "ovs-vsctl set Interface end mtu_request=1500"
+UNDERLAYS = {
+    "follows its member": ([endpoint(1450), interface("eth0", 1450)], "", [WIDER]),
+    "follows a spare": ([endpoint(1400), interface("eth0", 1500), UNUSED[1]], "", ["ip link set spare mtu 1500"]),
+    "set by ip": ([endpoint(1450), interface("eth0", 1500)], "", ["ip link set end mtu 1500"]),
+    "pinned": ([endpoint(1450, is_pinned=True), interface("eth0", 1500)], "", [PINNED]),
+    "pinned in userspace": ([endpoint(1450, is_pinned=True), interface("eth0", 1500)], "netdev", [f"note: {PINNED}"]),
+    "both narrow": ([endpoint(1450, is_pinned=True), interface("eth0", 1450)], "", [f"{PINNED} && {WIDER}"]),
+    "narrow member": ([endpoint(1500, is_pinned=True), interface("eth0", 1450)], "netdev", [WIDER]),
+    "unused members": ([endpoint(1500, is_pinned=True), interface("eth0", 1500), *UNUSED], "", []),
+    "on a VLAN": ([endpoint(1500, is_pinned=True, tag=7), interface("eth0", 1450, tag=7), interface("eth1", 9000, tag=8)], "", [WIDER]),
+}
+
+
+@pytest.mark.parametrize("name", UNDERLAYS)
+def test_fix_for_a_tunnel_endpoint_on_a_bridge_names_the_narrow_devices(monkeypatch, name):
+    members, datapath, fixes = UNDERLAYS[name]
+    tunnel = interface("ovn-1", [], "geneve", options={"remote_ip": "192.0.2.2"}, external_ids={})
     node = node_with(
-        {"Logical_Flow": []},
+        {"Bridge": [{"name": "br-int", "datapath_type": datapath}]},
         settings={},
-        bridges={"br-int": [interface("vm", 1400), tunnel], "br-phy": [interface("br-phy", 1400, "internal"), interface("eth0", 1400)]},
+        bridges={"br-int": [interface("vm", 1442), tunnel], "br-phy": members},
         bound_ports=[{"logical_port": "vm", "datapath": "web"}],
         localnets={},
         devices={},
     )
-    monkeypatch.setattr(mtus, "underlay_device", lambda *_: {"ifname": "br-phy", "mtu": 1400})
-    assert [finding.fix.partition("  #")[0] for finding in mtus.mtus(node)] == ["ip link set eth0 mtu 1458"]
+    monkeypatch.setattr(mtus, "underlay_device", lambda *_: {"ifname": "end", "mtu": members[0]["mtu"]})
+    assert advice(node) == fixes
 
 
 def disconnected(database, *arguments, remote="ssl:192.0.2.9:6642", **cached):

@@ -5,8 +5,11 @@ from itertools import product
 
 import pytest
 
+from pyovn.diagnostics.doctor.mtus import mtus
+from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.report import result_of
 from pyovn.lab import load
-from tests.diagnostics.doctor.test_report import DEVICES, LabSystem, run
+from tests.diagnostics.doctor.test_report import DEVICES, LabSystem
 
 CLOUD = """
 hosts: 4
@@ -172,13 +175,57 @@ def test_vm_with_a_floating_ip_needs_the_chassis_mac_for_ipv6():
     assert "ovn-chassis-mac-mappings" in fault["fix"]
 
 
-@pytest.mark.parametrize(
-    ("name", "is_tunneled"),
-    [("distributed", True), ("always_tunnel", True), ("bridged", False), ("centralized", False), ("floating IP", False)],
-)
-def test_mtu_of_a_vm_on_a_vlan_must_fit_the_tunnel_only_if_its_packets_take_one(name, is_tunneled):
-    lab = cloud(*CLOUDS[name][0])
-    system = LabSystem(lab)
+@pytest.fixture(scope="module")
+def with_dhcp():
+    options = """options:server_id=10.0.1.1 options:lease_time=60 options:router=10.0.1.1 'options:server_mac="02:00:00:00:01:01"'"""
+    return cloud(f"--id=@d create DHCP_Options cidr=10.0.1.0/24 {options}", "set Logical_Switch_Port a dhcpv4_options=@d")
+
+
+def option(table, row, key, value):
+    """The commands that set an option, and that remove it."""
+    return f"set {table} {row} 'options:{key}=\"{value}\"'", f"remove {table} {row} options {key}"
+
+
+def routes(text):
+    return option("DHCP_Options", "UUID", "classless_static_route", text)
+
+
+def gateway_mtu(port, mtu):
+    return option("Logical_Router_Port", port, "gateway_mtu", mtu)
+
+
+PHYSICAL_ROUTER = tuple(f"set DHCP_Options UUID options:router=10.0.1.{last}" for last in (11, 1))
+TO_GATEWAY = "a is on a physical network, but r1-red sends its packets through a tunnel to the gateway of r1-outside"
+MTUS = {
+    "distributed": ([], "faults", TO_GATEWAY),
+    "always_tunnel": ([option("NB_Global", ".", "always_tunnel", "true"), PHYSICAL_ROUTER], "faults", "always_tunnel"),
+    "bridged": ([option("Logical_Router_Port", "r1-outside", "redirect-type", "bridged")], "", ""),
+    "centralized": ([option("Logical_Router_Port", "r1-red", "reside-on-redirect-chassis", "true")], "", ""),
+    "floating IP": ([(FLOATING, "lr-nat-del r1 dnat_and_snat")], "", ""),
+    "physical router": ([PHYSICAL_ROUTER], "", ""),
+    "physical router by a route": ([routes("{0.0.0.0/0,10.0.1.11}")], "", ""),
+    "default route": ([PHYSICAL_ROUTER, routes("{10.9.0.0/16,10.0.1.11, 0.0.0.0/0,10.0.1.1}")], "faults", TO_GATEWAY),
+    "other route": ([routes("{10.0.0.0/16,10.0.1.1, 0.0.0.0/0,10.0.1.11}")], "notes", "only if a reaches the outside through r1-red"),
+    "no DHCP": ([("lsp-set-dhcpv4-options a", "lsp-set-dhcpv4-options a UUID")], "notes", "only if a reaches the outside through r1-red"),
+    "gateway_mtu": ([gateway_mtu("r1-red", 1442)], "notes", "r1-red has a gateway_mtu"),
+    "gateway_mtu at the gateway": ([gateway_mtu("r1-outside", 1442)], "notes", "r1-outside has a gateway_mtu"),
+    "large gateway_mtu": ([gateway_mtu("r1-red", 1450), gateway_mtu("r1-outside", 1450)], "faults", TO_GATEWAY),
+    "gateway_mtu of another switch": ([gateway_mtu("r1-blue", 1442)], "faults", TO_GATEWAY),
+}
+
+
+@pytest.mark.parametrize("name", MTUS)
+def test_mtu_of_a_vm_on_a_vlan_must_fit_the_tunnel_only_if_its_packets_take_one(with_dhcp, name):
+    (changes, kind, words), system = MTUS[name], LabSystem(with_dhcp)
     system.replies |= {f"ip -j route get 192.168.0.{last}": '[{"dev": "ens3"}]' for last in (3, 4)}
     system.replies["ip -j address"] = json.dumps([DEVICES[0] | {"mtu": 1500}])
-    assert ("a has the MTU 1500, the tunnel adds 58 bytes" in run(system)[1]) == is_tunneled
+    uuid = with_dhcp.must("node1", "ovn-nbctl dhcp-options-list").strip()
+    do, undo = (" -- ".join(["ovn-nbctl --wait=hv sync", *(each[at] for each in changes)]).replace("UUID", uuid) for at in (0, 1))
+    with_dhcp.must("node1", do)
+    try:
+        result = result_of("MTUs", mtus, Node(system, {}, {}))
+    finally:
+        with_dhcp.must("node1", undo)
+    assert (len(result.findings), len(result.notes), result.not_checked) == (kind == "faults", kind == "notes", "")
+    for finding in (*result.findings, *result.notes):
+        assert "a has the MTU 1500, the tunnel adds 58 bytes" in finding.evidence and words in f"{finding.problem} {finding.evidence}"

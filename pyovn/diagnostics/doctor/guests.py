@@ -1,0 +1,106 @@
+"""Finds the size of the largest packets that a host's VMs send, and which VMs send them through tunnels."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.routing import Link, have_ipv6, redirected_vms
+from pyovn.diagnostics.doctor.system import Device
+from pyovn.diagnostics.reach.addresses import addresses_in
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.trace.network import Row, as_list
+
+_EVERYWHERE = "0.0.0.0/0"
+_TAGGED_HEADER = 18
+"""The most that `ovn-northd` adds to a `gateway_mtu` for the Ethernet header, in bytes."""
+
+
+class Guest(NamedTuple):
+    """A VM and its MTU."""
+
+    port: str
+    mtu: int
+    sure_mtu: int
+    """The size of the largest packets that certainly take the path in question."""
+    doubt: str = ""
+    """Why the other end of the veth pair could not be read. `mtu` is then only an upper bound."""
+    reason: str = ""
+    """Why it uses tunnels, although its switch has a localnet port."""
+    condition: str = ""
+    """When packets above `sure_mtu` take the path."""
+    router_port: str = ""
+    """The port whose `gateway_mtu` would limit its packets on the path."""
+
+
+def guests(node: Node, ports: Sequence[Row], above: int) -> list[Guest]:
+    """The VMs of these ports whose MTU exceeds `above`. A guest is taken to follow DHCP, unless its own setting can be read."""
+    plugged = (row for row in ports if row["logical_port"] in node.plugged)
+    large = [(row, guest, is_own) for row in plugged for guest, is_own in [_by_device(node, row["logical_port"])] if guest.mtu > above]
+    asking = [row for row, _, is_own in large if not is_own]
+    offered = {port: int(mtu) for port, offer in _offers(node, asking).items() for mtu in re.findall(r"\bmtu = (\d+)", offer)}
+    mtus = ((guest, offered.get(guest.port, guest.mtu)) for _, guest, _ in large)
+    return [guest._replace(mtu=mtu, sure_mtu=mtu) for guest, mtu in mtus if mtu > above]
+
+
+def _by_device(node: Node, port: str) -> tuple[Guest, bool]:
+    """A VM with the MTU of its device (0 if unknown), and whether that is the guest's own setting, as in a container's network namespace.
+    A veth pair carries only the packets that fit both of its ends.
+    """
+    device, mtu = node.plugged[port]["name"], only(node.plugged[port]["mtu"]) or 0
+    if isinstance(end := node.other_end(device), Device):
+        return Guest(port, min(mtu, end.mtu), 0), "link_netnsid" in node.devices[device]
+    return Guest(port, mtu, 0, doubt=str(end or "")), False
+
+
+def _offers(node: Node, ports: Sequence[Row]) -> dict[str, str]:
+    """The actions of the flow that answers DHCPv4, for each of these ports that has one."""
+    names, flows = {row["logical_port"] for row in ports}, node.flows("ls_in_dhcp_options", {row["datapath"] for row in ports})
+    offers = (flow for flow in flows if "put_dhcp_opts(" in flow["actions"])
+    return {port: flow["actions"] for flow in offers if (port := dict(flow["tags"]).get("in_out_port", "")) in names}
+
+
+def tunneled_guests(node: Node, above: int) -> list[Guest]:
+    """Like `guests`, for the VMs that use tunnels: on a switch without a localnet port, or on their way to a gateway."""
+    bridged = {row["logical_port"] for row in node.bound_ports if row["datapath"] in node.localnets}
+    if bridged and node.always_tunnels:
+        reason = "NB_Global has options:always_tunnel"
+        return [each._replace(reason=reason * (each.port in bridged)) for each in guests(node, node.bound_ports, above)]
+    routes = list(redirected_vms(node))
+    ports = [*(row for row in node.bound_ports if row["logical_port"] not in bridged), *(vm for vm, _, _ in routes)]
+    found = {guest.port: guest for guest in guests(node, ports, above)}
+    routes = [route for route in routes if route[0]["logical_port"] in found]
+    return [*(guest for port, guest in found.items() if port not in bridged), *_redirected(node, routes, found)]
+
+
+def _redirected(node: Node, routes: list[tuple[Row, Link, Link]], found: dict[str, Guest]) -> Iterator[Guest]:
+    """The guests on `routes` to gateways, except those that DHCP sends to other routers."""
+    offers = _offers(node, [vm for vm, _, _ in routes])
+    limits = _gateway_mtus(node, {entry.port["datapath"] for _, entry, _ in routes})
+    for vm, entry, gateway in routes:
+        inside, outside = entry.port["logical_port"], gateway.port["logical_port"]
+        reason = f"{inside} sends its packets through a tunnel to the gateway of {outside}, which lacks redirect-type=bridged"
+        guest = found[vm["logical_port"]]._replace(reason=reason, router_port=inside)
+        hops, own = _next_hops(offers.get(guest.port, "")), set(map(str, addresses_in(tuple(as_list(entry.port["mac"])))))
+        if hops.get(_EVERYWHERE) in own:
+            limit, port = min((limits.get(name, guest.mtu), name) for name in (inside, outside))
+            condition = f"path MTU discovery fails, because {port} has a gateway_mtu" * (limit < guest.mtu)
+            yield guest._replace(sure_mtu=min(limit, guest.mtu), condition=condition)
+        elif _EVERYWHERE not in hops or not own.isdisjoint(hops.values()) or have_ipv6(vm, gateway.port):
+            yield guest._replace(sure_mtu=0, condition=f"{guest.port} reaches the outside through {inside}")
+
+
+def _next_hops(offer: str) -> dict[str, str]:
+    """The next hop for each prefix of a DHCP offer."""
+    words = re.findall(r"[\d./]+", "".join(re.findall(r"\bclassless_static_route = \{(.*?)\}", offer)))
+    router = re.search(r"\brouter = \{? *([\d.]+)", offer)
+    return ({_EVERYWHERE: router[1]} if router else {}) | dict(zip(words[::2], words[1::2]))
+
+
+def _gateway_mtus(node: Node, routers: set[str]) -> dict[str, int]:
+    """The `gateway_mtu` of the routers' ports, or up to 4 bytes less. The southbound database has it only in the flows."""
+    texts = (f"{flow['match']}: {flow['actions']}" for flow in node.flows("lr_in_chk_pkt_len", routers))
+    found = (re.match(r'outport == "(.*?)": .*check_pkt_larger\((\d+)\)', text) for text in texts)
+    return {each[1]: int(each[2]) - _TAGGED_HEADER for each in found if each}
