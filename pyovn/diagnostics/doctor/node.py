@@ -69,6 +69,7 @@ class Node:
         self._connections: dict[tuple[str, str], Fetch | CannotCheck] = {}
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
         self._outputs: dict[tuple[str, ...], str | CannotCheck] = {}
+        self._ports_on: dict[str, list[Row]] = {}
         self._flows: dict[str, list[Row]] = {}
         self._other_ends: dict[str, Device | CannotCheck | None] = {}
 
@@ -401,7 +402,12 @@ class Node:
 
     def ports_on(self, datapaths: Iterable[str]) -> list[Row]:
         """The port bindings of the switches or routers with these datapath UUIDs."""
-        return self.bindings("datapath", (["uuid", uuid] for uuid in sorted(set(datapaths))))
+        wanted = sorted(set(datapaths))
+        new: dict[str, list[Row]] = {uuid: [] for uuid in wanted if uuid not in self._ports_on}
+        for row in self.bindings("datapath", (["uuid", uuid] for uuid in new)):
+            new[row["datapath"]].append(row)
+        self._ports_on |= new
+        return [row for uuid in wanted for row in self._ports_on[uuid]]
 
     def flows(self, stage: str, datapaths: Collection[str]) -> list[Row]:
         """Logical flows that include those of a stage which belong to only one of these datapaths."""
@@ -430,9 +436,18 @@ class Node:
         return found
 
     @cached_property
+    def unbound_ports(self) -> list[Row]:
+        """The VM ports that no host has bound."""
+        return [row for row in self.bindings("chassis", [["set", []]]) if not row["type"]]
+
+    @cached_property
+    def redirect_ports(self) -> list[Row]:
+        return self.bindings("type", ["chassisredirect"])
+
+    @cached_property
     def router_ports(self) -> dict[str, Row]:
         """The ports of distributed routers, their peers and their chassisredirect ports, keyed and sorted by name."""
-        return dict(sorted((row["logical_port"], row) for row in self.bindings("type", ["patch", "chassisredirect"])))
+        return dict(sorted((row["logical_port"], row) for row in (*self.bindings("type", ["patch"]), *self.redirect_ports)))
 
     @cached_property
     def gateway_ports(self) -> list[tuple[Row, list[Row]]]:

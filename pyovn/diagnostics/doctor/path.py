@@ -11,6 +11,7 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.daemons import local_northd
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.why.result import Answer
 
 CHECKS = (
@@ -58,18 +59,25 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
     from pyovn.diagnostics.doctor.report import BOTH, HOST, Check, result_of
 
     checks: dict[str, Check] = HOST | BOTH | {"uplinks": partial(uplinks, with_underlay=False), "underlay": down_underlay}
+    faults, subports = list[LocalFault](), dict[str, list[str]]()
     with suppress(CannotCheck):
+        host = _host_name(node)
         for check in CHECKS:
-            host, result = _host_name(node), result_of(check, checks[check], node)
+            result = result_of(check, checks[check], node)
             # The path of an answer can show that the host needs an uplink after all.
-            for each in (*result.findings, *(result.notes if check == "uplinks" else ())):
-                yield LocalFault(host, check, each, _subports(node, each.port) if each.port and check != "conntrack" else ())
+            faults += (LocalFault(host, check, each) for each in (*result.findings, *(result.notes if check == "uplinks" else ())))
+        subports = _subports(node, {fault.finding.port for fault in faults if fault.finding.port})
+    # A subport has a conntrack zone of its own.
+    yield from (each._replace(subports=subports.get(each.finding.port, ())) if each.check != "conntrack" else each for each in faults)
 
 
-def _subports(node: Node, parent: str) -> list[str]:
-    """The nested ports and virtual ports of a VM."""
-    columns = "parent_port", "virtual_parent"
-    return [row["logical_port"] for column in columns for row in node.rows(SOUTHBOUND, "Port_Binding", "logical_port", column, [parent])]
+def _subports(node: Node, parents: Collection[str]) -> dict[str, list[str]]:
+    """The nested ports and virtual ports of each VM."""
+    found: dict[str, list[str]] = {}
+    for column in ("parent_port", "virtual_parent") if parents else ():
+        for row in node.rows(SOUTHBOUND, "Port_Binding", f"logical_port {column}", column, parents):
+            found.setdefault(only(row[column]), []).append(row["logical_port"])
+    return found
 
 
 def _host_name(node: Node) -> str:

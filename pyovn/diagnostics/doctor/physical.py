@@ -245,7 +245,7 @@ def _needed_localnets(node: Node, is_cut_off: Callable[[list[Row]], bool]) -> It
     for name, switch in vms.items():
         if any(network_of(row) in elsewhere for row in cut_off.get(switch, ())):
             yield node.localnets[switch], f"the switch of {name} is on that network"
-    for row in node.ports_on(cut_off) if vms else ():
+    for row in (row for row in node.router_ports.values() if row["datapath"] in cut_off) if vms and cut_off else ():
         for name in (name for text in as_list(row["nat_addresses"]) for name in RESIDENT.findall(text) if name in vms):
             yield node.localnets[row["datapath"]], f"{name} has a distributed floating IP there"
     yield from ((cut_off[switch], reason) for switch, reason in bridged_redirects(node, cut_off))

@@ -110,7 +110,7 @@ def bindings(node: Node) -> Iterator[Finding]:
 def _misplaced_subports(node: Node) -> Iterator[Finding]:
     """Findings for unbound nested ports that request another host than the one that has their parent."""
     parents = {row["logical_port"] for row in node.bound_ports if not as_list(row["additional_chassis"])}
-    for row in _unbound_ports(node) if parents else ():
+    for row in node.unbound_ports if parents else ():
         if (parent := only(row["parent_port"])) in parents and (finding := _requested_elsewhere(node, row)):
             yield finding._replace(problem=f"{finding.problem}, which has its parent {parent}", port=row["logical_port"])
 
@@ -130,15 +130,11 @@ def _unnamed_devices(node: Node) -> Iterator[Finding]:
     """
     interfaces = (row for row in node.bridges.get(node.integration_bridge, ()) if not InterfaceIds.iface_id(row["external_ids"]))
     macs = {mac: row["name"] for row in interfaces if (mac := InterfaceIds.attached_mac(row["external_ids"]).lower())}
-    for row in _unbound_ports(node) if macs else ():
+    for row in node.unbound_ports if macs else ():
         for mac in macs.keys() & {text.partition(" ")[0].lower() for text in as_list(row["mac"])}:
             port = row["logical_port"]
             evidence = f"its attached-mac is that of {port}, which no host has bound"
             yield Finding(f"the device {macs[mac]} has no iface-id", evidence, _set_id(macs[mac], "iface-id", port), port)
-
-
-def _unbound_ports(node: Node) -> list[Row]:
-    return [row for row in node.bindings("chassis", [["set", []]]) if not row["type"]]
 
 
 def _unknown_port(node: Node, port: str, interface: Row) -> Finding:
@@ -149,7 +145,7 @@ def _unknown_port(node: Node, port: str, interface: Row) -> Finding:
     elif container:
         fix = command("ip", "link", "del", device) + "  # this is a host gateway; the CNI plugin creates it again for the next container"
     else:
-        unbound = [row["logical_port"] for row in _unbound_ports(node)]
+        unbound = [row["logical_port"] for row in node.unbound_ports]
         fix = _set_id(device, "iface-id", [*nearest(port, unbound, 0.6), "PORT"][0])
     evidence = "no such port is in the southbound database; if it is in the northbound database, check ovn-northd"
     return Finding(f"the iface-id {port} of {device} names no logical port", evidence, fix)

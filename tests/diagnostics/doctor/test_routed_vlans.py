@@ -1,6 +1,7 @@
 """`pyovn doctor` reports a physical network that a host needs only for routing exactly if packets are lost without it."""
 
 import json
+from collections import Counter
 from itertools import product
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from pyovn.diagnostics.doctor.mtus import mtus
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.report import result_of
+from pyovn.diagnostics.doctor.routing import bridged_redirects, routed_switches
 from pyovn.lab import load
 from tests.diagnostics.doctor.test_report import DEVICES, LabSystem
 
@@ -179,6 +181,20 @@ def test_vm_with_a_floating_ip_needs_the_chassis_mac_for_ipv6():
 def with_dhcp():
     options = """options:server_id=10.0.1.1 options:lease_time=60 options:router=10.0.1.1 'options:server_mac="02:00:00:00:01:01"'"""
     return cloud(f"--id=@d create DHCP_Options cidr=10.0.1.0/24 {options}", "set Logical_Switch_Port a dhcpv4_options=@d")
+
+
+def test_rows_for_routing_are_read_only_once(with_dhcp):
+    system, asked = LabSystem(with_dhcp), Counter()
+    connect = system.database
+
+    def counting(*arguments):
+        fetch = connect(*arguments)
+        return lambda table, where, columns: asked.update(f"{table} {each}" for each in where) or fetch(table, where, columns)
+
+    system.database, node = counting, Node(system, {}, {})
+    for _ in range(2):
+        assert len(list(routed_switches(node, node.localnets))) == 1 and not any(bridged_redirects(node, node.localnets))
+    assert set(asked.values()) == {1}
 
 
 def option(table, row, key, value):
