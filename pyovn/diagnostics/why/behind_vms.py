@@ -14,10 +14,8 @@ from pyovn.diagnostics.reach.space import subtract
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT, cases, within
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.endpoints import INTERNET, owners
-from pyovn.diagnostics.why.next_hops import (
-    published_prefixes,
-    vms_on_routes,
-)
+from pyovn.diagnostics.why.entry import translated_to
+from pyovn.diagnostics.why.next_hops import external_hops, published_prefixes, vms_on_routes
 from pyovn.diagnostics.why.steps import Doubt, localnet_exits
 from pyovn.logical.sets import merge
 
@@ -75,12 +73,19 @@ def likely_ports_before(network: ReadNetwork, address: PortAddress) -> list[Logi
     if owners(network, str(address)):
         return []
     routed = (port for prefix, port in published_prefixes(network, address.ipv6) if prefix.covers(address))
-    allowed = (
-        port
-        for port in _allowed_in_subnet(network, address)
-        if not network.localnets(port.datapath) or any(each.ip == address.ip for each in allowed_by(port.security))
-    )
+    allowed = (port for port in _allowed_in_subnet(network, address) if not network.localnets(port.datapath) or _has_single(port, address))
     return [*routed, *allowed]
+
+
+def pairs_behind(network: ReadNetwork, address: PortAddress) -> Iterator[tuple[PortAddress, LogicalPort]]:
+    """The backends, NAT targets and next hops for an address that only the `port_security` of a VM has, each with that VM."""
+    inner = [*filter(None, map(parse_address, sorted(translated_to(network, str(address))))), *external_hops(network, address)]
+    unowned = (each for each in inner if each.ip != address.ip and not owners(network, str(each)))
+    yield from ((each, port) for each in unowned for port in _allowed_in_subnet(network, each) if _has_single(port, each))
+
+
+def _has_single(port: LogicalPort, address: PortAddress) -> bool:
+    return any(each.ip == address.ip for each in allowed_by(port.security))
 
 
 def behind_port(address: str, port: LogicalPort) -> str:

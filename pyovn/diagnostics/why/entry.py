@@ -299,6 +299,13 @@ def node_ports(network: ReadNetwork) -> int:
     return sum(1 << port for port in ports if 0 < port < FIRST_EPHEMERAL_PORT)
 
 
+def translated_to(network: ReadNetwork, address: str) -> set[str]:
+    """The backends of a VIP, or the logical addresses of an external NAT address."""
+    backends = {without_port(each) for some in balanced(network).get(address, ()) for each in some.split(",")} - {""}
+    rules = _inward_rules(network).items()
+    return backends | {inner for inner, rows in rules if any(plain_address(row["external_ip"]) == address for row in rows)}
+
+
 def aliases(network: ReadNetwork, end: End) -> list[End]:
     """One endpoint for each VIP or NAT address that translates to the VM."""
     vips = (vip for address in end.addresses for vip in _vips_by_backend(network).get(address, ()))

@@ -17,8 +17,8 @@ from pyovn.diagnostics.reach.ranges import Undecidable
 from pyovn.diagnostics.reach.space import Box, subtract, to_others
 from pyovn.diagnostics.why.absent_hosts import old_flows
 from pyovn.diagnostics.why.answer import traffic_of
-from pyovn.diagnostics.why.behind_vms import further_addresses, held_by
-from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, is_shared_with_host
+from pyovn.diagnostics.why.behind_vms import further_addresses, held_by, pairs_behind
+from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, end_of, is_shared_with_host
 from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_groups, grouped
 from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_families
@@ -121,7 +121,11 @@ def groups_of(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
 def _by_flows(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_behaved: bool) -> CheckResult:
     try:
         groups = groups_of(network, expected)
-        return _must(network, expected, groups, on_hosts) if expected.must else _never(network, expected, groups, well_behaved)
+        if expected.must:
+            return _must(network, expected, groups, on_hosts)
+        found = _never(network, expected, groups, well_behaved)
+        doubt = next(_address_pairs(network, expected, groups, well_behaved), "") if found.result == OK else ""
+        return CheckResult(expected.line, expected.text, UNCLEAR, doubt) if doubt else found
     except (Unclear, Undecidable) as error:
         return CheckResult(expected.line, expected.text, UNCLEAR, str(error))
 
@@ -136,6 +140,15 @@ def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], o
     skipped = (NODE_PORTS,) if any(part.fails_from_node_ports for part in parts) else ()
     zones = (OTHER_ZONES,) if any(part.crosses_zones() for part in parts) else ()
     return replace(found, not_examined=(*limits, *skipped, *zones), only_ipv4=only_ipv4, only_ipv6=only_ipv6)
+
+
+def _address_pairs(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> Iterator[str]:
+    """The doubts if a target of a `never` line leads to an address that a VM may use, and the line does not hold for that VM."""
+    named = sorted(text for end in groups[1].get(OUTSIDE, ()) if end != INTERNET for text in end.addresses)
+    for target in filter(None, map(parse_address, named)):
+        for address, port in pairs_behind(network, target):
+            if _never(network, expected, [groups[0], grouped([end_of(network, port)])], well_behaved).result != OK:
+                yield f"{target} leads to {address}, and {held_by(str(address), port)}"
 
 
 def _neighbor_to_host(network: ReadNetwork, expected: Expectation, groups: list[EndGroup]) -> str:

@@ -53,6 +53,7 @@ _RULES = {
     Stage.LS_IN_LB: "load balancers",
 }
 """The stages whose flows come from northbound rules that can contradict each other."""
+_LINK_LOCAL = subnets([parse_address("fe80::/10")], ipv6=True).ranges()
 _ABOVE_ACLS = 34000
 """Flows from this priority upward are ovn-northd's own."""
 _VIP_REGISTER = slot.REG0 + 4
@@ -64,13 +65,21 @@ _NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
 def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The features on a journey whose model is not verified, each with the affected packets. A feature may be listed repeatedly."""
     of_translations = _committing_routers, _bridged_hairpin, _ambiguous_vip, _balanced_on_return, balanced_on_entry
-    of_machines = addresses_behind_vms, on_other_vlans, from_several_vlans, by_other_entry
+    of_machines = _link_local, addresses_behind_vms, on_other_vlans, from_several_vlans, by_other_entry
     of_external_ports = beside_external_ports, from_external_ports, to_external_ports
     of_requests = (*of_translations, *of_machines, *of_external_ports) if journey.is_request else ()
     of_hosts = doubtful_zones, doubtful_chassis_macs, doubtful_segments
     of_paths = _ports, _arp_proxies, contested_addresses, _actions, _learned_routes
     for find in (*of_paths, *of_requests, *of_hosts, _switches, _ties, doubtful_routers):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
+
+
+def _link_local(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """The requests from a global IPv6 address to a link-local one. A real VM would send them from its link-local address."""
+    sent = journey.sent
+    if sent.ipv6 and (boxes := within(sent.destination, _LINK_LOCAL, sent.boxes)[0]):
+        sentence = "a VM sends to a link-local address from its own one; name both, as in PORT@ADDRESS"
+        yield sentence, within(sent.source, _LINK_LOCAL, boxes)[1]
 
 
 def _ports(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:

@@ -83,3 +83,12 @@ def test_answer_is_no_if_a_router_sends_its_own_public_subnet_outside(net):
 def test_answer_is_unknown_only_for_the_addresses_of_an_arp_proxy_on_a_physical_network(net):
     type_in(net, """set Logical_Switch_Port outside-r1 'options:arp_proxy="2001:db8:1::/64"'""")
     assert [why(net, f"internet {address}").status for address in ("2001:db8:1::2", "2001:db8:2::2")] == [UNKNOWN, YES]
+
+
+def test_answer_for_a_link_local_address_needs_a_link_local_source(net):
+    type_in(net, "lsp-add web near -- lsp-set-addresses near '02:00:00:00:01:09 2001:db8:1::9'")
+    for target in ("fe80::ff:fe00:109", "near@fe80::ff:fe00:109"):
+        done = why(net, f"--no-hosts vm1 {target}")
+        assert done.status == UNKNOWN and "link-local" in done.out, done.out
+    source = "--no-hosts vm1@fe80::ff:fe00:102"
+    assert [why(net, f"{source} {target}").status for target in ("near@fe80::ff:fe00:109", "vm2@fe80::ff:fe00:202")] == [YES, NO]
