@@ -2,6 +2,7 @@
 
 import json
 from collections import Counter
+from functools import cache
 from itertools import product
 
 import pytest
@@ -81,10 +82,15 @@ CLOUDS = {
 }
 
 
+@pytest.fixture(scope="module")
+def shared():
+    """A function that returns one of the `CLOUDS`, which is built only once. A test must undo its changes."""
+    return cache(lambda name: cloud(*CLOUDS[name][0], on_vlans=CLOUDS[name][1]))
+
+
 @pytest.mark.parametrize("name", CLOUDS)
-def test_vlan_that_an_uplink_excludes_is_reported_if_packets_are_lost(name):
-    changes, on_vlans = CLOUDS[name]
-    lab, lost, reported = cloud(*changes, on_vlans=on_vlans), set(), set()
+def test_vlan_that_an_uplink_excludes_is_reported_if_packets_are_lost(shared, name):
+    lab, lost, reported = shared(name), set(), set()
     # A host is always taken to need the VLANs of its own VMs.
     for host, vlan in sorted(set(product(HOSTS, (0, *VLANS.values()))) - {("node2", 101), ("node3", 102)}):
         lab.must(host, f"ovs-vsctl set Port eth1 trunks={','.join(str(each) for each in (0, *VLANS.values()) if each != vlan)}")
@@ -97,18 +103,20 @@ def test_vlan_that_an_uplink_excludes_is_reported_if_packets_are_lost(name):
     assert reported == lost
 
 
-def test_evidence_names_the_router_port_and_both_ends():
-    lab = cloud()
+def test_evidence_names_the_router_port_and_both_ends(shared):
+    lab = shared("distributed")
     lab.must("node2", "ovs-vsctl set Port eth1 tag=101")
     (fault,) = faults(lab, "node2")
+    lab.must("node2", "ovs-vsctl clear Port eth1 tag")
     assert fault["problem"] == "the uplink of the bridge br-ex does not carry VLAN 102"
     assert fault["evidence"] == "eth1 has tag=101, and this host needs that network: it routes from a through r1-blue to b"
 
 
-def test_why_doubts_a_path_through_a_gateway_that_lacks_the_vlan():
-    lab = cloud(*resident(*VLANS))
+def test_why_doubts_a_path_through_a_gateway_that_lacks_the_vlan(shared):
+    lab = shared("centralized")
     lab.must("node1", "pyovn why a b && ovs-vsctl set Port eth1 trunks=0,101")
     done = lab.sh("node1", "pyovn why a b")
+    lab.must("node1", "ovs-vsctl clear Port eth1 trunks")
     assert done.status == 2 and "does not carry VLAN 102" in done.out, done
 
 
@@ -137,12 +145,11 @@ def test_bridged_redirect_needs_a_mapping_of_the_gateways_network():
 
 
 @pytest.mark.parametrize(
-    ("changes", "needing"),
-    [([], []), (resident(*VLANS), []), ([BRIDGED], ["node2", "node3"]), ([BRIDGED, FLOATING], ["node3"])],
-    ids=["overlay", "centralized", "bridged", "floating IP"],
+    ("name", "needing"),
+    [("distributed", []), ("centralized", []), ("bridged", ["node2", "node3"]), ("bridged with a floating IP", ["node3"])],
 )
-def test_missing_chassis_mac_is_reported_if_packets_to_the_gateway_are_lost(changes, needing):
-    lab = cloud(*changes)
+def test_missing_chassis_mac_is_reported_if_packets_to_the_gateway_are_lost(shared, name, needing):
+    lab = shared(name)
     for host in HOSTS:
         lab.must(host, "ovs-vsctl remove open . external_ids ovn-chassis-mac-mappings")
         lab.wait(1)
