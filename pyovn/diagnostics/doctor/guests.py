@@ -57,7 +57,10 @@ def _by_device(node: Node, port: str) -> tuple[Guest, bool]:
 
 def _offers(node: Node, ports: Sequence[Row]) -> dict[str, str]:
     """The actions of the flow that answers DHCPv4, for each of these ports that has one."""
-    names, flows = {row["logical_port"] for row in ports}, node.flows("ls_in_dhcp_options", {row["datapath"] for row in ports})
+    names, flows = (
+        {row["logical_port"] for row in ports},
+        node.flows("ls_in_dhcp_options", "actions tags", {row["datapath"] for row in ports}),
+    )
     offers = (flow for flow in flows if "put_dhcp_opts(" in flow["actions"])
     return {port: flow["actions"] for flow in offers if (port := dict(flow["tags"]).get("in_out_port", "")) in names}
 
@@ -101,6 +104,6 @@ def _next_hops(offer: str) -> dict[str, str]:
 
 def _gateway_mtus(node: Node, routers: set[str]) -> dict[str, int]:
     """The `gateway_mtu` of the routers' ports, or up to 4 bytes less. The southbound database has it only in the flows."""
-    texts = (f"{flow['match']}: {flow['actions']}" for flow in node.flows("lr_in_chk_pkt_len", routers))
+    texts = (f"{flow['match']}: {flow['actions']}" for flow in node.flows("lr_in_chk_pkt_len", "match actions", routers))
     found = (re.match(r'outport == "(.*?)": .*check_pkt_larger\((\d+)\)', text) for text in texts)
     return {each[1]: int(each[2]) - _TAGGED_HEADER for each in found if each}

@@ -70,7 +70,7 @@ class Node:
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
         self._outputs: dict[tuple[str, ...], str | CannotCheck] = {}
         self._ports_on: dict[str, list[Row]] = {}
-        self._flows: dict[str, list[Row]] = {}
+        self._flows: dict[tuple[str, str], dict[str, list[Row]]] = {}
         self._other_ends: dict[str, Device | CannotCheck | None] = {}
 
     @cached_property
@@ -409,14 +409,15 @@ class Node:
         self._ports_on |= new
         return [row for uuid in wanted for row in self._ports_on[uuid]]
 
-    def flows(self, stage: str, datapaths: Collection[str]) -> list[Row]:
+    def flows(self, stage: str, columns: str, datapaths: Collection[str]) -> list[Row]:
         """Logical flows that include those of a stage which belong to only one of these datapaths."""
         conditions: dict[str, list[Any]] = {uuid: ["logical_datapath", "==", ["uuid", uuid]] for uuid in datapaths}
-        if len(datapaths) > FEW_DATAPATHS or stage in self._flows:
+        known = self._flows.setdefault((stage, columns), {})
+        if len(datapaths) > FEW_DATAPATHS or stage in known:
             conditions = {stage: ["external_ids", "includes", ["map", [["stage-name", stage]]]]}
-        for key in conditions.keys() - self._flows.keys():
-            self._flows[key] = self._rows_at(self.remote(SOUTHBOUND), SOUTHBOUND, "Logical_Flow", "match actions tags", [conditions[key]])
-        return [row for key in conditions for row in self._flows[key]]
+        for key in conditions.keys() - known.keys():
+            known[key] = self._rows_at(self.remote(SOUTHBOUND), SOUTHBOUND, "Logical_Flow", columns, [conditions[key]])
+        return [row for key in conditions for row in known[key]]
 
     @cached_property
     def always_tunnels(self) -> bool:
@@ -438,7 +439,8 @@ class Node:
     @cached_property
     def unbound_ports(self) -> list[Row]:
         """The VM ports that no host has bound."""
-        return [row for row in self.bindings("chassis", [["set", []]]) if not row["type"]]
+        rows = self.rows(SOUTHBOUND, "Port_Binding", "logical_port type parent_port options mac", "chassis", [["set", []]])
+        return [row for row in rows if not row["type"]]
 
     @cached_property
     def redirect_ports(self) -> list[Row]:
