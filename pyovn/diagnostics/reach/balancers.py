@@ -48,10 +48,11 @@ class HairpinSource(NamedTuple):
 
 
 @remembered
-def balancers_of(network: ReadNetwork, switch: str) -> set[str]:
-    """The UUIDs of the load balancers that a switch has, directly or by a group."""
-    northbound, owner = network.northbound, network.datapath(switch).northbound
-    rows = northbound.where("Logical_Switch", "_uuid", owner, columns="load_balancer load_balancer_group") if owner else []
+def balancers_of(network: ReadNetwork, datapath: str) -> set[str]:
+    """The UUIDs of the load balancers that a switch or router has, directly or by a group."""
+    northbound, owner = network.northbound, network.datapath(datapath).northbound
+    table = "Logical_Router" if network.datapath(datapath).is_router else "Logical_Switch"
+    rows = northbound.where(table, "_uuid", owner, columns="load_balancer load_balancer_group") if owner else []
     groups = northbound.among("Load_Balancer_Group", "_uuid", [uuid for row in rows for uuid in as_list(row["load_balancer_group"])])
     return {uuid for row in (*rows, *groups) for uuid in as_list(row["load_balancer"])}
 

@@ -12,6 +12,7 @@ from pyovn.diagnostics.reach.space import members, spread
 from pyovn.diagnostics.reach.values import INPORT, Bits, bits_of, dimension_of, is_chosen, number_at
 from pyovn.diagnostics.trace.network import LogicalPort, Row
 from pyovn.packet import slot
+from pyovn.packet.address_list import parse_mac_mappings
 from pyovn.schemas.nb_settings import RouterPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 
@@ -67,5 +68,5 @@ def is_flooded(network: ReadNetwork, packets: PacketSet) -> bool:
 
 def has_own_mac(chassis: Row, physical_network: str) -> bool:
     """Whether a host's `ovn-chassis-mac-mappings` has a MAC address for a physical network."""
-    mappings = ChassisConfig.ovn_chassis_mac_mappings(chassis["other_config"])
-    return physical_network in (entry.partition(":")[0] for entry in mappings.split(","))
+    pairs, _ = parse_mac_mappings(ChassisConfig.ovn_chassis_mac_mappings(chassis["other_config"]))
+    return physical_network in dict(pairs)

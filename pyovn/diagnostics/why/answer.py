@@ -101,7 +101,7 @@ def _by_any_address(question: Question, goal: End) -> Answer:
     note.
     """
     start, first = question.start, explain(replace(question, goal=goal))
-    if first.reached or goal.name in goal.addresses:
+    if first.reached or question.is_for_one_address:
         return first
     others = [goal.at(each) for each in goal.addresses[1:] if goal.port and start.port]
     others += aliases(question.network, goal) if not start.port or not _is_stopped_at(first, goal) else []

@@ -17,6 +17,7 @@ from pyovn.diagnostics.why.endpoints import INTERNET, owners
 from pyovn.diagnostics.why.entry import translated_to
 from pyovn.diagnostics.why.next_hops import external_hops, published_prefixes, vms_on_routes
 from pyovn.diagnostics.why.steps import Doubt, localnet_exits
+from pyovn.diagnostics.why.words import called
 from pyovn.logical.sets import merge
 
 _NAMED_PUBLIC = {ipv6: (PUBLIC[ipv6] - subnets(map(parse_address, INTERNET.addresses), ipv6=ipv6)).ranges() for ipv6 in (False, True)}
@@ -55,7 +56,7 @@ def _routed_to_vms(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
         boxes = within(destination, _NAMED_PUBLIC[ipv6], step.boxes)[0]
         boxes = in_networks(destination, [own for _, own in network.routers(step.datapath.uuid)], boxes)[1] if boxes else []
         for prefix, port in published_prefixes(network, ipv6) if boxes else ():
-            fact = f"a route sends {prefix}/{prefix.mask.bit_count()} to {port.friendly or port.name}"
+            fact = f"a route sends {prefix}/{prefix.mask.bit_count()} to {called(port)}"
             sentence = f"{fact}, and the databases do not show whether a physical router leads there"
             yield sentence, in_networks(destination, [prefix], boxes)[0]
 

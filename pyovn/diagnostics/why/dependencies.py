@@ -48,6 +48,7 @@ any.
 
 _LEASE = "its VMs get different DHCP replies, or none, when their leases expire"
 _GATEWAY = "the new gateway host must be up and connected to the physical network"
+_ANY_HOST = "only one host may have its VM's interface"
 _KEY = "other availability zones that share it must use the tunnel key {new}"
 _READ_BY_IC = "options:ic-", "other_config:interconn-", "options:interconn-"
 """The prefixes of the keys by which ovn-ic decides what to share with other availability zones."""
@@ -146,6 +147,7 @@ def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: C
             sentence = f"ovn-ic must keep the routes and ports between the availability zones although {key} changes"
             yield Dependency(table, _name(row), key, sentence, _connected_ports_of_other_zones(network, row))
             continue
+        need = _ANY_HOST if key == "options:requested-chassis" and table == PORT and not new else need
         sentence = need.format(old=_shown(old), new=_shown(new)) if need else f"the effect of {key} is not examined"
         is_critical = (need or table == PORT) and not (
             _adds_standbys(after, key, old, new) or _keeps_vms_connected(after, network, change, key)

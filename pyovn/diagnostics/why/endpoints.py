@@ -22,7 +22,7 @@ from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
 from pyovn.diagnostics.why.result import Ambiguous, Unclear
-from pyovn.diagnostics.why.words import machine_names, nearest, some_of
+from pyovn.diagnostics.why.words import called, machine_names, nearest, some_of
 from pyovn.schemas.sb_settings import DatapathIds, PortOptions
 
 LINK_LOCAL = PortAddress(0xA9FE0000, False, 0xFFFF0000)
@@ -97,7 +97,7 @@ def end_of(network: ReadNetwork, port: LogicalPort) -> End:
         # The name of a router port means the router itself, so use the router's addresses.
         own = port if network.datapath(port.datapath).is_router else network.peer(port) or port
         return End(port.name, port.name, None, ips_of(own))
-    name, addresses = port.friendly or port.name, ips_of(port) or tuple(map(str, allowed_by(port.security)))
+    name, addresses = called(port), ips_of(port) or tuple(map(str, allowed_by(port.security)))
     row = network.southbound.one("Port_Binding", "logical_port", port.name) if port.kind == "virtual" else None
     holder = network.port(only(row["virtual_parent"]) or "") if row else None
     return End(port.name, name, holder or port, addresses or (free_address(network, port),), not addresses)
@@ -234,7 +234,7 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
         ports = network.northbound.among("Logical_Router_Port", "_uuid", as_list(router["ports"]))
         return Unclear(f"{text} is a router; name one of its ports: {some_of(sorted(row['name'] for row in ports))}")
     groups = [row["name"] for row in network.northbound.where("Port_Group", columns="name")]
-    switches = [each.friendly or each.name for each in network.switches()]
+    switches = [called(each) for each in network.switches()]
     if text in (*groups, *switches):
         kind = "port group" if text in groups else "switch"
         return Unclear(f"{text} is a {kind}; name one of its VMs, or ask about all of them with `pyovn why --from` and `--to`")

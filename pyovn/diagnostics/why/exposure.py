@@ -27,6 +27,7 @@ from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, sending_por
 from pyovn.diagnostics.why.groups import EndSet
 from pyovn.diagnostics.why.next_hops import router_addresses
 from pyovn.diagnostics.why.watched import addresses_of, children, is_whole, ports_of, span_of, watch_of
+from pyovn.diagnostics.why.words import called
 from pyovn.logical.port_security import entries_in_effect
 from pyovn.packet import slot
 from pyovn.packet.address import link_local
@@ -237,5 +238,5 @@ def _relayed(attack: Attack, targets: EndSet, port: LogicalPort, packets: Packet
     for end in (end for end in targets if strays and port not in ports_of(attack.network, end)):
         whole = end.port is not None and is_whole(attack.network, end) and not end.is_guessed
         span = addresses_of(attack.network, end.port, ipv6=packets.ipv6) if whole and end.port else span_of(end, ipv6=packets.ipv6)
-        doubt = f"it goes to {port.friendly or port.name}, which may forward it"
+        doubt = f"it goes to {called(port)}, which may forward it"
         yield end, packets.copy(within(packets.destination, span.ranges(), strays)[0]), doubt

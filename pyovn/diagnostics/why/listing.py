@@ -96,7 +96,7 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
     blocked = {part: subtract(part.asked, {(*box[:PROTOCOL], -1, -1, -1) for box in (*part.arrives, *unknown[part])}) for part in parts}
     first = next(((part, box) for part in parts for box in to_others(blocked[part])), None)
     ends = _ends(parts).values() if terms.on_hosts else ()
-    unbound = {end.port.friendly or end.port.name for end in ends if end.port and network.host_of(end.port) == NO_HOST}
+    unbound = {called(end.port) for end in ends if end.port and network.host_of(end.port) == NO_HOST}
     doubt, reached = next((answer for part in parts for _, answer in doubts[part]), None), bool(passes or sometimes)
     example = doubt or (explained(network, *first, on_hosts=terms.on_hosts) if first else None)
     # Drop an example packet that arrives, because it would not explain the blocked traffic. That happens for an external sender, for
@@ -133,7 +133,7 @@ def passing(question: Question) -> str:
     """
     terms = SurveyTerms(ALL, question.on_hosts, families=question.families)
     network, start, goal = question.network, question.start, question.goal
-    others = [] if start.port or goal.name in goal.addresses else aliases(network, goal)
+    others = [] if start.port or question.is_for_one_address else aliases(network, goal)
     parts = (Reachability(network, frozenset([start]), frozenset(ends), terms) for ends in ([goal], others) if ends)
     return describe(box for part in parts for box in part.answered)
 

@@ -112,8 +112,17 @@ def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg 
 
 
 def _best(sendings: Iterator[Sending]) -> Sending:
-    """Of the attempts through each router, the one in which the packet arrives, or else the first."""
-    return max(sendings, key=lambda each: bool(each.arrivals))
+    """Of the attempts through each router, the one in which the packet arrives, or else gets to its receiver's switch, or else the
+    first.
+    """
+    return max(sendings, key=lambda each: (bool(each.arrivals), _is_lost_near_receiver(each)))
+
+
+def _is_lost_near_receiver(sending: Sending) -> bool:
+    if sending.walk is None or not sending.is_resolved:
+        return False
+    switches = {each.port.datapath for each in sending.walk.context.receiver.members.values() if each.port}
+    return any(last.datapath.uuid in switches for last in sending.walk.lost)
 
 
 def _ends(sending: Sending) -> list[PacketSet]:

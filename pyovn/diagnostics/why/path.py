@@ -37,7 +37,7 @@ def _place(question: Question, passed: list[TraceStep]) -> Hop:
 def _end(question: Question, port: LogicalPort, host: int) -> Hop:
     """The hop for a VM, or for the physical network behind a port."""
     if port.kind in MACHINES:
-        return Hop("port", port.friendly or port.name, host_name(question, host))
+        return Hop("port", called(port), host_name(question, host))
     return Hop("outside", PortOptions.network_name(port.options) or port.name, host_name(question, host))
 
 

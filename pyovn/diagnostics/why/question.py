@@ -7,14 +7,14 @@ from collections.abc import Sequence
 from ipaddress import IPv4Interface, IPv6Interface, ip_interface
 
 from pyovn.core.value import Value
-from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.addresses import is_private, parse_address
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.rows import FetchedRows
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowest
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NAMES, as_echo, with_ports
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list
-from pyovn.diagnostics.why.endpoints import End, ips_of, owners
+from pyovn.diagnostics.why.endpoints import INTERNET, End, ips_of, owners
 from pyovn.diagnostics.why.entry import translating
 from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
 from pyovn.packet.flow import ICMP
@@ -94,6 +94,12 @@ class Question(Value, frozen=True):
     def is_from_other_zone(self) -> bool:
         """Whether the first packet comes from another availability zone."""
         return self.entry is not None and self.entry.kind == "remote"
+
+    @property
+    def is_for_one_address(self) -> bool:
+        """Whether the target was given by an address that the sender can use, so that its VIPs and NAT addresses do not count."""
+        name = self.goal.name
+        return name in self.goal.addresses and not (self.start.key == INTERNET.key and is_private(name))
 
     @property
     def legs(self) -> list[Leg]:

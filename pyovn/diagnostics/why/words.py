@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from shlex import quote
 
-from pyovn.diagnostics.trace.network import Datapath
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
 _BLANK = re.compile(r"\b(?:DEVICE|EXTERNAL_IP|HOST|IP|IPV[46]|KEY|MAC|MATCH|NETWORK|NEXTHOP|PORT|ROUTER(?:PORT)?|SUBNET|SWITCH|VLAN|VM)\b")
@@ -42,9 +42,9 @@ def vsctl(*words: object) -> str:
     return command("ovs-vsctl", *words)
 
 
-def called(datapath: Datapath) -> str:
-    """The display name of a switch or router."""
-    return datapath.friendly or datapath.name
+def called(named: Datapath | LogicalPort) -> str:
+    """The display name of a switch, a router or a port."""
+    return named.friendly or named.name
 
 
 def pod_name(port: str, ids: Mapping[str, str]) -> str:

@@ -157,6 +157,15 @@ def test_node_port_with_a_template_address_is_found_reachable(lab):
     assert lab.sh("outside", "nc -z -w 3 172.16.0.10 30080").status == 0
     assert lab.must("node1", "pyovn why internet c tcp/30080").startswith("yes")
     assert "c@172.16.0.10" in lab.must("node1", "pyovn why --from internet --to any")
+    change(lab, "remove Chassis_Template_Var node1 variables NODEIP")
+    answer = lab.sh("node1", "pyovn why internet 172.16.0.10 tcp/30080").out
+    assert answer.startswith("no: load balancer nodeport has the VIP ^NODEIP:30080, but node1 has no template variable NODEIP"), answer
+
+
+def test_fix_for_a_missing_route_to_a_private_address_is_no_default_route(lab):
+    change(lab, "lr-route-del r1")
+    assert "lr-route-add r1 10.7.0.7/32 " in lab.sh("node1", "pyovn why a 10.7.0.7").out
+    assert "lr-route-add r1 0.0.0.0/0 " in lab.sh("node1", "pyovn why a 8.8.8.8").out
 
 
 def test_backend_that_calls_its_own_vip_sees_the_hairpin_address(lab):

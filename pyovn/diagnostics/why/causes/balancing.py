@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.reach.balancers import vips_of, without_port
+from pyovn.diagnostics.reach.balancers import balancers_of, vips_of, without_port
 from pyovn.diagnostics.reach.network import MACHINES, PHYSICAL
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Datapath, as_list
@@ -23,6 +23,7 @@ from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Cause, Row
 from pyovn.diagnostics.why.stages import REFUSING
 from pyovn.diagnostics.why.words import atom, called, nbctl, place
+from pyovn.logical.templates import template_names
 from pyovn.northd.pipeline import Stage
 
 STAGES = (Stage.LS_IN_LB, Stage.LR_IN_DNAT)
@@ -55,6 +56,19 @@ def empty_template(question: Question, leg: Leg) -> Cause | None:
     """The cause if a load balancer has matched the packet but has not translated it, because its variable for the backends is empty."""
     steps = (step for step in leg.tables if step.stage in STAGES and _NO_BACKENDS.search(step.actions))
     return next((without_backend(question, leg, step) for step in steps), None)
+
+
+def undefined_template(question: Question, last: TraceStep) -> Cause | None:
+    """The cause if a load balancer has a VIP for the packet's L4 port, but the host lacks the template variable of its address."""
+    network, traffic, chassis = question.network, question.traffic, question.network.chassis(last.host)
+    attached = balancers_of(network, last.datapath.uuid)
+    rows = (row for row in question.northbound.where("Load_Balancer") if row["_uuid"] in attached and _protocol(row) == traffic.protocol)
+    for row, vip in ((each, vip) for each in rows for vip in each["vips"] if vip.endswith(f":{traffic.port}")):
+        if chassis and (missing := template_names(vip).difference(*network.template_variables(last.host, last.datapath.uuid))):
+            name = question.balancer_name(row)
+            fact = f"load balancer {name} has the VIP {vip}, but {chassis['name']} has no template variable {min(missing)}"
+            return Cause(fact, Row("Chassis_Template_Var", chassis["name"], "variables"))
+    return None
 
 
 def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Iterator[Cause]:

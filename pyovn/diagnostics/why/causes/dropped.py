@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from pyovn.diagnostics.why.causes.balancing import empty_template, without_backend
+from pyovn.diagnostics.why.causes.balancing import empty_template, undefined_template, without_backend
 from pyovn.diagnostics.why.causes.machines import disabled
 from pyovn.diagnostics.why.causes.neighbors import closed_port, no_router, unanswered, unknown
 from pyovn.diagnostics.why.causes.permissions import by_acl, by_port_security
@@ -34,7 +34,7 @@ def _for_router(question: Question, leg: Leg, last: TraceStep) -> Cause:
     if port is None or leg is question.back:
         return _unexplained(last)
     row = Row("Logical_Router_Port", PortOptions.distributed_port(port.options) or port.name, "networks")
-    return Cause(f"{leg.destination} is {place(last.datapath)} itself, which answers only ping", row)
+    return undefined_template(question, last) or Cause(f"{leg.destination} is {place(last.datapath)} itself, which answers only ping", row)
 
 
 STAGES: dict[Stage | None, Callable[[Question, Leg, TraceStep], Cause]] = {

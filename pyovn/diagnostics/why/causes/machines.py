@@ -40,7 +40,7 @@ def _of(row: Columns, column: str) -> Row:
 
 def disabled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
     if only(row["enabled"]) is False and port.kind != "external":
-        yield Cause(f"{port.name} is disabled", _of(row, "enabled"), (nbctl("lsp-set-enabled", port.name, "enabled"),))
+        yield Cause(f"{called(port)} is disabled", _of(row, "enabled"), (nbctl("lsp-set-enabled", port.name, "enabled"),))
 
 
 def no_addresses(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
@@ -51,11 +51,11 @@ def no_addresses(question: Question, port: LogicalPort, row: Columns) -> Iterato
     if "dynamic" in listed:
         switch = question.network.datapath(port.datapath)
         subnet = next((str(own.network) for _, own in question.routers(switch) if own.version == 4), "SUBNET")
-        fact = f"{port.name} was assigned no dynamic address: switch {called(switch)} has no other_config:subnet, or it is full"
+        fact = f"{called(port)} was assigned no dynamic address: switch {called(switch)} has no other_config:subnet, or it is full"
         remedy = nbctl("set", "Logical_Switch", question.record(switch), f"other_config:subnet={subnet}")
         yield Cause(fact, Row("Logical_Switch", called(switch), "other_config", switch.northbound), (remedy,))
     else:
-        fact = f"the addresses of {port.name} do not begin with a MAC address ({listed})" if listed else f"{port.name} has no addresses"
+        fact = f"the addresses of {port.name} do not begin with a MAC address ({listed})" if listed else f"{called(port)} has no addresses"
         remedy = nbctl("lsp-set-addresses", port.name, "MAC IP" if listed else "unknown")
         yield Cause(f"{fact}, so its switch sends it nothing", _of(row, "addresses"), (remedy,))
 
@@ -65,13 +65,13 @@ def missing_type(question: Question, port: LogicalPort, row: Columns) -> Iterato
     for option, kind in ((SwitchPortOptions.network_name, "localnet"), (SwitchPortOptions.router_port, "router")):
         if option in row["options"] and not row["type"] and not port.chassis:
             remedy = nbctl("lsp-set-type", port.name, kind)
-            yield Cause(f"{port.name} has options:{option}, but not the type {kind}", _of(row, "type"), (remedy,))
+            yield Cause(f"{called(port)} has options:{option}, but not the type {kind}", _of(row, "type"), (remedy,))
 
 
 def missing_tag(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
     """The cause if a container port has no VLAN tag."""
     if only(row["parent_name"]) and not only(row["tag"]):
-        fact = f"{port.name} is a container in {only(row['parent_name'])}, and has no VLAN tag"
+        fact = f"{called(port)} is a container in {only(row['parent_name'])}, and has no VLAN tag"
         yield Cause(fact, _of(row, "tag_request"), (set_port(port.name, "tag_request", "VLAN"),))
 
 
@@ -93,11 +93,11 @@ def unbound(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cau
             if wanted
             else "it has no requested-chassis, and ovn-ic has given it no gateway"
         )
-        yield Cause(f"{port.name} leads to another availability zone, but has no host: {reason}", _of(row, "options"))
+        yield Cause(f"{called(port)} leads to another availability zone, but has no host: {reason}", _of(row, "options"))
         return
     if port.kind == "virtual":
         parents = SwitchPortOptions.virtual_parents(row["options"]) or "none"
-        fact = f"{port.name} is a virtual port, and none of its parents has announced its address yet: {parents}"
+        fact = f"{called(port)} is a virtual port, and none of its parents has announced its address yet: {parents}"
         yield Cause(fact, _of(row, "options"), certain=SwitchPortOptions.virtual_parents not in row["options"])
         return
     parent = only(row["parent_name"])
@@ -108,12 +108,12 @@ def unbound(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cau
     remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED)
     if wanted and not is_registered(question.network, wanted.split(",")):
         yield on_absent_host(
-            question, port, f"{port.name} may only be on host", wanted.split(","), row=_of(row, "options"), correction=remedy
+            question, port, f"{called(port)} may only be on host", wanted.split(","), row=_of(row, "options"), correction=remedy
         )
     elif is_stranded(question.network, port):
         yield without_last_host(question, port, _of(row, "up"))
     elif wanted and _is_plugged_on_another_host(question, port, wanted.split(",")):
-        yield Cause(f"{port.name} may only be on host {wanted}, but its interface is on this host", _of(row, "options"), (remedy,))
+        yield Cause(f"{called(port)} may only be on host {wanted}, but its interface is on this host", _of(row, "options"), (remedy,))
     else:
         yield _unplugged(question, port, row)
 
@@ -162,13 +162,15 @@ def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
     broken = next((each for each in question.interfaces if iface_ids[each["name"]] == port.name), None)
     wanted, version = REQUESTED(row["options"]), SwitchPortOptions.iface_id_ver(row["options"])
     if broken is not None and version and InterfaceIds.iface_id_ver(broken["external_ids"]) != version:
-        fact = f"{port.name} is not bound to a host: it needs external_ids:iface-id-ver={version}, which interface {broken['name']} lacks"
+        fact = (
+            f"{called(port)} is not bound to a host: it needs external_ids:iface-id-ver={version}, which interface {broken['name']} lacks"
+        )
         remedy = vsctl("set", "Interface", broken["name"], f"external_ids:iface-id-ver={atom(version)}")
         return Cause(fact, Row("Interface", broken["name"], "external_ids"), (remedy,))
     if broken is not None:
         requested = f" Is this host {wanted}, which options:requested-chassis names?" if wanted else ""
         reason = only(broken["error"]) or f"is ovn-controller running, and the interface on its bridge?{requested}"
-        fact = f"{port.name} is not bound to a host, although interface {broken['name']} on this host names it: {reason}"
+        fact = f"{called(port)} is not bound to a host, although interface {broken['name']} on this host names it: {reason}"
         return Cause(fact, Row("Interface", broken["name"], "error" if only(broken["error"]) else "external_ids"))
     # Ignore interfaces whose `iface-id` names an existing port, because that is not a misspelling.
     iface_ids = {name: iface_id for name, iface_id in iface_ids.items() if question.network.port(iface_id) is None}
@@ -178,7 +180,7 @@ def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
     )
     ids = {InterfaceIds.iface_id: port.name} | ({InterfaceIds.iface_id_ver: version} if version else {})
     needed = " and ".join(f"external_ids:{key}={value}" for key, value in ids.items())
-    fact = f"{port.name} is not bound to a host: no interface {f'on its requested-chassis {wanted} ' if wanted else ''}has {needed}"
+    fact = f"{called(port)} is not bound to a host: no interface {f'on its requested-chassis {wanted} ' if wanted else ''}has {needed}"
     fact += f"; interface {device} has {iface_ids[device] or 'none'}" if device else ""
     fact += "; if the VM runs on another host, requested-chassis is wrong" if wanted and not device else ""
     remedy = vsctl("set", "Interface", device or "DEVICE", *(f"external_ids:{key}={atom(value)}" for key, value in ids.items()))
@@ -188,7 +190,7 @@ def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
 def not_up(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
     """The cause if the port is bound, but not yet up."""
     if question.on_hosts and port.kind == "" and port.chassis and only(row["up"]) is False:
-        yield Cause(f"{port.name} is bound to a host, but is not up yet", _of(row, "up"), (nbctl("--wait=hv", "sync"),))
+        yield Cause(f"{called(port)} is bound to a host, but is not up yet", _of(row, "up"), (nbctl("--wait=hv", "sync"),))
 
 
 def duplicate_addresses(question: Question) -> Iterator[Cause]:

@@ -45,10 +45,8 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
     else:
         router, free = _free_address(question, port)
         remedy = _published(question, router, free, address)
-        fact = (
-            f"{question.goal.name} has only the address {address}, which is unreachable from outside: "
-            "no NAT rule gives it an external address"
-        )
+        name = called(port)
+        fact = f"{name} has only the address {address}, which is unreachable from outside: no NAT rule gives it an external address"
         yield Cause(fact, Row("Logical_Router", router, "nat"), (remedy,))
 
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from ipaddress import ip_network
+
 from pyovn.core.value import replace
-from pyovn.diagnostics.reach.addresses import is_within, text_of
+from pyovn.diagnostics.reach.addresses import is_private, is_within, text_of
 from pyovn.diagnostics.reach.network import PHYSICAL
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.values import OUTPORT
@@ -52,7 +54,8 @@ def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Cause:
             remedy = commands.route_change(question, leg, last, route) if column == "nexthop" else remedy
             fact = f"{called(router)} does not use its route {route['ip_prefix']} via {route['nexthop']}: {fault}"
             return Cause(fact, _route(router, route, column), (remedy,))
-    prefix = network_of(question, destination) or ("::/0" if ":" in destination else "0.0.0.0/0")
+    is_inside = question.receiver(leg) is not None or is_private(destination)
+    prefix = network_of(question, destination) or str(ip_network(destination if is_inside else "::/0" if question.ipv6 else "0.0.0.0/0"))
     words = "lr-route-add", question.record(router), prefix, commands.next_hop(question, leg, router)
     decided = Row("Logical_Router", called(router), "static_routes", router.northbound)
     remedy = nbctl(*commands.route_options(table), *words)
@@ -112,7 +115,7 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
     receiver, routed = question.receiver(leg), [table for table in leg.tables if table.stage == Stage.LR_IN_IP_ROUTING]
     if found := next(port_faults(question, receiver), None):
         return found
-    where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else port.friendly or port.name
+    where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else called(port)
     decided = Row("Logical_Switch_Port", port.name, "addresses")
     may_return = port.kind in PHYSICAL and receiver is not None and question.network.localnets(receiver.datapath)
     what = "the reply" if leg is question.back else "it"

@@ -1,0 +1,67 @@
+"""Tests questions from the internet to a VM that has only a private address."""
+
+from __future__ import annotations
+
+from ipaddress import ip_address
+
+import pytest
+
+from pyovn.diagnostics.reach.headers import ANY_ADDRESS
+from pyovn.diagnostics.why.endpoints import find_end
+from pyovn.diagnostics.why.watched import watch_of
+from pyovn.lab import load
+from tests.diagnostics.reach.networks import read
+from tests.diagnostics.why.test_across_hosts import TENANTS, change
+
+
+@pytest.fixture
+def lab():
+    return load(TENANTS)
+
+
+@pytest.mark.parametrize("target", ["b", "10.0.2.2"])
+def test_fix_publishes_the_port_of_a_vm_that_is_named_or_given_by_its_address(lab, target):
+    done = lab.sh("node1", f"pyovn why internet {target} tcp/80")
+    assert done.out.startswith("no: b has only the address 10.0.2.2") and "the traffic passes in a test copy" in done.out, done.out
+    (fix,) = (line.partition("fix:")[2] for line in done.out.splitlines() if "lb-add" in line)
+    lab.must("node1", f"{fix}; ovn-nbctl --wait=hv sync")
+    assert lab.sh("node1", f"pyovn why internet {target} tcp/80").status == 0
+    assert "passes:  tcp/80" in lab.sh("node1", f"pyovn why internet {target}").out
+
+
+def test_path_leads_through_the_router_of_the_target(lab):
+    change(lab, "acl-add blue to-lport 1 ip drop")
+    done = lab.sh("node1", "pyovn why --no-preview internet b tcp/22")
+    assert "router r2" in done.out and "r1" not in done.out, done.out
+
+
+def test_faulty_port_is_called_by_its_name_in_the_cloud(lab):
+    change(lab, "set Logical_Switch_Port b external_ids:neutron\\\\:port_name=shop -- lsp-set-enabled b disabled")
+    done = lab.sh("node1", "pyovn why --no-preview b internet")
+    assert done.out.startswith("no: shop is disabled") and "lsp-set-enabled b enabled" in done.out, done.out
+
+
+OTHER_TENANT = """
+lr-add r3 -- ls-add twin -- lsp-add twin a2 -- lsp-set-addresses a2 '02:00:00:00:09:02 10.0.1.2'
+lrp-add r3 r3-twin 02:00:00:00:09:01 10.0.1.1/24 -- lsp-add-router-port twin twin-r3 r3-twin
+lrp-add r3 r3-outside 02:00:00:00:09:03 172.16.0.13/24 -- lsp-add-router-port outside outside-r3 r3-outside
+lrp-set-gateway-chassis r3-outside node1 -- lr-nat-add r3 dnat_and_snat 172.16.0.99 10.0.1.2
+"""
+
+
+@pytest.mark.parametrize(
+    ("commands", "is_followed"),
+    [
+        ("lr-route-add r3 0.0.0.0/0 172.16.0.1", False),
+        ("lr-route-add r3 10.0.1.2/32 172.16.0.10", True),
+        ("lr-policy-add r3 1 ip4 reroute 172.16.0.10", True),
+        ("lsp-add-localnet-port twin vlan outside", True),
+        ("lb-add lb 10.0.1.2 172.16.0.10 -- ls-lb-add twin lb", True),
+    ],
+)
+def test_floating_ip_of_another_tenant_with_the_same_address_is_followed_only_if_its_packets_can_leave(lab, commands, is_followed):
+    change(lab, " -- ".join([*OTHER_TENANT.strip().splitlines(), commands]))
+    network = read(lab)
+    watch = watch_of(network, frozenset([find_end(network, "a")]), False)
+    assert watch.destinations != ANY_ADDRESS[False]
+    assert watch.destinations.has(int(ip_address("172.16.0.99"))) == is_followed
