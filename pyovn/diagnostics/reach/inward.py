@@ -16,7 +16,7 @@ from pyovn.diagnostics.reach.balancers import vips_of, without_port
 from pyovn.diagnostics.reach.headers import ANY_ADDRESS
 from pyovn.diagnostics.reach.links import links
 from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.network import PAIRED, ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports, routed_to, subnets, union
 from pyovn.diagnostics.reach.ranges import NOTHING, RangeSet, exactly
 from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
@@ -64,6 +64,32 @@ def routes_into(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, Rang
         for mac, addresses in ((own[0].mac, taken), *((each.mac, _hosts([each], ipv6=ipv6)) for each in floating)):
             found[mac] = found.get(mac, NOTHING) | addresses
     return found
+
+
+@remembered
+def tenant_of(network: ReadNetwork, datapath: str, ipv6: bool) -> tuple[frozenset[str], RangeSet]:
+    """The datapaths that are linked to one without crossing a physical network, and the destinations for which no packet leaves them.
+    The second set is empty unless they have a single router without routing policies.
+    """
+    island = _islands(network).get(datapath, frozenset())
+    routers = [router for each in island if (router := _router(network, each, ipv6))]
+    if len(routers) != 1 or routers[0].row["policies"] or network.southbound.where("Learned_Route"):
+        return island, NOTHING
+    routes = _rows(network, "Logical_Router_Static_Route", routers[0].row["static_routes"])
+    if any("src-ip" in as_list(row["policy"]) for row in routes):
+        return island, NOTHING
+    routed = subnets((prefix for row in routes if (prefix := parse_address(row["ip_prefix"])) and prefix.mask), ipv6=ipv6)
+    inner = _ports_off_physical_networks(network)
+    kept, others = (union(some for name, some in routers[0].networks.items() if (name in inner) == each) for each in (True, False))
+    return island, kept - others - routed
+
+
+@remembered
+def _ports_off_physical_networks(network: ReadNetwork) -> set[str]:
+    """The names of the ports whose peer is not on a switch with a physical network."""
+    rows = network.southbound.among("Port_Binding", "type", PAIRED, columns="logical_port datapath options")
+    inner = {row["logical_port"] for row in rows if row["datapath"] not in physical_ports(network)}
+    return {row["logical_port"] for row in rows if PortOptions.peer(row["options"]) in inner}
 
 
 def routed_to_vm(network: ReadNetwork, port: LogicalPort, *, ipv6: bool) -> RangeSet:

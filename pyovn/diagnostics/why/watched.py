@@ -10,11 +10,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, allowed_by, mac_in, parse_address
+from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, allowed_by, mac_in, parse_address, text_of
 from pyovn.diagnostics.reach.balancers import without_port
 from pyovn.diagnostics.reach.forging import Watch
 from pyovn.diagnostics.reach.headers import ANY_ADDRESS, MULTICAST
-from pyovn.diagnostics.reach.inward import routed_to_vm
+from pyovn.diagnostics.reach.inward import routed_to_vm, tenant_of
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.outside import PUBLIC, physical_ports, subnets, union
@@ -22,7 +22,7 @@ from pyovn.diagnostics.reach.ranges import NOTHING, RangeSet, exactly
 from pyovn.diagnostics.reach.walk import MULTICAST_BIT
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, end_of
-from pyovn.diagnostics.why.entry import balanced, external_addresses
+from pyovn.diagnostics.why.entry import balanced, external_addresses, translating
 from pyovn.diagnostics.why.groups import EndSet
 from pyovn.packet.address import link_local, parse_mac
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -102,11 +102,13 @@ def watch_of(network: ReadNetwork, targets: EndSet, ipv6: bool) -> Watch:
     addresses = union([*named, *(own for own in owned.values() if own != ANY_ADDRESS[ipv6])])
     resolved = union([addresses, *owned.values(), *_by_mac(network, machines, ipv6=ipv6)])
     is_transit = _diverts(network) or bool(_next_hops(network, ipv6) & resolved) or any("unknown" in port.addresses for port in machines)
-    destinations = ANY_ADDRESS[ipv6] if is_transit else _leading_to(network, resolved, ipv6=ipv6) | MULTICAST[ipv6]
+    near = _near(network, ports.values())
+    homes = near if all(end.port for end in targets) else None
+    destinations = ANY_ADDRESS[ipv6] if is_transit else _leading_to(network, resolved, homes, ipv6=ipv6) | MULTICAST[ipv6]
     virtual = {*balanced(network), *external_addresses(network)}
     translated = _parsed((each for end in targets if end.port is None for each in end.addresses if each in virtual), ipv6=ipv6)
     hops = frozenset(port.name for port in machines if is_transit and routed_to_vm(network, port, ipv6=ipv6))
-    return Watch(ipv6, owned, _near(network, ports.values()), destinations, addresses, translated, _relays(network), next_hops=hops)
+    return Watch(ipv6, owned, near, destinations, addresses, translated, _relays(network), next_hops=hops)
 
 
 def _link_local(port: LogicalPort) -> RangeSet:
@@ -161,9 +163,30 @@ def _translations(network: ReadNetwork, ipv6: bool) -> list[tuple[int, int]]:
     return [(outer.ip, inner.ip) for outer, inner in pairs if outer and inner and outer.ipv6 == ipv6]
 
 
-def _leading_to(network: ReadNetwork, addresses: RangeSet, *, ipv6: bool) -> RangeSet:
-    """These addresses, and all that are translated to them in any number of steps."""
-    while more := exactly(outer for outer, inner in _translations(network, ipv6) if addresses.has(inner)) - addresses:
+def _leading_to(network: ReadNetwork, addresses: RangeSet, homes: frozenset[str] | None, *, ipv6: bool) -> RangeSet:
+    """These addresses, and all that are translated to them in any number of steps. If the receivers are on the switches in `homes`,
+    the translations of other tenants to the same private addresses are left out.
+    """
+    while True:
+        pairs = ((outer, inner) for outer, inner in _translations(network, ipv6) if addresses.has(inner) and not addresses.has(outer))
+        more = exactly(outer for outer, inner in pairs if homes is None or not _ends_elsewhere(network, outer, inner, homes, ipv6=ipv6))
+        if not more:
+            return addresses
+        addresses |= more
+
+
+def _ends_elsewhere(network: ReadNetwork, outer: int, inner: int, homes: frozenset[str], *, ipv6: bool) -> bool:
+    """Whether the packets that are translated from one address to another stay in tenants that have none of the switches in `homes`."""
+    tenants = [tenant_of(network, each, ipv6) for each in translating(network, text_of(outer, ipv6=ipv6))]
+    reached = _leading_from(network, inner, ipv6)
+    return bool(tenants) and all(homes.isdisjoint(datapaths) and not reached - kept for datapaths, kept in tenants)
+
+
+@remembered
+def _leading_from(network: ReadNetwork, address: int, ipv6: bool) -> RangeSet:
+    """An address, and all to which it is translated in any number of steps."""
+    addresses = exactly([address])
+    while more := exactly(inner for outer, inner in _translations(network, ipv6) if addresses.has(outer)) - addresses:
         addresses |= more
     return addresses
 
