@@ -69,10 +69,10 @@ def tunnel_traffic(node: Node) -> Iterator[Finding]:
 
 
 def _to_probe(node: Node) -> list[Row]:
-    """The tunnels to other hosts. Raises `CannotCheck` if one interface serves all of them, or if they may be missing or outdated because
-    the host is not known to be registered.
+    """The tunnels to other hosts. Raises `CannotCheck` if one interface serves all of them, if they may be missing or outdated because
+    the host is not known to be registered, or if ovs-vswitchd is down, which may cut off the tunnel endpoint too.
     """
-    _ = node.chassis
+    _ = node.chassis, node.switch_version
     found = tunnels(node)
     if not found and any(row["type"] in UDP_PORTS and remote_of(row) == "flow" for row in node.bridges.get(node.integration_bridge, ())):
         raise CannotCheck("flow-based tunnels are not probed")

@@ -150,6 +150,14 @@ def test_peer_that_ignores_pings_is_a_fault_only_if_it_does_not_answer_arp_eithe
     assert (len(result.findings), bool(result.not_checked)) == (is_fault, not is_fault)
 
 
+def test_peers_are_not_blamed_while_the_local_switch_is_down(lab):
+    replies = {
+        "version": CannotCheck("ovs-vswitchd is not running"),
+        "ip -j neighbor show to 192.168.0.1 dev ens3": '[{"state": ["FAILED"]}]',
+    }
+    assert ping_results(lab, LOST, LOST, **replies) == ([], "ovs-vswitchd is not running")
+
+
 def ping_results(lab, large, small, **replies):
     system = LabSystem(lab)
     system.replies |= {f"ping -n -c 1 -W 0.5 -M do -s {size} 192.168.0.1": reply for size, reply in ((1530, large), (72, small))}
