@@ -48,8 +48,11 @@ class Gate:
     def partly_protected(self, expectations: Sequence[Expectation]) -> Iterator[str]:
         """A phrase for each of these lines that fails or is unclear. They must not be among the newly failing ones."""
         for expected in expectations:
-            if (result := check(self._after, expected, False, self._well_behaved).result) != OK:
-                state = "is already unclear" if result == UNCLEAR else "already fails"
+            found = check(self._after, expected, False, self._well_behaved)
+            if not ends_of(self._after, expected):
+                yield f"line {expected.line}, which protects nothing: {found.error}"
+            elif found.result != OK:
+                state = "is already unclear" if found.result == UNCLEAR else "already fails"
                 yield f"some traffic of line {expected.line}, which {state}: {expected.text}"
 
     def no_longer_covered(self, expectations: Sequence[Expectation]) -> Iterator[str]:

@@ -160,12 +160,20 @@ def test_node_port_with_a_template_address_is_found_reachable(lab):
     change(lab, "remove Chassis_Template_Var node1 variables NODEIP")
     answer = lab.sh("node1", "pyovn why internet 172.16.0.10 tcp/30080").out
     assert answer.startswith("no: load balancer nodeport has the VIP ^NODEIP:30080, but node1 has no template variable NODEIP"), answer
+    change(lab, "set Chassis_Template_Var node1 variables:NODEIP=172.16.0.10")
+    change(lab, """set Load_Balancer nodeport 'vips={"^NODEIP:30080"="^PODS"}'""")
+    assert "node1 has no template variable PODS" in lab.sh("node1", "pyovn why internet 172.16.0.10 tcp/30080").out
+    change(lab, """set Chassis_Template_Var node1 'variables:PODS=""'""")
+    answer = lab.sh("node1", "pyovn why internet 172.16.0.10 tcp/30080").out
+    assert "has no backends" in answer and "lb-add" not in answer, answer
 
 
 def test_fix_for_a_missing_route_to_a_private_address_is_no_default_route(lab):
     change(lab, "lr-route-del r1")
     assert "lr-route-add r1 10.7.0.7/32 " in lab.sh("node1", "pyovn why a 10.7.0.7").out
-    assert "lr-route-add r1 0.0.0.0/0 " in lab.sh("node1", "pyovn why a 8.8.8.8").out
+    change(lab, "static-mac-binding-add r1-outside 169.254.0.4 02:00:00:00:00:04")
+    answer = lab.sh("node1", "pyovn why a 8.8.8.8").out
+    assert "lr-route-add r1 0.0.0.0/0 " in answer and "169.254.0.4" not in answer, answer
 
 
 def test_backend_that_calls_its_own_vip_sees_the_hairpin_address(lab):

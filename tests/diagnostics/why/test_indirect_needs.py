@@ -101,6 +101,6 @@ def test_check_names_the_lines_that_do_not_hold_before_the_change(lab):
     assert done.status == 0
     assert done.err.splitlines() == [
         "Not examined:",
-        "  some traffic of line 2, which is already unclear: must nobody b",
+        f"  line 2, which protects nothing: {lab.sh('node1', 'pyovn why nobody b').err.partition(': ')[2].strip()}",
         "  some traffic of line 3, which already fails: never nested b",
     ]

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.reach.balancers import balancers_of, vips_of, without_port
 from pyovn.diagnostics.reach.network import MACHINES, PHYSICAL
 from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.trace.network import Datapath, as_list
+from pyovn.diagnostics.trace.network import Datapath
 from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.causes.outside import by_nat, without_gateway
 from pyovn.diagnostics.why.causes.permissions import by_stateless
@@ -47,7 +47,8 @@ def without_backend(question: Question, leg: Leg, last: TraceStep) -> Cause:
     decided = Row("Load_Balancer", question.balancer_name(row), "vips", row["_uuid"])
     if not backends:
         remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, "IP:PORT")
-        return Cause(f"load balancer {question.balancer_name(row)} has no backends for {vip}", decided, (remedy,))
+        is_literal = vip in row["vips"] and not row["vips"][vip]
+        return Cause(f"load balancer {question.balancer_name(row)} has no backends for {vip}", decided, (remedy,) if is_literal else ())
     fact = f"health checks say that all backends of load balancer {decided.name} are offline: {backends}"
     return next(_unprobed(question, decided, backends, fact), Cause(fact, decided))
 
@@ -58,16 +59,17 @@ def empty_template(question: Question, leg: Leg) -> Cause | None:
     return next((without_backend(question, leg, step) for step in steps), None)
 
 
-def undefined_template(question: Question, last: TraceStep) -> Cause | None:
-    """The cause if a load balancer has a VIP for the packet's L4 port, but the host lacks the template variable of its address."""
-    network, traffic, chassis = question.network, question.traffic, question.network.chassis(last.host)
-    attached = balancers_of(network, last.datapath.uuid)
-    rows = (row for row in question.northbound.where("Load_Balancer") if row["_uuid"] in attached and _protocol(row) == traffic.protocol)
-    for row, vip in ((each, vip) for each in rows for vip in each["vips"] if vip.endswith(f":{traffic.port}")):
-        if chassis and (missing := template_names(vip).difference(*network.template_variables(last.host, last.datapath.uuid))):
-            name = question.balancer_name(row)
-            fact = f"load balancer {name} has the VIP {vip}, but {chassis['name']} has no template variable {min(missing)}"
-            return Cause(fact, Row("Chassis_Template_Var", chassis["name"], "variables"))
+def undefined_template(question: Question, step: TraceStep, rows: Iterable[Columns]) -> Cause | None:
+    """The cause if one of these load balancers has a VIP for the packet's L4 port, but the host lacks one of its template variables."""
+    network, traffic, chassis = question.network, question.traffic, question.network.chassis(step.host)
+    attached = balancers_of(network, step.datapath.uuid)
+    for row in (each for each in rows if each["_uuid"] in attached and _protocol(each) == traffic.protocol):
+        for vip in (each for each in row["vips"] if each.endswith(f":{traffic.port}")):
+            used_names = template_names(f"{vip} {row['vips'][vip]}")
+            if chassis and (missing := used_names.difference(*network.template_variables(step.host, step.datapath.uuid))):
+                name = question.balancer_name(row)
+                fact = f"load balancer {name} has the VIP {vip}, but {chassis['name']} has no template variable {min(missing)}"
+                return Cause(fact, Row("Chassis_Template_Var", chassis["name"], "variables"))
     return None
 
 
@@ -166,8 +168,7 @@ def _home(question: Question, leg: Leg) -> Datapath:
 def _attached(question: Question, home: Datapath, row: Columns, fact: str) -> Cause | None:
     """The cause if a load balancer is not attached to a switch or router."""
     table, command = ("Logical_Router", "lr-lb-add") if home.is_router else ("Logical_Switch", "ls-lb-add")
-    holders = question.northbound.where(table, "_uuid", home.northbound, columns="load_balancer")
-    if any(row["_uuid"] in as_list(each["load_balancer"]) for each in holders):
+    if row["_uuid"] in balancers_of(question.network, home.uuid):
         return None
     remedy = nbctl(command, question.record(home), question.balancer_name(row))
     return Cause(fact, Row(table, called(home), "load_balancer", home.northbound), (remedy,))
@@ -180,7 +181,8 @@ def _unmet(question: Question, leg: Leg, row: Columns) -> Cause:
     unanswered = Cause(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
     if not leg.resolved and not home.is_router:
         return unanswered
-    cause = _attached(question, home, row, f"{fact}, which {place(home)} does not have")
+    cause = next((undefined_template(question, step, [row]) for step in reversed(leg.tables) if step.datapath is home), None)
+    cause = cause or _attached(question, home, row, f"{fact}, which {place(home)} does not have")
     cause = cause or by_stateless(question, home, f"{fact}, which the packet does not reach")
     if cause is None and leg.port.kind in PHYSICAL:
         cause = without_gateway(question, home.uuid, leg.port.datapath, f"{fact}: {called(home)} has it")

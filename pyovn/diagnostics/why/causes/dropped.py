@@ -34,7 +34,8 @@ def _for_router(question: Question, leg: Leg, last: TraceStep) -> Cause:
     if port is None or leg is question.back:
         return _unexplained(last)
     row = Row("Logical_Router_Port", PortOptions.distributed_port(port.options) or port.name, "networks")
-    return undefined_template(question, last) or Cause(f"{leg.destination} is {place(last.datapath)} itself, which answers only ping", row)
+    cause = undefined_template(question, last, question.northbound.where("Load_Balancer"))
+    return cause or Cause(f"{leg.destination} is {place(last.datapath)} itself, which answers only ping", row)
 
 
 STAGES: dict[Stage | None, Callable[[Question, Leg, TraceStep], Cause]] = {

@@ -45,9 +45,9 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
     else:
         router, free = _free_address(question, port)
         remedy = _published(question, router, free, address)
-        name = called(port)
-        fact = f"{name} has only the address {address}, which is unreachable from outside: no NAT rule gives it an external address"
-        yield Cause(fact, Row("Logical_Router", router, "nat"), (remedy,))
+        family = f"IPv{6 if question.ipv6 else 4} " if any((":" in each) != question.ipv6 for each in ips_of(port)) else ""
+        fact = f"{called(port)} has only the {family}address {address}, which is unreachable from outside"
+        yield Cause(f"{fact}: no NAT rule gives it an external address", Row("Logical_Router", router, "nat"), (remedy,))
 
 
 def unknown_entry(question: Question) -> Iterator[Cause]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_interface, ip_network
 
-from pyovn.diagnostics.reach.addresses import is_within, text_of
+from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, is_within, text_of
 from pyovn.diagnostics.reach.links import distances
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.values import INPORT
@@ -95,7 +95,8 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
         nearer = [(far[other], ip) for other, ip in beside if far.get(other, len(far)) < far.get(router.uuid, 0)]
         return min(nearer)[1] if nearer else "NEXTHOP"
     outward = [port for port in network.ports(router.uuid) if (side := network.peer(port)) and network.localnets(side.datapath)]
-    learned = {text_of(ip, ipv6=ipv6) for port in outward for ip, ipv6 in network.mac_bindings(port.name) if ipv6 == question.ipv6}
+    bound = ((port, PortAddress(ip, ipv6, -1)) for port in outward for ip, ipv6 in network.mac_bindings(port.name) if ipv6 == question.ipv6)
+    learned = {str(address) for port, address in bound if any(own.covers(address) for own in addresses_in(port.addresses))}
     passed = {table.datapath.uuid for table in leg.tables}
     known = learned - {ip for _, ip in beside} if outward else {ip for other, ip in beside if other not in passed}
     return known.pop() if len(known) == 1 else "NEXTHOP"
