@@ -13,7 +13,7 @@ from functools import partial
 
 from pyovn.core.tls_settings import EXPIRY_WARNING_S
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
-from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer
+from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer, Note
 from pyovn.diagnostics.why.words import command, counted, some_of, vsctl
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
@@ -121,6 +121,8 @@ def _tls_fault(files: Mapping[str, str], failure: str) -> tuple[str, str] | None
     # OpenSSL finds no certificate for a key of another algorithm.
     if re.search("key (values|type) mismatch|no certificate assigned", failure):
         return f"the key {key} does not match the certificate {own}", f"{replace}  # one for that key; or restore the right key"
+    if "must be configured to use SSL" in failure:
+        return "it lacks TLS files", "ovs-vsctl set-ssl KEY CERTIFICATE CA_CERTIFICATE"
     if failure.startswith(UNUSABLE_TLS_FILES):
         advice = "restore the one that is missing or damaged; if the daemon runs in a container, run pyovn doctor there"
         return "its TLS files cannot be loaded", f"{command('ls', '-l', key, own, authority)}  # {advice}"
@@ -306,13 +308,17 @@ def disk_space(node: Node) -> Iterator[Finding]:
 
 def certificate_files(node: Node) -> list[str]:
     """The certificate files of the local daemons and of their CA."""
+    return sorted(_tls_paths(node, "certificate") | _tls_paths(node, "ca-cert"))
+
+
+def _tls_paths(node: Node, option: str) -> set[str]:
+    """The files that the local daemons have for one TLS option."""
     users = [("ovn-controller", SWITCH)] * node.is_host + [(server, database) for database, server in node.servers.items()]
     if node.has_northbound_server and not node.servers:
         users += [(server, database) for database, server in node.expected_servers.items()]
     settings = [*(node.tls_files(daemon, database) for daemon, database in users), node.tls_options("ovn-northd")]
     settings += [_relay_files(node)] if node.has_relay else []
-    files = (path for each in settings for option, path in each.items() if option != "private-key")
-    return sorted(set(files) - {"none"})
+    return {each[option] for each in settings if option in each} - {"none"}
 
 
 def _relay_files(node: Node) -> dict[str, str]:
@@ -348,8 +354,12 @@ def certificates(node: Node) -> Iterator[Finding]:
             continue
         days = (end_s - node.system.now()) / DAY_S
         if days * DAY_S < EXPIRY_WARNING_S:
-            problem = f"the certificate {path} " + (f"expires in {int(days)} days" if days > 0 else "has expired")
-            yield Finding(problem, f"it is valid until {end}", _renewal(node, path, has_expired=days <= 0))
+            state, evidence = f"expires in {int(days)} days" if days > 0 else "has expired", f"it is valid until {end}"
+            if path not in _tls_paths(node, "certificate") and node.system.read(path).count("BEGIN CERTIFICATE") > 1:
+                fix = f"$EDITOR {command(path)}  # remove the first certificate, once no daemon has a certificate from that CA"
+                yield Note(f"the first of the CA certificates in {path} {state}", evidence, fix)
+            else:
+                yield Finding(f"the certificate {path} {state}", evidence, _renewal(node, path, has_expired=days <= 0))
 
 
 def _renewal(node: Node, path: str, *, has_expired: bool) -> str:

@@ -162,7 +162,8 @@ def disconnected(database, *arguments, remote="ssl:192.0.2.9:6642", **cached):
         ("sslv3 alert certificate expired", "cp NEW_CERTIFICATE /host.pem &&"),
         ("certificate verify failed: certificate has expired", "date  #"),
         ("certificate verify failed: certificate is not yet valid", "date  #"),
-        ("Connection refused", "ovs-vsctl set"),
+        ("Connection refused", "ovs-vsctl set Open_vSwitch"),
+        ("Private key must be configured to use SSL", "ovs-vsctl set-ssl KEY CERTIFICATE CA_CERTIFICATE"),
     ],
 )
 def test_fix_for_a_refused_connection_depends_on_the_error(error, start):

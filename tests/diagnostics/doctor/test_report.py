@@ -116,6 +116,15 @@ def test_certificate_is_reported_30_days_before_it_expires(system, end, fault):
     assert (status, f"fault: the certificate /host.pem {fault}" in text) == (int(bool(fault)), bool(fault))
 
 
+@pytest.mark.parametrize(("option", "count", "status"), [("ca-cert", 1, 1), ("ca-cert", 2, 0), ("certificate", 2, 1)])
+def test_expired_ca_is_only_a_note_if_its_file_has_other_certificates(system, option, count, status):
+    system.arguments = ["ovn-controller", f"--{option}=/some.pem"]
+    system.replies["openssl x509 -noout -enddate -in /some.pem"] = "notAfter=Dec 31 00:00:00 2026 GMT\n"
+    system.replies["text of /some.pem"] = "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n" * count
+    found, text = run(system)
+    assert found == status and "/some.pem has expired" in text and ("cp NEW_CERTIFICATE" in text) == bool(status), text
+
+
 @pytest.mark.parametrize(
     "words", ["-p /k -c /c -C /a", "-p/k -c/c -C/a", "--private-key /k --certificate /c --ca-cert=/a", "-p /k -vconsole:off -c /c -C /a db"]
 )
