@@ -19,6 +19,7 @@ from pyovn.diagnostics.why.depends import depends, used_tunnels, used_uplinks
 from pyovn.diagnostics.why.endpoints import (
     INTERNET,
     End,
+    check_compiled,
     check_sender,
     find_end,
     is_one_vm,
@@ -132,6 +133,7 @@ def explain(question: Question) -> Answer:
     if start.port is question.goal.port and (start.addresses == question.goal.addresses or _is_to_own_address(question)):
         raise Unclear(f"the source and the destination are both {start.name}")
     check_sender(network, start)
+    check_compiled(network, (start, question.goal))
     entries, goal = ([sending_port(network, start.port)], question.goal) if start.port else ways_in(network, start, question.goal)
     question = _by_best_entry([replace(question, goal=goal, entry=entry) for entry in entries or (None,)])
     attempts = [(each, list(causes(each))) for each in _sent(question)]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from pyovn.diagnostics.reach.addresses import (
@@ -115,6 +116,12 @@ def check_sender(network: ReadNetwork, end: End) -> None:
     if end.port is None and end.key != INTERNET.key and any(is_shared_with_host(network, each) for each in end.addresses):
         fact = f"{end.name} is an address of a gateway router and its host, and the databases do not show the host's routes"
         raise Unclear(f"{fact}; name the host's management port, or another address on its physical network")
+
+
+def check_compiled(network: ReadNetwork, ends: Iterable[End]) -> None:
+    """Raise `Unclear` if the southbound database is empty although the northbound one is not. An endpoint with a port disproves that."""
+    if not any(end.port for end in ends) and not network.switches() and network.northbound.where("Logical_Switch", columns=""):
+        raise Unclear("the southbound database has no switches; is ovn-northd running?")
 
 
 def is_shared_with_host(network: ReadNetwork, address: str) -> bool:

@@ -9,7 +9,17 @@ from pyovn.diagnostics.reach.addresses import is_within, parse_address
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
 from pyovn.diagnostics.trace.network import as_list
-from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, end_of, find_end, plain_address, ports_called, unknown_name
+from pyovn.diagnostics.why.endpoints import (
+    INTERNET,
+    NEIGHBOR,
+    End,
+    check_compiled,
+    end_of,
+    find_end,
+    plain_address,
+    ports_called,
+    unknown_name,
+)
 from pyovn.diagnostics.why.entry import as_target, balanced, external_addresses, meanings
 from pyovn.diagnostics.why.result import Ambiguous, Unclear
 from pyovn.diagnostics.why.words import some_of
@@ -77,6 +87,7 @@ def find_groups(network: ReadNetwork, source: str, destination: str, wide: bool 
     """Resolve the senders and their targets. Raises `Unclear`."""
     senders = find_group(network, source, wide)
     targets = find_group(network, destination, wide, ends_in(senders))
+    check_compiled(network, (end for group in (senders, targets) for ends in group.values() for end in ends))
     if len({end.key for group in (senders, targets) for ends in group.values() for end in ends}) == 1:
         raise Unclear("the source and the destination are the same")
     return senders, targets

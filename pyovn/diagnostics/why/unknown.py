@@ -89,6 +89,9 @@ def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:
         port = network.port_at(number)
         if port is not None and port.kind in PHYSICAL:
             yield routed_back(stray._replace(left=packets.copy(boxes))).possible
+            if not needs_reply and port.kind == "localnet":
+                # The analysis of forged packets follows them into every other physical network.
+                continue
             beside = sum(1 << at for at, member in receiver.members.items() if member.port and network.localnets(member.port.datapath))
             boxes = divide(boxes, receiver.dimension, beside)[0]
             yield subtract(boxes, failing_anyway(stray._replace(left=packets.copy(boxes)))) if boxes and needs_reply else boxes

@@ -13,6 +13,8 @@ from pyovn.lab import load
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
 
+DERIVED_TABLES = "Multicast_Group", "IP_Multicast", "MAC_Binding", "Logical_DP_Group", "Datapath_Binding"
+
 
 @pytest.fixture
 def lab():
@@ -39,6 +41,19 @@ def test_faulty_port_is_called_by_its_name_in_the_cloud(lab):
     change(lab, "set Logical_Switch_Port b external_ids:neutron\\\\:port_name=shop -- lsp-set-enabled b disabled")
     done = lab.sh("node1", "pyovn why --no-preview b internet")
     assert done.out.startswith("no: shop is disabled") and "lsp-set-enabled b enabled" in done.out, done.out
+
+
+def test_answers_are_unknown_if_the_southbound_database_is_empty(lab):
+    change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.50 10.0.2.2")
+    lab.must("node1", "ovn-appctl -t ovn-northd pause; ovn-sbctl --all destroy Port_Binding -- --all destroy Logical_Flow")
+    lab.must("node1", "ovn-sbctl " + " -- ".join(f"--all destroy {table}" for table in DERIVED_TABLES))
+    for line in (
+        "pyovn why internet 172.16.0.50",
+        "echo never internet 172.16.0.50 | pyovn check -",
+        "echo never internet any | pyovn check -",
+    ):
+        done = lab.sh("node1", line)
+        assert done.status == 2 and "the southbound database has no switches" in done.out + done.err, done
 
 
 OTHER_TENANT = """

@@ -270,3 +270,15 @@ def test_answer_is_unknown_if_a_switch_balances_the_frames_that_every_host_recei
     change(lab, "lb-add lb 10.0.1.100:80 10.0.1.4:80 -- lr-lb-add r1 lb -- ls-lb-add db lb")
     done = lab.sh("node1", "pyovn why 10.0.2.77 10.0.1.100 tcp/80")
     assert done.status == 2 and done.out.startswith("unknown: several hosts may translate") and "fix:" not in done.out
+
+
+@pytest.mark.parametrize("option", ["", "--well-behaved"])
+def test_never_line_from_another_tenant_to_a_vlan_holds_if_an_acl_drops_the_traffic(lab, option):
+    change(lab, "lr-add r2 -- ls-add other -- lsp-add other o -- lsp-set-addresses o '02:00:00:00:09:02 10.0.9.2'")
+    change(lab, "lrp-add r2 in2 02:00:00:00:09:01 10.0.9.1/24 -- lsp-add-router-port other other-r2 in2")
+    change(lab, "lrp-add r2 out2 02:00:00:00:09:03 172.16.0.12/24 -- lsp-add-router-port outside outside-r2 out2")
+    change(lab, "lrp-set-gateway-chassis out2 node2 -- lr-route-add r2 0.0.0.0/0 172.16.0.1 -- lr-nat-add r2 snat 172.16.0.12 10.0.9.0/24")
+    line = f"echo never o d1 tcp/22 | pyovn check {option} -"
+    assert lab.sh("node1", line).status == 2
+    change(lab, """acl-add db to-lport 1000 'outport == "d1" && ip' drop""")
+    assert lab.sh("node1", line).status == 0
