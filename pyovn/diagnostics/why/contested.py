@@ -7,21 +7,24 @@ Both owners answer ARP for such an IP address. A physical switch sends the frame
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple, TypeAlias
 
-from pyovn.diagnostics.reach.addresses import addresses_in, mac_in, macs_in
+from pyovn.diagnostics.reach.addresses import addresses_in, mac_in, macs_in, text_of
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports
 from pyovn.diagnostics.reach.physical import FloatingIp, attachments, distributed_addresses, external_macs, has_gateway
 from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.reach.values import equal
+from pyovn.diagnostics.reach.values import cases, equal, within
+from pyovn.diagnostics.reach.walk import Step
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.duplicates import routers_by_address
+from pyovn.diagnostics.why.entry import translating
 from pyovn.diagnostics.why.steps import Doubt
 from pyovn.diagnostics.why.words import called
+from pyovn.logical.sets import Range, merge
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.schemas.sb_settings import PortOptions
@@ -43,12 +46,32 @@ def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     """The packets on a physical network that have a contested address, each set with a sentence that names its owners."""
     ipv6 = journey.sent.ipv6
     for step in (each for each in journey.steps if not each.datapath.is_router):
+        if network.localnets(step.datapath.uuid):
+            yield from _taken_from_routers(network, step, ipv6=ipv6)
         for segment in map(network.segment, network.localnets(step.datapath.uuid)):
             for address, sentence in _contested_ips(network, segment, ipv6):
                 yield sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address, step.boxes)[0]
             for mac, sentence in _contested_macs(network, segment):
                 # The source address counts too, because replies are sent to it.
                 yield from ((sentence, equal(step.fields[at], mac, step.boxes)[0]) for at in (slot.ETH_SRC, slot.ETH_DST))
+
+
+def _taken_from_routers(network: ReadNetwork, step: Step, *, ipv6: bool) -> Iterator[Doubt]:
+    """The packets for the address of a router, if another router on the switch has it as a NAT address or VIP."""
+    switch, destination = step.datapath.uuid, step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST]
+    for number, boxes in cases(destination, within(destination, _router_ips(network, switch, ipv6), step.boxes)[0]):
+        address, routers = text_of(number, ipv6=ipv6), network.routers(switch)
+        owners = {port.datapath for port, own in routers if own.ip == number}
+        if others := {port.datapath for port, _ in routers}.intersection(translating(network, address)) - owners:
+            names = sorted(called(network.datapath(min(each))) for each in (owners, others))
+            yield f"routers {' and '.join(names)} both have the address {address} on a physical network", boxes
+
+
+@remembered
+def _router_ips(network: ReadNetwork, switch: str, ipv6: bool) -> Sequence[Range]:
+    """The addresses of a switch's routers, if it has several."""
+    routers = network.routers(switch)
+    return merge((own.ip, own.ip) for _, own in routers if own.ipv6 == ipv6) if len({port.datapath for port, _ in routers}) > 1 else []
 
 
 def _switches_on(network: ReadNetwork, segment: Segment) -> list[str]:

@@ -6,7 +6,7 @@ column that is not listed is never mistaken for harmless.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from typing import Any
 
@@ -15,15 +15,15 @@ from pyovn.diagnostics.reach.addresses import addresses_in
 from pyovn.diagnostics.reach.links import distances
 from pyovn.diagnostics.reach.network import MACHINES, ReadNetwork
 from pyovn.diagnostics.trace.network import datapath_of
+from pyovn.diagnostics.why.gateways import adds_standbys, centralized_with, keeps_active_chassis, members_by_port, removes_standbys
 from pyovn.diagnostics.why.health_checks import probed_from, unanswerable
 from pyovn.diagnostics.why.leases import fits_switch, is_equivalent, offers
 from pyovn.diagnostics.why.next_hops import all_remote_ports
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import defaults_of, table_schema
 from pyovn.ovsdb.store import Store
-from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import RouterPortOptions, SwitchConfig, SwitchPortOptions
-from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas import nb
+from pyovn.schemas.nb_settings import SwitchConfig, SwitchPortOptions
 
 PORT, ROUTER_PORT, ROUTE, POLICY = "Logical_Switch_Port", "Logical_Router_Port", "Logical_Router_Static_Route", "Logical_Router_Policy"
 
@@ -140,8 +140,11 @@ def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: C
         column, need = key.partition(":")[0], NEEDS.get((table, key)) or NEEDS.get((table, ""))
         if not {key, column}.isdisjoint(("external_ids", *FOLLOWED.get(table, "").split())) or _is_harmless(change, key, old, new):
             continue
-        if _removes_standbys(after, southbound, change, key):
+        if removes_standbys(after, southbound, change, key):
             yield Dependency(table, _name(row), key, "the removed standby gateway can no longer take over")
+            continue
+        if need == _GATEWAY and keeps_active_chassis(after, southbound, row):
+            yield Dependency(table, _name(row), key, "its standby hosts must be up and connected to the physical network")
             continue
         if key.startswith(_READ_BY_IC):
             sentence = f"ovn-ic must keep the routes and ports between the availability zones although {key} changes"
@@ -150,11 +153,11 @@ def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: C
         need = _ANY_HOST if key == "options:requested-chassis" and table == PORT and not new else need
         sentence = need.format(old=_shown(old), new=_shown(new)) if need else f"the effect of {key} is not examined"
         is_critical = (need or table == PORT) and not (
-            _adds_standbys(after, key, old, new) or _keeps_vms_connected(after, network, change, key)
+            adds_standbys(after, key, old, new) or _keeps_vms_connected(after, network, change, key)
         )
         ports = set(_ports(after, row)) if is_critical else set()
         if need == _GATEWAY:
-            ports |= _centralized_with(after, ports)
+            ports |= centralized_with(after, ports)
         if need == _KEY:
             # Another zone may send its replies by a shared switch or router that the requests do not cross.
             shared = (each for each in _with_same_key(after, row) if any(map(network.remote_ports, _datapaths_of(network, each))))
@@ -228,29 +231,6 @@ def _keeps_host(network: ReadNetwork, old: Any, row: nb.LogicalSwitchPort) -> bo
     return any(first in (host["name"], host["hostname"]) for host in hosts if host)
 
 
-def _adds_standbys(after: Store, key: str, old: Any, new: Any) -> bool:
-    """Whether a list of gateway chassis only gains members of lower priority than all existing ones. Such members cannot take over from
-    a working gateway.
-    """
-    if key not in ("gateway_chassis", "ha_chassis") or not old or not set(old) < set(new):
-        return False
-    rows: Mapping[Any, Any] = after.rows(nb.GatewayChassis) if key == "gateway_chassis" else after.rows(nb.HAChassis)
-    return all(rows[added].priority < rows[kept].priority for added in set(new) - set(old) for kept in old)
-
-
-def _removes_standbys(after: Store, southbound: Store, change: Change, key: str) -> bool:
-    """Whether a list of gateway chassis only loses members, and each port that uses the list is bound to a chassis that stays."""
-    if key not in ("gateway_chassis", "ha_chassis") or not set(getattr(change.new, key)) < set(getattr(change.old, key, ())):
-        return False
-    rows: Mapping[Any, Any] = after.rows(nb.GatewayChassis) if key == "gateway_chassis" else after.rows(nb.HAChassis)
-    names = {rows[uuid].chassis_name for uuid in getattr(change.new, key)}
-    staying = {row.uuid for row in southbound.rows(sb.Chassis).values() if row.name in names}
-    bound = (row for row in southbound.rows(sb.PortBinding).values() if row.chassis in staying)
-    served = {PortOptions.distributed_port(row.options) or row.logical_port for row in bound}
-    ports = set(_ports(after, change.new))
-    return bool(ports) and ports <= served
-
-
 def _words(value: Any) -> set[str]:
     return set(_shown(value or "").lower().replace(",", " ").split()) - {"none"}
 
@@ -268,17 +248,7 @@ def _ports(after: Store, row: Any) -> Iterable[str]:
         return [port.name for port in routers if port.uuid in row.ports]
     if isinstance(row, nb.DHCPOptions):
         return [port.name for port in switches if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)]
-    groups = {each.uuid for each in after.rows(nb.HAChassisGroup).values() if row.uuid in (each.uuid, *each.ha_chassis)}
-    gateways = [port.name for port in routers if row.uuid in port.gateway_chassis or port.ha_chassis_group in groups]
-    return gateways + [port.name for port in switches if port.type == "external" and port.ha_chassis_group in groups]
-
-
-def _centralized_with(after: Store, names: Collection[str]) -> set[str]:
-    """The router ports with `reside-on-redirect-chassis` that move to another host together with some gateway ports."""
-    rows = after.rows(nb.LogicalRouterPort)
-    moved = {uuid for uuid, port in rows.items() if port.name in names}
-    beside = (rows[uuid] for router in after.rows(nb.LogicalRouter).values() if not moved.isdisjoint(router.ports) for uuid in router.ports)
-    return {port.name for port in beside if RouterPortOptions.reside_on_redirect_chassis(port.options)}
+    return members_by_port(after, row)
 
 
 def _with_same_key(after: Store, row: Any) -> list[Any]:

@@ -80,3 +80,19 @@ def test_floating_ip_of_another_tenant_with_the_same_address_is_followed_only_if
     watch = watch_of(network, frozenset([find_end(network, "a")]), False)
     assert watch.destinations != ANY_ADDRESS[False]
     assert watch.destinations.has(int(ip_address("172.16.0.99"))) == is_followed
+
+
+@pytest.mark.parametrize(
+    ("vip", "commands", "router"),
+    [("172.16.0.50", "ls-lb-add twin lb", "r3"), ("172.16.0.13", "show", "r3"), ("172.16.0.50", "show", "ROUTER")],
+)
+def test_fix_attaches_a_load_balancer_only_to_the_router_of_its_tenant(lab, vip, commands, router):
+    change(lab, " -- ".join([*OTHER_TENANT.strip().splitlines(), f"lb-add lb {vip}:2222 10.0.1.2:80", commands]))
+    assert f"lr-lb-add {router} lb" in lab.sh("node1", f"pyovn why --no-hosts internet {vip} tcp/2222").out
+
+
+def test_answer_is_unknown_for_a_vip_that_is_the_address_of_another_router(lab):
+    change(lab, "lb-add lb 172.16.0.11:2222 10.0.1.2:80 -- lr-lb-add r1 lb")
+    done = lab.sh("node1", "pyovn why internet 172.16.0.11 tcp/2222")
+    assert done.status == 2 and "routers r1 and r2 both have the address 172.16.0.11" in done.out, done.out
+    assert lab.sh("node1", "echo must internet 172.16.0.11 tcp/2222 | pyovn check -").status == 2

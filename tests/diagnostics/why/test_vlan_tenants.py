@@ -215,8 +215,18 @@ def test_check_refuses_changes_that_move_or_unbind_an_external_port_or_its_route
         "ls-lb-add db lb",
     ):
         assert gate(lab, "must w3 xp tcp/80", commands).status == 1, commands
-    for commands in ("ha-chassis-group-add-chassis g node2 0", "lr-lb-add r1 lb", "lsp-add db d9"):
+    for commands in (
+        "ha-chassis-group-add-chassis g node2 0",
+        "ha-chassis-group-add-chassis g node1 50",
+        "ha-chassis-group-add-chassis g node2 49",
+        "lrp-set-gateway-chassis r1-outside node1 77",
+        "lr-lb-add r1 lb",
+    ):
         assert gate(lab, "must w3 xp tcp/80", commands).status == 0, commands
+        # A member of a group of two serves the port only once it has a BFD session.
+        lab.wait(10)
+    for priority in (50, 51):
+        assert gate(lab, "must w3 xp tcp/80", f"ha-chassis-group-add-chassis g node2 {priority}").status == 1
 
 
 def test_disabled_external_port_still_gets_the_packets_of_its_switch(lab):

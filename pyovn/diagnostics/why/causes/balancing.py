@@ -155,14 +155,24 @@ def _services(question: Question, row: Columns) -> set[str]:
     return {"all" if plain_address(vip) else f"{_protocol(row)}/{vip.rpartition(':')[2]}" for vip in _vips(question, row)}
 
 
-def _home(question: Question, leg: Leg) -> Datapath:
-    """The datapath to which the load balancer must be attached to handle this packet.
+def _home(question: Question, leg: Leg, row: Columns) -> Datapath | None:
+    """The datapath to which a load balancer must be attached to handle this packet; None if that may be any of several routers.
 
     That is the sender's logical switch, or its router if the sender is external or if the VIP needs an ARP reply.
     """
-    switch = question.network.datapath(leg.port.datapath)
-    routers = question.routers(switch) if leg.port.kind in PHYSICAL or not leg.resolved else []
-    return question.network.datapath(routers[0][0].datapath) if routers else switch
+    network, switch, address = question.network, question.network.datapath(leg.port.datapath), question.goal.addresses[0]
+    sides = question.routers(switch) if leg.port.kind in PHYSICAL or not leg.resolved else []
+    routers = list(dict.fromkeys(port.datapath for port, _ in sides))
+    if len(routers) < 2:
+        return network.datapath(routers[0]) if routers else switch
+    # Tenants can have the same private addresses, so the backends are the weakest sign.
+    users = [each for each in translating(network, address) if row["_uuid"] in balancers_of(network, each)]
+    addresses = map(without_port, ",".join(_vips(question, row).values()).split(","))
+    backends = [port.datapath for each in addresses if each for port in owners(network, each)]
+    beside = ({port.datapath for each in some if each != switch.uuid for port, _ in network.routers(each)} for some in (users, backends))
+    signs = set(users), {port.datapath for port, own in sides if str(own.ip) == address}, *beside
+    found = next(filter(None, (each.intersection(routers) for each in signs)), set())
+    return network.datapath(min(found)) if len(found) == 1 or found & set(users) else None
 
 
 def _attached(question: Question, home: Datapath, row: Columns, fact: str) -> Cause | None:
@@ -176,8 +186,10 @@ def _attached(question: Question, home: Datapath, row: Columns, fact: str) -> Ca
 
 def _unmet(question: Question, leg: Leg, row: Columns) -> Cause:
     """Explain why a load balancer with a matching VIP did not handle the packet."""
-    name, home = question.balancer_name(row), _home(question, leg)
+    name, home = question.balancer_name(row), _home(question, leg, row)
     fact, decided = f"{leg.destination} is load balancer {name}", Row("Load_Balancer", name, "vips", row["_uuid"])
+    if home is None:
+        return Cause(f"{fact}, which no router on the sender's switch has", decided, (nbctl("lr-lb-add", "ROUTER", name),))
     unanswered = Cause(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
     if not leg.resolved and not home.is_router:
         return unanswered
@@ -226,6 +238,6 @@ def _more(question: Question, leg: Leg, row: Columns) -> str:
     backends = ",".join(f"{each.rpartition(':')[0]}:{traffic.port}" for each in known if each)
     if traffic.protocol == _protocol(row):
         return nbctl("lb-add", question.balancer_name(row), vip, backends)
-    name, home = f"{question.balancer_name(row)}-{traffic.protocol}", _home(question, leg)
-    attach = "lr-lb-add" if home.is_router else "ls-lb-add", question.record(home), name
+    name, home = f"{question.balancer_name(row)}-{traffic.protocol}", _home(question, leg, row)
+    attach = "ls-lb-add" if home and not home.is_router else "lr-lb-add", question.record(home) if home else "ROUTER", name
     return nbctl("lb-add", name, vip, backends, traffic.protocol, "--", *attach)
