@@ -7,24 +7,21 @@ Both owners answer ARP for such an IP address. A physical switch sends the frame
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import NamedTuple, TypeAlias
 
-from pyovn.diagnostics.reach.addresses import addresses_in, mac_in, macs_in, text_of
+from pyovn.diagnostics.reach.addresses import addresses_in, mac_in, macs_in, parse_address
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.memory import remembered
 from pyovn.diagnostics.reach.network import ReadNetwork
-from pyovn.diagnostics.reach.outside import physical_ports
+from pyovn.diagnostics.reach.outside import physical_ports, subnets
 from pyovn.diagnostics.reach.physical import FloatingIp, attachments, distributed_addresses, external_macs, has_gateway
 from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.reach.values import cases, equal, within
-from pyovn.diagnostics.reach.walk import Step
+from pyovn.diagnostics.reach.values import equal
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.duplicates import routers_by_address
-from pyovn.diagnostics.why.entry import translating
 from pyovn.diagnostics.why.steps import Doubt
 from pyovn.diagnostics.why.words import called
-from pyovn.logical.sets import Range, merge
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.schemas.sb_settings import PortOptions
@@ -46,32 +43,29 @@ def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     """The packets on a physical network that have a contested address, each set with a sentence that names its owners."""
     ipv6 = journey.sent.ipv6
     for step in (each for each in journey.steps if not each.datapath.is_router):
-        if network.localnets(step.datapath.uuid):
-            yield from _taken_from_routers(network, step, ipv6=ipv6)
         for segment in map(network.segment, network.localnets(step.datapath.uuid)):
-            for address, sentence in _contested_ips(network, segment, ipv6):
+            for address, sentence in (*_contested_ips(network, segment, ipv6), *_shared_by_routers(network, step.datapath.uuid, ipv6)):
                 yield sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address, step.boxes)[0]
             for mac, sentence in _contested_macs(network, segment):
                 # The source address counts too, because replies are sent to it.
                 yield from ((sentence, equal(step.fields[at], mac, step.boxes)[0]) for at in (slot.ETH_SRC, slot.ETH_DST))
 
 
-def _taken_from_routers(network: ReadNetwork, step: Step, *, ipv6: bool) -> Iterator[Doubt]:
-    """The packets for the address of a router, if another router on the switch has it as a NAT address or VIP."""
-    switch, destination = step.datapath.uuid, step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST]
-    for number, boxes in cases(destination, within(destination, _router_ips(network, switch, ipv6), step.boxes)[0]):
-        address, routers = text_of(number, ipv6=ipv6), network.routers(switch)
-        owners = {port.datapath for port, own in routers if own.ip == number}
-        if others := {port.datapath for port, _ in routers}.intersection(translating(network, address)) - owners:
-            names = sorted(called(network.datapath(min(each))) for each in (owners, others))
-            yield f"routers {' and '.join(names)} both have the address {address} on a physical network", boxes
-
-
 @remembered
-def _router_ips(network: ReadNetwork, switch: str, ipv6: bool) -> Sequence[Range]:
-    """The addresses of a switch's routers, if it has several."""
-    routers = network.routers(switch)
-    return merge((own.ip, own.ip) for _, own in routers if own.ipv6 == ipv6) if len({port.datapath for port, _ in routers}) > 1 else []
+def _shared_by_routers(network: ReadNetwork, switch: str, ipv6: bool) -> list[tuple[int, str]]:
+    """The addresses in a switch's subnets for which several routers on its physical network answer. Gateway routers do not count, because
+    those of ovn-kubernetes share addresses on purpose.
+    """
+    own = [address for port, address in network.routers(switch) if PortOptions.chassis_redirect_port in port.options]
+    on_link, found = subnets(own, ipv6=ipv6), []
+    shared = ((parse_address(text), owners) for text, owners in routers_by_address(network).items() if len(owners) > 1) if on_link else ()
+    for address, owners in ((each, owners) for each, owners in shared if each and each.ipv6 == ipv6 and on_link.has(each.ip)):
+        switches = {each for port in network.localnets(switch) for each in _switches_on(network, network.segment(port))}
+        ports = {port for each in switches for port, subnet in network.routers(each) if port.kind == "patch" and subnet.covers(address)}
+        ports = {port for port in ports if network.datapath(port.datapath).northbound in owners and _is_live_gateway(network, port)}
+        if len(names := sorted(map(called, {network.datapath(port.datapath) for port in ports}))) > 1:
+            found.append((address.ip, f"routers {names[0]} and {names[1]} both have the address {address} on a physical network"))
+    return found
 
 
 def _switches_on(network: ReadNetwork, segment: Segment) -> list[str]:

@@ -96,3 +96,24 @@ def test_answer_is_unknown_for_a_vip_that_is_the_address_of_another_router(lab):
     done = lab.sh("node1", "pyovn why internet 172.16.0.11 tcp/2222")
     assert done.status == 2 and "routers r1 and r2 both have the address 172.16.0.11" in done.out, done.out
     assert lab.sh("node1", "echo must internet 172.16.0.11 tcp/2222 | pyovn check -").status == 2
+
+
+OWN_SWITCH = "lsp-del outside-r2 -- ls-add own -- lsp-add-router-port own own-r2 r2-outside -- lsp-add-localnet-port own wire2 outside"
+
+
+@pytest.mark.parametrize(
+    ("commands", "question"),
+    [
+        ("lr-nat-add r1 dnat_and_snat 172.16.0.50 10.0.1.2 -- lr-nat-add r2 dnat_and_snat 172.16.0.50 10.0.2.2", "a internet"),
+        ("lr-nat-add r1 dnat_and_snat 172.16.0.50 10.0.1.2 -- lr-nat-add r2 dnat_and_snat 172.16.0.50 10.0.2.2", "b internet"),
+        (f"{OWN_SWITCH} -- lr-nat-add r2 dnat_and_snat 172.16.0.10 10.0.2.2", "a internet"),
+        (
+            "lb-add x 172.16.0.50:81 10.0.1.2:80 -- lr-lb-add r1 x -- lb-add y 172.16.0.50:82 10.0.2.2:80 -- lr-lb-add r2 y",
+            "internet 172.16.0.50",
+        ),
+    ],
+)
+def test_answer_is_unknown_if_two_routers_answer_for_an_address_on_one_physical_network(lab, commands, question):
+    change(lab, commands)
+    done = lab.sh("node1", f"pyovn why --no-preview {question} tcp/81")
+    assert done.status == 2 and "routers r1 and r2 both have the address" in done.out, done.out
