@@ -158,7 +158,8 @@ def extensions() -> list[Extension]:
         return []
     from mypyc.build import mypycify
 
-    return mypycify(COMPILED, opt_level="2", debug_level="0", group_name="pyovn.compiled")
+    # CI sets the level 0 for its second build, which only looks for code that mypyc compiles wrongly.
+    return mypycify(COMPILED, opt_level=os.environ.get("PYOVN_OPT_LEVEL", "2"), debug_level="0", group_name="pyovn.compiled")
 
 
 setup(
