@@ -308,17 +308,18 @@ def disk_space(node: Node) -> Iterator[Finding]:
 
 def certificate_files(node: Node) -> list[str]:
     """The certificate files of the local daemons and of their CA."""
-    return sorted(_tls_paths(node, "certificate") | _tls_paths(node, "ca-cert"))
+    return list(_options_by_certificate(node))
 
 
-def _tls_paths(node: Node, option: str) -> set[str]:
-    """The files that the local daemons have for one TLS option."""
+def _options_by_certificate(node: Node) -> dict[str, set[str]]:
+    """The certificate files in sorted order, each with the TLS options that name it."""
     users = [("ovn-controller", SWITCH)] * node.is_host + [(server, database) for database, server in node.servers.items()]
     if node.has_northbound_server and not node.servers:
         users += [(server, database) for database, server in node.expected_servers.items()]
     settings = [*(node.tls_files(daemon, database) for daemon, database in users), node.tls_options("ovn-northd")]
     settings += [_relay_files(node)] if node.has_relay else []
-    return {each[option] for each in settings if option in each} - {"none"}
+    named = {(path, option) for each in settings for option, path in each.items() if option != "private-key" and path != "none"}
+    return {path: {option for other, option in named if other == path} for path, _ in sorted(named)}
 
 
 def _relay_files(node: Node) -> dict[str, str]:
@@ -338,7 +339,7 @@ def certificate_end(node: Node, path: str) -> tuple[str, int]:
 
 def certificates(node: Node) -> Iterator[Finding]:
     """Check that each certificate file has a certificate that does not expire soon."""
-    for path in certificate_files(node):
+    for path, options in _options_by_certificate(node).items():
         try:
             end, end_s = certificate_end(node, path)
         except CannotCheck:
@@ -355,7 +356,7 @@ def certificates(node: Node) -> Iterator[Finding]:
         days = (end_s - node.system.now()) / DAY_S
         if days * DAY_S < EXPIRY_WARNING_S:
             state, evidence = f"expires in {int(days)} days" if days > 0 else "has expired", f"it is valid until {end}"
-            if path not in _tls_paths(node, "certificate") and node.system.read(path).count("BEGIN CERTIFICATE") > 1:
+            if "certificate" not in options and node.system.read(path).count("BEGIN CERTIFICATE") > 1:
                 fix = f"$EDITOR {command(path)}  # remove the first certificate, once no daemon has a certificate from that CA"
                 yield Note(f"the first of the CA certificates in {path} {state}", evidence, fix)
             else:

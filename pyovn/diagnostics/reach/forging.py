@@ -295,9 +295,8 @@ class Attack:
 
     def _returning(self, packets: PacketSet) -> Iterator[PacketSet]:
         """Packets that have left by a localnet port, as they enter again: directly, or through an external router."""
-        outport = packets.fields[OUTPORT]
-        port = self.network.port_at(outport)
-        if port is None or port.kind != "localnet":
+        port = self.network.localnet_at(packets.fields[OUTPORT])
+        if port is None:
             return
         network, mac, outsiders = self.network, packets.fields[slot.ETH_DST], self._able_to_send(packets)
         is_inside = isinstance(mac, int) and any(contains(each.macs, mac) for each in attachments(network, network.segment(port)))

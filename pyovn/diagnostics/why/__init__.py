@@ -10,7 +10,8 @@ senders can spoof. `watched.py` explains why no packet is missed there, and `wit
 
 `preview.py` commits a change to copies of the databases, and `consequences.py` collects its effects. `difference.py` and
 `unusual.py` compare the networks before and after, `dependencies.py` lists the effects that flows do not show, and `gate.py` checks
-the change against expectations. `assumptions.py` finds what a `must` line would newly need outside the databases.
+the change against expectations. `assumptions.py` finds what a `must` line would newly need outside the databases, and
+`gateways.py` decides whether a change moves a gateway to another host.
 
 `ovn-nbctl --check` commits with `wait` operations on all rows that it has examined, so a concurrent change makes it start again. A
 running `ovn-northd` computes the preview in a forked process, which it first updates to the rows that the command has read.

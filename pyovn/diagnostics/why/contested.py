@@ -20,7 +20,7 @@ from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.values import equal
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.why.duplicates import routers_by_address
-from pyovn.diagnostics.why.steps import Doubt
+from pyovn.diagnostics.why.steps import Doubt, is_gateway_port
 from pyovn.diagnostics.why.words import called
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
@@ -56,7 +56,7 @@ def _shared_by_routers(network: ReadNetwork, switch: str, ipv6: bool) -> list[tu
     """The addresses in a switch's subnets for which several routers on its physical network answer. Gateway routers do not count, because
     those of ovn-kubernetes share addresses on purpose.
     """
-    own = [address for port, address in network.routers(switch) if PortOptions.chassis_redirect_port in port.options]
+    own = [address for port, address in network.routers(switch) if is_gateway_port(port)]
     on_link, found = subnets(own, ipv6=ipv6), []
     shared = ((parse_address(text), owners) for text, owners in routers_by_address(network).items() if len(owners) > 1) if on_link else ()
     for address, owners in ((each, owners) for each, owners in shared if each and each.ipv6 == ipv6 and on_link.has(each.ip)):
