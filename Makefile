@@ -17,7 +17,7 @@ LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo quick record-quick test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools image check check-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
+.PHONY: demo quick test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools image check check-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -31,12 +31,9 @@ demo:
 	else $(INSTALL_PACKAGE) && $(BIN)/pyovn demo; fi
 	@echo 'The programs are in $(BIN); `. $(BIN)/activate` puts them on your PATH.'
 
-# Most of the tests, without those that tests/not_quick.txt lists. `make record-quick` writes that file, on an idle machine.
+# The tests of `make test`, without those that were slow when they last ran in this checkout.
 quick: $(VENV)/.developing
 	$(PYTEST) $(TESTS) -m quick
-
-record-quick: $(VENV)/.developing system
-	$(PYTEST) tests -m 'not long' --record-quick
 
 test: $(VENV)/.developing system
 	$(PYTEST) $(TESTS) -m 'not long'
@@ -45,7 +42,7 @@ test: $(VENV)/.developing system
 coverage: $(VENV)/.developing system
 	$(PYTEST) $(TESTS) -m 'not long' --cov --cov-report=term:skip-covered --cov-report=html
 
-# Networks of real processes, more seeds and the slower comparisons with Open vSwitch; tests/schedule.py says which.
+# Networks of real processes, more seeds and the slower comparisons with Open vSwitch.
 test-long: $(VENV)/.developing system
 	$(PYTEST) $(TESTS) -m long
 

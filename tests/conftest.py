@@ -31,14 +31,7 @@ if not EXPLORES:
     providers._get_local_constants = lambda: providers._local_constants
 
 
-def pytest_addoption(parser):
-    parser.addoption("--record-quick", action="store_true", help="write tests/not_quick.txt from the durations of this run")
-
-
 def pytest_configure(config):
-    config.addinivalue_line("markers", "quick: belongs to `make quick`; see tests/schedule.py")
-    config.addinivalue_line("markers", "long: belongs to `make test-long`; see tests/schedule.py")
-    config.addinivalue_line("markers", "reference: needs upstream's programs, and runs only if PYOVN_REFERENCE names their directory")
     # Keep the order of tests/schedule.py. Otherwise pytest-xdist begins with the files that have the most tests, which are the
     # quickest.
     config.option.loadscopereorder = False
@@ -52,12 +45,7 @@ def pytest_collection_modifyitems(config, items):
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("reference")])
         items[:] = [item for item in items if not item.get_closest_marker("reference")]
     items.sort(key=schedule.rank)
-    not_quick = set(schedule.NOT_QUICK.read_text().split())
-    for item in schedule.long_tests(items):
-        item.add_marker(pytest.mark.long)
-    for item in items:
-        if schedule.function_of(item.nodeid) not in not_quick and not item.get_closest_marker("long"):
-            item.add_marker(pytest.mark.quick)
+    schedule.add_markers(items, config.cache)
 
 
 def pytest_collection_finish():
@@ -143,9 +131,8 @@ def reserved_port():
 
 
 def pytest_terminal_summary(terminalreporter, config):
-    """Print why tests were skipped, the commonest reason first."""
-    if config.getoption("--record-quick"):
-        schedule.record_not_quick([*terminalreporter.stats.get("", ()), *terminalreporter.stats.get("passed", ())])
+    """Record the durations for `make quick`, and print why tests were skipped, the commonest reason first."""
+    schedule.record_durations([*terminalreporter.stats.get("", ()), *terminalreporter.stats.get("passed", ())], config.cache)
     reasons = Counter(str(report.longrepr[2]).removeprefix("Skipped: ") for report in terminalreporter.stats.get("skipped", ()))
     if reasons:
         named = "; ".join(f"{reason} ({count})" for reason, count in reasons.most_common(4))

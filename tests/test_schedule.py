@@ -1,18 +1,38 @@
-"""The lists that assign tests to `make quick`, `make test` and `make test-long`."""
+"""The assignment of tests to `make quick`, `make test` and `make test-long`."""
 
-from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
 
 from tests import schedule
 
-ROOT = Path(__file__).resolve().parent.parent
+
+class Cache(dict):
+    set = dict.__setitem__
 
 
-def exists(prefix):
-    file, _, function = prefix.partition("::")
-    return (ROOT / file).is_file() and f"def {function}" in (ROOT / file).read_text()
+class Item:
+    def __init__(self, nodeid, *markers):
+        self.nodeid, self.markers = nodeid, {marker.name: marker for marker in markers}
+
+    def get_closest_marker(self, name):
+        return self.markers.get(name)
+
+    def add_marker(self, marker):
+        self.markers[marker.name] = marker
 
 
-def test_every_test_listed_in_the_schedule_exists():
-    """A renamed test would otherwise move into `make quick` unnoticed."""
-    listed = (*schedule.LONG, *schedule.WHOLE_NETWORKS, *schedule.FIRST_SEEDS, *schedule.SAMPLED, *schedule.NOT_QUICK.read_text().split())
-    assert [prefix for prefix in listed if not exists(prefix)] == []
+@pytest.mark.parametrize(("marker", "short"), [(pytest.mark.sampled, [0, 4, 8]), (pytest.mark.sampled(step=5), [0, 5])])
+def test_cases_that_a_sample_leaves_out_are_long(marker, short):
+    items = [Item(f"file::test[{number}]", marker) for number in range(10)]
+    schedule.add_markers(items, Cache())
+    assert [number for number, item in enumerate(items) if "long" not in item.markers] == short
+
+
+def test_function_is_quick_unless_its_last_run_was_slow():
+    cache = Cache()
+    for durations in ({"slow": 1, "improved": 1}, {"improved": 0.001}):
+        schedule.record_durations([SimpleNamespace(nodeid=f"{name}[0]", duration=seconds) for name, seconds in durations.items()], cache)
+    items = [Item("slow[1]"), Item("improved[1]"), Item("new"), Item("marked", pytest.mark.long)]
+    schedule.add_markers(items, cache)
+    assert [item.nodeid for item in items if "quick" in item.markers] == ["improved[1]", "new"]

@@ -135,6 +135,7 @@ def test_the_modules_of_a_moved_package_keep_their_old_names(old, new):
         import_module(f"{old}.missing")
 
 
+@pytest.mark.long
 def test_python_m_pyovn_manual_still_writes_the_man_pages(tmp_path):
     subprocess.run([sys.executable, "-m", "pyovn.manual", tmp_path], check=True, capture_output=True, timeout=300)
     assert list(tmp_path.rglob("ovn-nbctl.8"))

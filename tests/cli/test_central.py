@@ -15,6 +15,8 @@ from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb
 from tests.runtime.processes import Place
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture
 def place(tmp_path: Path) -> Iterator[Place]:

@@ -144,7 +144,6 @@ printf '%s\\n' "${{COMPREPLY[@]}}"
 """
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "printed"),
     [

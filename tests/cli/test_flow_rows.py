@@ -51,6 +51,7 @@ def test_trace_with_rows_option_names_all_routes_of_an_ecmp_group(sh):
     assert sorted(re.findall(r'ip_prefix="(.*?)".*nexthop="(.*?)"', step)) == [("10.8.0.0/16", "10.0.2.8"), ("10.8.0.0/16", "10.0.2.9")]
 
 
+@pytest.mark.long
 def test_detrace_with_rows_option_names_the_northbound_rows_and_source_line_of_every_flow(sh):
     sh("ovn-nbctl lr-add r2 -- lrp-add r2 r2-web 02:00:00:00:09:09 10.0.1.99/24 -- lsp-add-router-port web web-r2 r2-web")
     sh("ovn-nbctl --wait=hv lb-add lb 10.0.9.9:80 10.0.2.9:80 -- ls-lb-add web lb")

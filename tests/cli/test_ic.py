@@ -12,6 +12,8 @@ from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import ic_nb, ic_sb, nb, sb
 from tests.runtime.processes import Place, command
 
+pytestmark = pytest.mark.long
+
 SOCKET = "unix:db.sock"
 FLAGS = ("--detach", "--no-chdir", "--log-file", "-vconsole:off")
 REMOTES = tuple(f"--{name}-db={SOCKET}" for name in ("ovnnb", "ovnsb", "ic-nb", "ic-sb"))
@@ -56,7 +58,6 @@ def switches(place: Place) -> list[str]:
     return sorted(place.run("ovn-nbctl", f"--db={SOCKET}", "--bare", "--columns=name", "list", "Logical_Switch").stdout.split())
 
 
-@pytest.mark.slow
 def test_only_one_of_several_ovn_ic_instances_is_active(place: Place) -> None:
     start(place, "first")
     add_switch(place, "a")
@@ -78,7 +79,6 @@ def test_only_one_of_several_ovn_ic_instances_is_active(place: Place) -> None:
     assert "Statistics for 'ovn-ic-loop'" in tell(place, "third", "stopwatch/show")
 
 
-@pytest.mark.slow
 def test_database_remotes_come_from_the_environment(place: Place) -> None:
     (place.folder / "ovn_ic_nb_db.sock").symlink_to("db.sock")
     (place.folder / "ovn_ic_sb_db.sock").symlink_to("db.sock")

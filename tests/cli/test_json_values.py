@@ -15,6 +15,7 @@ ATOMS = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False, a
 VALUES = st.recursive(ATOMS, lambda inner: st.lists(inner) | st.dictionaries(st.text(), inner), max_leaves=20)
 
 
+@pytest.mark.long
 @given(VALUES)
 def test_json_values_round_trip_and_are_encoded_like_the_standard_library(value: Any) -> None:
     assert text_of(value) == json.dumps(value, ensure_ascii=False, separators=(",", ":"))

@@ -66,7 +66,7 @@ def rows_of(results: Any) -> list[dict[str, Any]]:
     return rows
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_only_one_of_several_ovn_northd_instances_is_active(place: Place) -> None:
     client = connect(f"unix:{place.folder}/db.sock")
     client.call("transact", ["OVN_Northbound", {"op": "insert", "table": "NB_Global", "row": {}}])

@@ -18,6 +18,8 @@ from pyovn.schemas import nb, vswitch
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S
 
+pytestmark = pytest.mark.long
+
 NB = "OVN_Northbound"
 
 

@@ -20,6 +20,8 @@ from tests.leftovers import Processes
 from tests.runtime.processes import Place
 from tests.waiting import eventually
 
+pytestmark = pytest.mark.long
+
 NB = "OVN_Northbound"
 INSERT = json.dumps([NB, {"op": "insert", "table": "Logical_Switch", "row": {"name": "a"}}])
 WAIT = json.dumps([

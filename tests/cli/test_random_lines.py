@@ -10,7 +10,6 @@ import pytest
 from tests.cli.random_lines import differences
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2, 3])
 @pytest.mark.reference
 def test_random_command_lines_match_upstream_output(seed: int) -> None:

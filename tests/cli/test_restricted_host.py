@@ -13,6 +13,8 @@ from tests.runtime.processes import Place
 from tests.runtime.test_tls import certify
 from tests.waiting import eventually
 
+pytestmark = pytest.mark.long
+
 
 @pytest.fixture
 def place(tmp_path):

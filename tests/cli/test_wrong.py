@@ -10,8 +10,9 @@ import pytest
 from tests.cli.agreement import commands, read
 from tests.cli.wrong import COMPARED, LISTS, answers, our_argv, reference_argv
 
+pytestmark = pytest.mark.long
 
-@pytest.mark.slow
+
 @pytest.mark.parametrize("name", COMPARED)
 def test_error_messages_match_the_recorded_ones_of_upstream(name: str) -> None:
     recorded = read(LISTS / f"{name}.recorded")
@@ -19,14 +20,12 @@ def test_error_messages_match_the_recorded_ones_of_upstream(name: str) -> None:
     assert [pair for pair in zip(recorded, given) if pair[0] != pair[1]] == []
 
 
-@pytest.mark.slow
 def test_errors_worded_differently_from_upstream_begin_with_the_program_name_and_exit_with_1() -> None:
     for line, result in answers(commands(LISTS / "in_other_words.txt"), our_argv):
         assert result.status == 1, line
         assert result.err.startswith(f"{line.split()[0]}: "), line
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", COMPARED)
 @pytest.mark.reference
 def test_recorded_error_messages_match_the_live_output_of_upstream(name: str) -> None:

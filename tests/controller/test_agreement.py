@@ -80,7 +80,6 @@ def build(made: Deployment, network: Network) -> None:
     made.settle()
 
 
-@pytest.mark.slow
 @pytest.mark.reference
 @pytest.mark.parametrize("network", NETWORKS, ids=lambda network: network.name)
 def test_openflow_flows_match_those_of_upstream_ovn_controller(network: Network) -> None:

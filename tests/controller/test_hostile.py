@@ -37,6 +37,8 @@ from tests.northd.cells import cell, shared
 from tests.northd.stores import Pair
 from tests.ovsdb.nonsense import NUMBERS, WORDS
 
+pytestmark = pytest.mark.long
+
 NOBODY = "00000000-0000-4000-8000-00000000dead"
 TIMES = 40 * int(os.environ.get("PYOVN_SEEDS", "1"))
 PLUGGED = ("vm-0", "afar-0", "nf-in-0", "nf-out-0", "side-0")

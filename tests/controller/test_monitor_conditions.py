@@ -300,6 +300,7 @@ def test_continuously_added_routers_of_other_tenants_delay_controller_startup_on
     assert not list(far.replica.find(sb.DatapathBinding, "tunnel_key", 2))
 
 
+@pytest.mark.long
 def test_startup_during_changes_waits_for_all_routers_of_a_long_chain(far):
     last = binding_of(far, "vm-a").datapath
     for key in range(1000, 1014):
@@ -573,6 +574,7 @@ def omniscient(host):
     return db
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("name", "seed"), CASES)
 def test_conditional_monitoring_gives_the_same_flows_as_full_monitoring(name, seed, monkeypatch):
     if seed % 2:

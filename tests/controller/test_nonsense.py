@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
+import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
@@ -13,6 +14,8 @@ from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import Host
 from tests.ovsdb.nonsense import Nonsense, say
+
+pytestmark = pytest.mark.long
 
 SOUTHBOUND = (
     "Datapath_Binding", "Port_Binding", "Port_Binding", "Port_Binding", "Logical_Flow", "Logical_Flow", "Multicast_Group", "Chassis",

@@ -1,10 +1,14 @@
 """Tests that ovn-controller does not act on an outdated replica, and does not undo another client's write."""
 
+import pytest
+
 from pyovn.lab import load
 from pyovn.ovsdb.operation import Update, by_uuid
 from pyovn.schemas import sb
 from tests.controller.host import Host, database
 from tests.controller.test_controller import network, port
+
+pytestmark = pytest.mark.long
 
 
 def test_late_release_by_the_old_host_does_not_unbind_a_port_from_its_new_host(monkeypatch):

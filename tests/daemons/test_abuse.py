@@ -21,6 +21,8 @@ from pyovn.schemas import nb
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S
 
+pytestmark = pytest.mark.long
+
 MEGABYTE = 1 << 20
 ROWS = 3000
 READERS = 5

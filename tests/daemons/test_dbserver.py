@@ -133,6 +133,7 @@ def test_full_disk_fails_the_transaction_but_leaves_the_server_and_its_file_usab
     assert {getattr(row, "name", "") for row in database.tables["Logical_Switch"].rows.values()} == {"a", "c"}
 
 
+@pytest.mark.long
 def test_database_is_converted_while_it_is_served(tmp_path: Path) -> None:
     place = Place(tmp_path)
     create_file(disk_world(tables_for), str(tmp_path / "nb.db"), schema_of(nb))

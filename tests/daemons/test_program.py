@@ -107,6 +107,7 @@ REFUSED = [
 ]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("words", "line"), REFUSED)
 def test_startup_error_prints_one_line(place: Place, words: list[str], line: str) -> None:
     done = place.run("ovsdb-server", "-vconsole:off", *words)

@@ -16,6 +16,8 @@ from tests.histories.cloud import HISTORIES, draw, play, start
 from tests.histories.cloud_plan import port_returns_while_disconnected
 from tests.histories.seeds import seeds
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize("seed", seeds(6))
 def test_random_changes_and_faults_keep_the_invariants(seed):

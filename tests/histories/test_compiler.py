@@ -16,6 +16,7 @@ FOUND = (282, 358, 816, 899)
 """Seeds beyond the default range that have found bugs."""
 
 
+@pytest.mark.sampled(step=20)
 @pytest.mark.parametrize("seed", [*seeds(72), *FOUND])
 def test_random_edits_and_faults_keep_the_invariants(seed):
     HISTORIES.check(seed)
@@ -49,6 +50,7 @@ print(history.site.simulation.now, hashlib.sha256(repr(rows).encode()).hexdigest
 """
 
 
+@pytest.mark.long
 def test_database_contents_do_not_depend_on_the_python_hash_seed():
     def digest(hash_seed):
         environment = os.environ | {"PYTHONHASHSEED": hash_seed}

@@ -13,6 +13,7 @@ from tests.histories.databases import HISTORIES
 from tests.histories.seeds import seeds
 
 
+@pytest.mark.sampled(step=20)
 @pytest.mark.parametrize("seed", seeds(200))
 def test_random_transactions_and_faults_keep_the_invariants(seed):
     HISTORIES.check(seed)
@@ -56,6 +57,7 @@ def test_database_histories_that_once_failed_now_keep_the_invariants(name, seed)
         raise error
 
 
+@pytest.mark.long
 def test_database_simulation_does_not_depend_on_the_python_hash_seed():
     code = "from random import Random; from tests.histories.databases import *; print([play(n, draw(Random(n))) for n in range(4)])"
     printed = {

@@ -15,7 +15,7 @@ from tests.integration.test_system_ports import veths as veths
 from tests.integration.two_switches import connect, exchange, need_fast_path
 from tests.waiting import PATIENCE_S
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 ETH_P_IP, SOL_PACKET, PACKET_VNET_HDR, UDP_SEGMENT = 0x0800, 263, 15, 103
 HEADERS = 14 + 20 + 8

@@ -18,7 +18,7 @@ from tests.integration.needs import DEBIAN, OVSDB_SERVER
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.long, pytest.mark.integration]
 
 NBCTL = f"{DEBIAN}/bin/ovn-nbctl"
 CLIENT = f"{DEBIAN}/bin/ovsdb-client"

@@ -12,7 +12,7 @@ from tests.integration.needs import OVSDB_SERVER, need
 from tests.integration.network import network
 from tests.waiting import PATIENCE_S
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 PAGE = Path(__file__).parents[2] / "docs/guides/clusters.md"
 MACHINES = {"central1": "192.0.2.1", "central2": "192.0.2.2", "central3": "192.0.2.3", "relay": "192.0.2.4"}

@@ -19,7 +19,7 @@ from tests.integration.needs import need
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 KILLED_AT = """
 import os, sys

@@ -16,7 +16,7 @@ from tests.integration.two_switches import appctl, silent_port
 from tests.vswitch.conntrack.frames import tcp, udp
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 TABLE, SERVER, REMOTE, SHARED = 900, 200, 201, 9
 GREEDY, QUIET, BEHIND_ROUTER = 1, 2, 3

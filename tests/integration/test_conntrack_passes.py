@@ -9,7 +9,7 @@ from tests.integration.test_system_ports import veths  # noqa: F401
 from tests.integration.two_switches import appctl, silent_port
 from tests.vswitch.board import udp
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 
 @pytest.mark.parametrize("provider", ["ebpf", "python"])

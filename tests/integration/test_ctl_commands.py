@@ -11,7 +11,7 @@ from pyovn.schemas import vswitch
 from tests.runtime.processes import Place, command
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.long, pytest.mark.integration]
 
 DAEMONS = {
     **{what: [f"ovsdb-server-{name}"] for what, name in SERVERS.items()},

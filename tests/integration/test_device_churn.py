@@ -10,7 +10,7 @@ import pytest
 from tests.integration.test_system_ports import veths
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 __all__ = ["veths"]
 
 FEWER_PORTS = """

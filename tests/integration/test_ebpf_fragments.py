@@ -27,7 +27,7 @@ from tests.integration.two_switches import appctl, connect, silent_port, stop_sw
 from tests.vswitch.test_fragments import MALFORMED, ONE, THREE, TWO, any_fragment, whole
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 NETWORKS = {4: 0x0A000000, 6: 0xFD << 120}
 PLAIN = "ip actions=ct(commit,zone=1),output:p2", "ipv6 actions=ct(commit,zone=1),output:p2"

@@ -29,7 +29,7 @@ from tests.integration.two_switches import FEW, appctl, ending, exchange, ip, ne
 from tests.vswitch.test_daemon import our
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 
 def ask(veths: Veths, *words: str) -> str:  # noqa: F811

@@ -12,7 +12,7 @@ from pyovn.runtime.process.descriptors import pidfd_open
 from tests.integration.needs import SYSTEM_PATH, need
 from tests.waiting import PATIENCE_S
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 NETWORK = """
 mount -t tmpfs none /run; ip link set lo up

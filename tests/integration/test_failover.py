@@ -14,7 +14,7 @@ import pytest
 from tests.integration.needs import OPEN_VSWITCH, need
 from tests.integration.test_two_hosts import HERE, run_script
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 
 @pytest.mark.parametrize("third", ["", OPEN_VSWITCH], ids=["ours", "open_vswitch"])

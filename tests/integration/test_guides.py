@@ -7,7 +7,7 @@ from tests.integration import needs
 from tests.integration.readers import follow, follow_tutorial, machines, run
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 TLS, REPLACE = "docs/guides/tls.md", "docs/guides/replace-host.md"
 CHASSIS = "ovn-sbctl --bare --columns=_uuid,name find Chassis hostname=host2"

@@ -9,7 +9,7 @@ from tests.integration.test_system_ports import veths as veths
 from tests.integration.two_switches import UNDERLAYS, appctl, connect, exchange, into_kernel, ip, need_fast_path, passes, stop_switch
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 DIRECTIONS = {"a": "out", "b": "in"}
 """The IPsec policy direction that datagrams from a to b have on each host."""

@@ -17,7 +17,7 @@ from tests.integration.two_switches import stop_switch
 from tests.vswitch.board import address, ethernet, icmp
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 GUEST = 0x020000000001
 PROTOCOLS = {"ARP", "IPv4", "IPv6"}

@@ -13,7 +13,7 @@ from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
 from tests.vswitch.test_hostile_frames import spoiled
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 FRAMES = 3000
 """The number of frames to send. It is large because the kernel rejects most of them before they reach ovs-vswitchd."""

@@ -13,7 +13,7 @@ from tests.integration.test_getting_started import FIRST, SECOND, run
 from tests.integration.test_getting_started import hosts as hosts
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 VM = """
 ip netns add vm{0}

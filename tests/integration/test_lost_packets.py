@@ -17,7 +17,7 @@ from tests.integration.traffic import inside
 from tests.integration.two_switches import FRAME, appctl, need_fast_path, silent_port, tunnel
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 FLOOD = 12_000
 """More frames than a socket buffer holds."""

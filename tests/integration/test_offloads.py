@@ -11,7 +11,7 @@ from tests.integration.test_mixed_hosts import carried
 from tests.integration.test_system_ports import veths  # noqa: F401
 from tests.integration.two_switches import tunnel
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 DATA = random.Random(1).randbytes(2_000_000)
 UDP_SEGMENT = 103

@@ -22,7 +22,7 @@ from tests.integration.two_switches import FRAME, appctl, connect, silent_port
 from tests.vswitch.board import ipv6, udp
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 
 @pytest.fixture

@@ -20,7 +20,7 @@ from tests.integration.test_redundancy import faults
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.long, pytest.mark.integration]
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ from tests.integration.test_system_ports import veths as veths
 from tests.vswitch.test_daemon import our
 from tests.waiting import PATIENCE_S
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 
 @contextmanager

@@ -15,7 +15,7 @@ from tests.integration.traffic import inside
 from tests.integration.two_switches import FEW, cable, connect, exchange, ip, need_fast_path, second_host, to_daemon, tunnel
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 OVERHEAD = {4: 50, 6: 70}
 """The header bytes of VXLAN, and of Geneve without options, by the underlay's IP version."""

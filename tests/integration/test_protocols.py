@@ -12,7 +12,7 @@ import pytest
 from tests.integration.needs import need
 from tests.integration.network import Network, network
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 GRE, VRRP = 47, 112
 ALL_VRRP_ROUTERS = "224.0.0.18"

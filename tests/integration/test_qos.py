@@ -22,7 +22,7 @@ from tests.integration.traffic import catch, datagrams, shoot, working
 from tests.vswitch.board import parse_rule
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 __all__ = ["veths"]
 

@@ -11,7 +11,7 @@ import pytest
 from tests.integration import needs
 from tests.leftovers import Processes, descendants
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 LAB = (sys.executable, "-m", "pyovn.programs.pyovn", "lab", "--real")
 ENOUGH_S = 600

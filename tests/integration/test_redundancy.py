@@ -21,7 +21,7 @@ from tests.integration.needs import OVSDB_SERVER
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 NORTHBOUND = "OVN_Northbound"
 PYOVN = str(Path(sys.executable).with_name("pyovn"))

@@ -8,7 +8,7 @@ from tests.integration.needs import need
 from tests.integration.network import network
 from tests.waiting import eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 NETWORK = """
 underlay

@@ -15,7 +15,7 @@ from tests.integration.traffic import inside
 from tests.integration.two_switches import appctl, ip, need_fast_path, silent_port
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow, pytest.mark.parametrize("provider", ["ebpf", "python"])]
+pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.parametrize("provider", ["ebpf", "python"])]
 
 UDP = bytes.fromhex("020000000002020000000001 0800 4500001c000000004011 66cf 0a0000010a000002 0009003500080000")
 

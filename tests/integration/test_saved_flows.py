@@ -13,7 +13,7 @@ from tests.integration.needs import DEBIAN, OPEN_VSWITCH
 from tests.integration.test_ctl_commands import Machine
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.long, pytest.mark.integration]
 
 DUMMY = ("--enable-dummy=override", "--disable-system")
 FLOWS = """

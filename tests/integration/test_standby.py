@@ -16,7 +16,7 @@ from tests.waiting import PATIENCE_S
 
 __all__ = ["place"]
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 SWITCHES, PORTS = 20, 10
 """The number of logical switches that each round adds, and the number of ports on each."""

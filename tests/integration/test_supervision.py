@@ -21,7 +21,7 @@ from tests.integration.needs import SYSTEM_PATH, need
 from tests.runtime.processes import Place, command
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 PROGRAMS = Path(sys.executable).parent
 

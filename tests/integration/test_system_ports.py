@@ -15,7 +15,7 @@ from tests.integration.needs import need
 from tests.vswitch.test_daemon import Lab
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 RECEIVE = """
 import hashlib, socket

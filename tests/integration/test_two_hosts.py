@@ -18,7 +18,7 @@ OURS = Path(sys.executable).parent
 LIMIT_S = 1800
 """The time limit. The script takes about 40 s, so reaching this means that it hangs."""
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = pytest.mark.integration
 
 
 def run_script(directory: Path, programs: Path = OURS, **settings: str) -> str:
@@ -73,6 +73,7 @@ def test_vms_communicate_with_only_pyovn_daemons(tmp_path: Path) -> None:
     check(run_script(tmp_path))
 
 
+@pytest.mark.long
 def test_vms_communicate_with_open_vswitch_as_the_switch(tmp_path: Path) -> None:
     need(OPEN_VSWITCH)
     check(run_script(tmp_path, VSWITCHD=OPEN_VSWITCH, DATAPATH="netdev"))
@@ -82,6 +83,7 @@ COMMAND_LINES = ("ovn-nbctl", "ovn-sbctl", "ovs-vsctl", "ovn-appctl")
 SWAPPED = [("ovn-northd",), ("ovn-controller",), ("ovs-vswitchd",), ("ovsdb-server", "ovsdb-tool"), COMMAND_LINES]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("ours", SWAPPED, ids=lambda names: names[0])
 @pytest.mark.reference
 def test_vms_communicate_with_each_pyovn_program_among_upstream_programs(tmp_path: Path, ours: tuple[str, ...]) -> None:
@@ -89,6 +91,7 @@ def test_vms_communicate_with_each_pyovn_program_among_upstream_programs(tmp_pat
     check(run_script(tmp_path, mixed(tmp_path, ours), DATAPATH="netdev"))
 
 
+@pytest.mark.long
 @pytest.mark.reference
 def test_upstream_and_pyovn_controllers_replace_each_other_without_packet_loss(tmp_path: Path) -> None:
     """Upstream's ovn-controller is replaced by pyovn's and back. No packet is lost, and pyovn's changes no OpenFlow flow.

@@ -15,7 +15,6 @@ LINES = 12
 """The number of random commands that run after the initial setup."""
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1000, 1000 + SEEDS))
 @pytest.mark.reference
 def test_databases_match_those_of_upstream_ovn_ic_after_random_commands(seed: int) -> None:

@@ -20,6 +20,7 @@ LINES = 60
 """The number of random commands that run on one set of zones."""
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_restarted_ovn_ic_writes_nothing_after_random_changes(seed: int) -> None:
     random, zones, played = Random(seed), Zones(*ZONES), list(START)

@@ -9,4 +9,4 @@ fi
 modprobe -qa openvswitch veth nf_conntrack_netlink nfnetlink_cttimeout cls_bpf sch_ingress
 # Few seeds by default, because each takes seconds in an emulator.
 export PYOVN_CONNTRACK_SEEDS=${PYOVN_CONNTRACK_SEEDS:-0:20} PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
-exec "$PYTHON" -m pytest -q -rs -p no:cacheprovider tests/integration/test_conntrack_oracle.py -k module
+exec "$PYTHON" -m pytest -q -rs -o cache_dir="$(mktemp -d)" tests/integration/test_conntrack_oracle.py -k module

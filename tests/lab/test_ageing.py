@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from pyovn.lab.lan import physical_mac
 from tests.lab.provider import answers, listen, provider_network, settle
+
+pytestmark = pytest.mark.long
 
 AGE_S = 40
 

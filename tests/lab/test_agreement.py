@@ -24,6 +24,8 @@ from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields, parse_flow
 from tests.lab.networks import NODES, Machine, Plan, bring_up, frame_of, plan_network
 
+pytestmark = pytest.mark.long
+
 PACKETS = 25
 NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "12"))
 """The number of random networks. Each comes from a fixed seed, so that a disagreement is reproducible."""

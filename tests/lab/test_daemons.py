@@ -9,6 +9,8 @@ import pytest
 from pyovn.lab import load
 from pyovn.schemas import nb, sb
 
+pytestmark = pytest.mark.long
+
 MAX_GROWTH = 10
 """The allowed growth in Python objects per create-and-delete cycle, in all daemons together."""
 

@@ -7,6 +7,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from pyovn.lab import load
 from pyovn.lab.page.compare import matches
 from pyovn.lab.page.page import known_programs
@@ -20,6 +22,7 @@ PAGE = Path(__file__).resolve().parents[2] / "docs/guides/testing.md"
 LAB = (PAGE.parents[1] / "reference/lab.md").read_text()
 
 
+@pytest.mark.long
 def test_pytest_examples_of_the_testing_guide_pass(tmp_path):
     files = dict(re.findall(r"^```python\n# (\w+\.py)\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL))
     assert set(files) == {"tenants.py", "test_tenants.py", "test_network.py", "own_hosts.py"}

@@ -5,9 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 from ipaddress import IPv4Address
 
+import pytest
+
 from pyovn.lab.databases import Databases
 from pyovn.lab.network import Network
 from pyovn.lab.underlay import Endpoint
+
+pytestmark = pytest.mark.long
 
 ADDRESSES = {"node1": ("192.168.0.1", "192.168.1.1"), "node2": ("192.168.0.2", "192.168.1.2")}
 

@@ -7,6 +7,8 @@ from pyovn.packet import ethernet, igmp, ipv4
 from pyovn.packet.address import format_mac
 from tests.lab.provider import listen, provider_network, settle
 
+pytestmark = pytest.mark.long
+
 METAL, GROUP = physical_mac("out", "eth0"), 0xEF010101
 
 

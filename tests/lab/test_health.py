@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from pyovn.lab.network import Network
+
+pytestmark = pytest.mark.long
 
 
 def two_hosts() -> Network:

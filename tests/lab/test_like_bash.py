@@ -10,6 +10,8 @@ from pyovn.lab import load
 from pyovn.lab.shell.builtins import BUILTINS
 from pyovn.lab.system_tools.programs import host_shell
 
+pytestmark = pytest.mark.long
+
 ALIKE = r"""
 set -e; false; echo reached
 set -e; false || echo a; false && echo b; ! true; if false; then :; fi; while false; do :; done; echo reached

@@ -9,6 +9,8 @@ from pyovn.lab.network import Network
 from pyovn.packet import arp, ethernet
 from tests.lab.provider import add_gateway_host, provider_network, settle
 
+pytestmark = pytest.mark.long
+
 MAC, IP = "02:00:00:00:00:01", "10.0.0.1"
 
 

@@ -9,6 +9,8 @@ import pytest
 from pyovn.lab.network import Network
 from pyovn.packet import ethernet, icmp4, ipv4
 
+pytestmark = pytest.mark.long
+
 FILTERS = {"both": (2, 2), "from-lport": (0, 2), "to-lport": (2, 0)}
 """For each mirror filter, how many requests and replies of two pings to the port are copied."""
 

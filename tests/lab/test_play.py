@@ -141,6 +141,7 @@ FORMS = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("form", FORMS)
 def test_page_gives_the_same_results_in_every_file_format(form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     main(["-q", write(tmp_path, FORMS[form], "PAGE.MD")])

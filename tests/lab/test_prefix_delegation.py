@@ -9,6 +9,8 @@ from pyovn.controller.pinctrl.frame import UDP, ethernet, ipv6, with_checksum
 from pyovn.packet.checksum import pseudo_header
 from tests.lab.provider import provider_network
 
+pytestmark = pytest.mark.long
+
 ANSWERS = {1: 2, 3: 7, 5: 7, 6: 7}
 OWN = 0xFE80 << 112 | 0x99
 MAC = bytes.fromhex("020000000099")

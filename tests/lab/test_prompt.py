@@ -26,6 +26,7 @@ def test_vms_ping_by_name(prompt):
     assert "PING 10.0.2.3" in outcome.out and "2 received" in outcome.out
 
 
+@pytest.mark.long
 def test_saved_lab_network_has_the_same_reachability_when_loaded_again(prompt):
     assert prompt.run("pingall").out.endswith("12 of 12 pairs reach each other\n")
     prompt.run("""node1 ovn-nbctl acl-add web to-lport 1001 'outport == "vm2"' drop""")
@@ -68,6 +69,7 @@ def test_tab_completes_vm_names_commands_and_arguments(prompt):
     assert prompt.complete("ovn-nbctl ls-a") == ["ls-add"]
 
 
+@pytest.mark.long
 def test_interactive_prompt_has_command_history_and_tab_completion(tmp_path):
     child, terminal = pty.fork()
     if not child:

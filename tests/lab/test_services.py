@@ -9,6 +9,8 @@ import pytest
 from pyovn.lab.network import Network
 from pyovn.packet import arp, ethernet
 
+pytestmark = pytest.mark.long
+
 
 def two_machines() -> Network:
     """A logical switch with one VM on each of two hosts."""

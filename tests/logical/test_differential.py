@@ -56,7 +56,6 @@ def expressions() -> list[str]:
 
 
 @pytest.mark.reference
-@pytest.mark.slow
 def test_parsed_and_annotated_expressions_print_as_in_upstream() -> None:
     texts = expressions()
     assert [format_expression(parse(text, SCOPE)) for text in texts] == ask("parse-expr", lines=texts)
@@ -64,7 +63,6 @@ def test_parsed_and_annotated_expressions_print_as_in_upstream() -> None:
 
 
 @pytest.mark.reference
-@pytest.mark.slow
 def test_expression_evaluation_agrees_with_upstream() -> None:
     texts = expressions()
     packet = parse_microflow(PACKET.format("eth0"), SCOPE, PORTS.get)

@@ -64,7 +64,6 @@ def test_southbound_rows_have_the_recorded_fingerprints(name: str) -> None:
 
 
 @pytest.mark.reference
-@pytest.mark.slow
 @pytest.mark.parametrize("name", NETWORKS)
 def test_southbound_rows_match_upstream(name: str) -> None:
     history = reference_history(commands(name))
@@ -72,7 +71,6 @@ def test_southbound_rows_match_upstream(name: str) -> None:
 
 
 @pytest.mark.reference
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 105))
 def test_rows_of_random_networks_match_upstream(seed: int) -> None:
     history = reference_history(random_commands(seed))
@@ -80,14 +78,12 @@ def test_rows_of_random_networks_match_upstream(seed: int) -> None:
 
 
 @pytest.mark.reference
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1000, 1004))
 def test_rows_of_random_switches_match_upstream(seed: int) -> None:
     assert not essential_differences(reference_history(random_switch_commands(seed, 60)))
 
 
 @pytest.mark.reference
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 104))
 def test_rows_of_random_network_functions_match_upstream(seed: int) -> None:
     history = reference_history(random_function_commands(seed))
@@ -95,7 +91,6 @@ def test_rows_of_random_network_functions_match_upstream(seed: int) -> None:
 
 
 @pytest.mark.reference
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 105))
 def test_rows_of_random_routers_match_upstream(seed: int) -> None:
     history = reference_history(random_router_commands(seed))
@@ -103,21 +98,18 @@ def test_rows_of_random_routers_match_upstream(seed: int) -> None:
 
 
 @pytest.mark.reference
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 104))
 def test_rows_of_random_dynamic_routers_match_upstream(seed: int) -> None:
     assert not essential_differences(reference_history(random_dynamic_commands(seed)))
 
 
 @pytest.mark.reference
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_rows_of_random_transactions_match_upstream(seed: int) -> None:
     assert not essential_differences(reference_history(random_history(seed, IN_ONE, new_database(nb))))
 
 
 @pytest.mark.reference
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_takeover_between_pyovn_and_upstream_northd_rewrites_no_rows(seed: int) -> None:
     ours = (sys.executable, "-c", "import sys; from pyovn.programs.ovn_northd import main; sys.exit(main())")
@@ -153,7 +145,6 @@ def written(node: Central) -> Dump:
 
 
 @pytest.mark.reference
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     [

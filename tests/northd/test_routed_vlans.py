@@ -10,6 +10,8 @@ from pyovn.lab.network import Network
 from tests.lab.provider import settle
 from tests.lab.test_nat import answers, bridged_network, serve
 
+pytestmark = pytest.mark.long
+
 FACT = "drops routed TCP replies"
 
 

@@ -16,7 +16,7 @@ from pyovn.runtime.io.storage import Disk
 from tests.ovsdb.reference import output, program
 from tests.ovsdb.sample import TABLES, counting_uuids, sample_schema
 
-pytestmark = [pytest.mark.integration, pytest.mark.slow]
+pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 ROUNDS = range(4)

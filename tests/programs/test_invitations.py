@@ -24,7 +24,7 @@ from tests.runtime.central import Central, running_central
 from tests.runtime.processes import command
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl")
+pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl")]
 
 EARLIER = Path(__file__).parents[1] / "api/data/invitations.json"
 

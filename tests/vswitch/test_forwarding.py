@@ -240,6 +240,7 @@ def peer(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reference]:
     yield from reference(tmp_path_factory.mktemp("reference"))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", CASES)
 def test_forwarding_matches_upstream(name: str, peer: Reference) -> None:
     case = CASES[name]

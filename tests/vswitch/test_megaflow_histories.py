@@ -24,6 +24,8 @@ from pyovn.vswitch.xlate import pipeline
 from pyovn.vswitch.xlate.translate import translate
 from tests.vswitch.board import Board, bridge_operations, ipv4, ipv6, make_board, parse_rule
 
+pytestmark = pytest.mark.long
+
 SEEDS = range(int(os.environ.get("PYOVN_SEEDS", "6")))
 LAST_TABLE = 5
 ADDRESSES = {4: ("10.0.0.1", "10.0.0.130", "10.0.64.7", "192.0.2.9"), 6: ("2001:db8::1", "2001:db8:0:1::8000", "fe80::5")}

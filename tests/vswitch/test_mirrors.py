@@ -138,6 +138,7 @@ def words(case: Case) -> list[str]:
     return [*arguments[1:], "--", "set", "bridge", "{bridge}", f"mirrors={names}"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", CASES)
 def test_mirroring_matches_upstream(name: str, peer: Reference) -> None:
     case = CASES[name]

@@ -22,6 +22,8 @@ from tests.vswitch.fabric import Fabric, Mixed
 from tests.vswitch.reference import reference
 from tests.vswitch.topologies import KINDS, history
 
+pytestmark = pytest.mark.long
+
 PROTOCOLS = ["stp", "rstp"]
 SETTLED_S = {"stp": 31, "rstp": 6}
 EVERYONE = 0xFFFFFFFFFFFF

@@ -8,6 +8,8 @@ import pytest
 
 from tests.cli.containers.hosts import Faulty, addresses, cni, reaches, remains
 
+pytestmark = pytest.mark.long
+
 MAC = "0a:00:00:00:00:03"
 FIRST_DYNAMIC = {"MAC": f"MAC={MAC}", "IPv4": "IP=10.5.0.2", "IPv6": "IP=fd05::800:ff:fe00:3"}
 """CNI_ARGS that request each of the addresses which ovn-northd would assign dynamically to the first container."""

@@ -13,6 +13,8 @@ from pyovn.cli.containers.errors import MAX_MESSAGE_LENGTH, CniError
 from pyovn.cli.containers.request import MAX_BYTES, Request, decode
 from tests.cli.containers.hosts import cni, remains
 
+pytestmark = pytest.mark.long
+
 SEEDS = range(int(os.environ.get("PYOVN_SEEDS", "1")))
 ENV = {"CNI_CONTAINERID": "a", "CNI_IFNAME": "eth0", "CNI_NETNS": "/run/netns/a", "CNI_ARGS": "K8S_POD_NAME=web;IP=10.5.0.7"}
 CONFIG = {

@@ -6,6 +6,8 @@ import pytest
 
 from tests.cli.containers.hosts import Faulty, Killed, addresses, cni, is_change, network, reaches, remains, remote
 
+pytestmark = pytest.mark.long
+
 
 def test_each_host_is_the_gateway_of_its_containers():
     one, two = network(2)

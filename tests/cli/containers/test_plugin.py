@@ -47,6 +47,7 @@ def test_same_container_id_works_on_two_hosts_and_gc_is_per_host():
     assert len(remains(one)) == 3
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("fault", ["killed", "refused", "lost"])
 def test_cni_del_cleans_up_after_an_add_interrupted_at_any_step(host, fault):
     for step in count():
@@ -62,6 +63,7 @@ def test_cni_del_cleans_up_after_an_add_interrupted_at_any_step(host, fault):
     assert step > 15 and addresses(answer)[0] == "10.5.0.2"
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("command", ["ADD", "DEL"])
 def test_cni_gc_cleans_up_after_an_add_or_del_killed_at_any_step(host, command):
     kept, valid = cni(host, "ADD", "b"), {"cni.dev/valid-attachments": [{"containerID": "b", "ifname": "eth0"}]}
@@ -112,6 +114,7 @@ WISHES = [
 ]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("env", "fields", "wanted"), WISHES)
 def test_requested_addresses_are_assigned_only_once(host, env, fields, wanted):
     host.sh("ovn-nbctl set Logical_Switch net0 other_config:exclude_ips=10.5.0.100..10.5.0.200")
@@ -150,6 +153,7 @@ MTUS = [
 ]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("line", "mtu"), MTUS)
 def test_default_mtu_fits_into_the_tunnels(host, line, mtu):
     host.sh(line)
@@ -274,6 +278,7 @@ DAMAGES = [
 ]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("line", "words"), DAMAGES)
 def test_cni_check_names_the_broken_part_of_an_attachment(host, line, words):
     result = cni(host, "ADD")

@@ -10,6 +10,8 @@ import pytest
 from pyovn.programs.client import cni_reclaim
 from tests.cli.containers.hosts import Faulty, addresses, cni, is_change, network, reaches, remains, remote, vanish
 
+pytestmark = pytest.mark.long
+
 FIXED = {"CNI_ARGS": "IP=10.5.0.61;K8S_POD_NAME=web"}
 
 

@@ -14,7 +14,7 @@ NAMESPACES = "unshare", "--mount", "--net", "--pid", "--uts", "--fork", "--kill-
 
 
 @pytest.mark.integration
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("daemons", ["own", pytest.param("path", marks=pytest.mark.reference)])
 def test_doctor_reports_the_cause_of_each_outage(daemons):
     needs.need("unshare", "nsenter", "nft", "ping")

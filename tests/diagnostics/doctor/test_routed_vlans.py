@@ -14,6 +14,8 @@ from pyovn.diagnostics.doctor.routing import bridged_redirects, routed_switches
 from pyovn.lab import load
 from tests.diagnostics.doctor.test_report import DEVICES, LabSystem
 
+pytestmark = pytest.mark.long
+
 CLOUD = """
 hosts: 4
 switch:

@@ -23,7 +23,7 @@ from tests.diagnostics.map.browser import PROGRAM, Page
 from tests.diagnostics.map.tenants import cloud, visit
 from tests.diagnostics.picture.networks import ROUTED, Databases
 
-pytestmark = [pytest.mark.integration, pytest.mark.skipif(not PROGRAM, reason="Chromium")]
+pytestmark = [pytest.mark.long, pytest.mark.integration, pytest.mark.skipif(not PROGRAM, reason="Chromium")]
 
 
 @contextmanager

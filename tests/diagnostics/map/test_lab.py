@@ -9,7 +9,11 @@ from http.client import HTTPConnection
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import pytest
+
 from tests.waiting import PATIENCE_S
+
+pytestmark = pytest.mark.long
 
 
 def test_map_shows_changes_made_at_the_lab_prompt_and_ends_with_the_lab():

@@ -7,6 +7,8 @@ import pytest
 
 from pyovn.lab import load
 
+pytestmark = pytest.mark.long
+
 TOPOLOGY = """
 hosts: 2
 switch:

@@ -8,6 +8,8 @@ import pytest
 from pyovn.lab import load
 from pyovn.vswitch.sampling.observers import HOST_RATE, LEASE_S, PORT_RATE
 
+pytestmark = pytest.mark.long
+
 TOPOLOGY = """
 switch:
   web: {subnet: [10.0.1.0/24, "fd00:1::/64"]}

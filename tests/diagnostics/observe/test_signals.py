@@ -13,6 +13,8 @@ import pytest
 
 from tests.waiting import PATIENCE_S
 
+pytestmark = pytest.mark.long
+
 NO_SAMPLES = json.dumps({"events": [], "left_out": 0, "began": False})
 NORTHBOUND = Path(__file__).parents[2] / "ovsdb/data/first_release/ovn-nb.db"
 SIGNALS = pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])

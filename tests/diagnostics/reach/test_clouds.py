@@ -6,6 +6,8 @@ from tests.diagnostics.reach.cloud_changes import change
 from tests.diagnostics.reach.cloud_questions import KINDS, ask, ask_about_servers, ask_by_names
 from tests.histories.seeds import seeds
 
+pytestmark = pytest.mark.long
+
 
 @pytest.mark.parametrize("seed", seeds(5))
 def test_reachability_verdicts_agree_with_real_packets_in_random_networks(seed):

@@ -25,6 +25,8 @@ from tests.diagnostics.reach.networks import plan_gateways, plan_routed, read
 from tests.diagnostics.reach.wires import Packet, Wires
 from tests.lab.networks import NODES, Plan, bring_up
 
+pytestmark = pytest.mark.long
+
 NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "4"))
 TRAFFIC = parse_traffic(["icmp", "tcp", "udp", "ip/47"])
 HARD_SEEDS = (11, 21, 31)

@@ -84,7 +84,6 @@ def differences(node: Central, seed: int, packets: int) -> list[str]:
     return found
 
 
-@pytest.mark.slow
 @pytest.mark.reference
 @pytest.mark.parametrize("name", NETWORKS)
 def test_traces_match_upstream(name: str) -> None:
@@ -95,7 +94,6 @@ def test_traces_match_upstream(name: str) -> None:
     assert not found, f"{len(found)} of {PACKETS} differ\n" + "\n".join(found[:3])
 
 
-@pytest.mark.slow
 @pytest.mark.reference
 @pytest.mark.parametrize("form", FORMS)
 def test_ovs_option_shows_the_same_openflow_flows_as_upstream(form: str) -> None:

@@ -11,6 +11,8 @@ from pyovn.lab import load
 from pyovn.lab.ovn_tools.doctor import NodeSystem
 from tests.northd.leeway import OUR_FLOWS
 
+pytestmark = pytest.mark.long
+
 TENANTS = """
 hosts: 2
 switch:

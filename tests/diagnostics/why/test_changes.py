@@ -21,6 +21,8 @@ from tests.diagnostics.reach.networks import plan_gateways, random_acl, read, se
 from tests.diagnostics.why.small_network import type_in
 from tests.lab.networks import Plan
 
+pytestmark = pytest.mark.long
+
 NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "2"))
 CHANGES = 4
 

@@ -10,6 +10,8 @@ import pytest
 from tests.integration.needs import DEBIAN, OVSDB_SERVER
 from tests.waiting import eventually
 
+pytestmark = pytest.mark.long
+
 BIN = Path(sys.executable).parent
 TOOL = f"{DEBIAN}/bin/ovsdb-tool"
 CUT_OFF = "cut off from its cluster"

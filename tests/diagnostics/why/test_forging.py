@@ -24,6 +24,8 @@ from tests.diagnostics.reach.clouds import bring_up, plan_cloud
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.forgers import NETWORK, OUTSIDE, Site, packet_in, protocol_of
 
+pytestmark = pytest.mark.long
+
 FIRST, _, END = os.environ.get("PYOVN_FORGED_SEEDS", "0:1").partition(":")
 SEEDS = range(int(FIRST), int(END))
 BOXES = attrgetter("boxes")

@@ -15,6 +15,8 @@ from tests.diagnostics.why.small_network import type_in
 from tests.diagnostics.why.trial import ALL_MISTAKES, apply_fixes, diagnose
 from tests.integration import needs
 
+pytestmark = pytest.mark.long
+
 SAMPLE = ("misspelt iface-id", "no snat", "port group that denies", "reply past the load balancer", "hosts with other tunnels")
 """The mistakes that every run tests with real daemons. Set PYOVN_MISTAKES=all to test all of them."""
 
@@ -47,7 +49,6 @@ def test_why_identifies_each_misconfiguration_and_its_suggested_fix_restores_tra
 
 
 @pytest.mark.integration
-@pytest.mark.slow
 def test_why_identifies_the_same_misconfigurations_with_real_daemons():
     needs.need("unshare", "nsenter")
     names = [each.name for each in ALL_MISTAKES if each.name in SAMPLE or os.environ.get("PYOVN_MISTAKES") == "all"]

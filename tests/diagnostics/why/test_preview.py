@@ -70,6 +70,7 @@ def test_preview_reports_changed_load_balancer_backends(net, ordinary_only):
     assert (found["verdict"], outside) == ("changed", [("lost", "vm3 at 10.0.1.3:80"), ("gained", "vm2 at 10.0.2.2:5432")])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("before", "commands", "change", "sender", "target", "how"),
     [
@@ -119,6 +120,7 @@ def is_listed(found, sender, target):
     return any(targets & {*each["line"]["targets"], each["receiver"].partition(" ")[0]} for each in changes)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(int(FIRST), int(END)))
 def test_frames_change_only_where_the_preview_predicts(seed, record_property):
     """After "no change found", no new frame arrives, and no frame with its sender's own addresses is lost."""
@@ -198,6 +200,7 @@ EXPECTED = "must web db tcp/5432\\nmust vm1 internet\\nnever internet any\\nneve
 """Expectations for the small network. The last line fails even before any change."""
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("commands", "said"),
     [
@@ -228,6 +231,7 @@ GROUP = (
 )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("setup", "line", "commands", "said"),
     [

@@ -22,6 +22,8 @@ from pyovn.programs.client import blocking
 from tests.diagnostics.why.small_network import BASE
 from tests.waiting import eventually
 
+pytestmark = pytest.mark.long
+
 BIN = Path(sys.executable).parent
 
 

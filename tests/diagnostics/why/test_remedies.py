@@ -20,6 +20,7 @@ def connects(net, vm, address):
     return net.sh("node1" if vm == "vm1" else "node2", f"ip netns exec {vm} nc -z -w1 {address} 80").status == 0
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "mistake",
     [

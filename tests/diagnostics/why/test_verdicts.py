@@ -47,6 +47,7 @@ WORKING = {
 }  # fmt: skip
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("commands", "question", "proof"), WORKING.values(), ids=WORKING)
 def test_working_traffic_in_an_unusual_configuration_is_reported_as_passing(net, commands, question, proof):
     type_in(net, commands)
@@ -54,6 +55,7 @@ def test_working_traffic_in_an_unusual_configuration_is_reported_as_passing(net,
     assert works(net, proof)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("commands", "question", "status", "said"),
     [

@@ -80,7 +80,6 @@ def _as_open_vswitch_prints(actions: tuple[openflow.Action, ...], match: Match) 
 NOT_COMPARED = re.compile(r"note|meter=|ip6.src\[|learn|probability")
 
 
-@pytest.mark.slow
 def test_ovs_ofctl_prints_the_encoded_actions_as_recorded_from_upstream() -> None:
     differ = []
     groups = Numbers()

@@ -4,12 +4,8 @@ from __future__ import annotations
 
 import socket
 
-import pytest
-
 from tests.vswitch.host.test_dummy import Host
 from tests.waiting import PATIENCE_S
-
-pytestmark = pytest.mark.slow
 
 
 def session(host):

@@ -12,7 +12,7 @@ from pyovn.schemas.__main__ import write
 from tests.runtime.processes import Place
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 SWITCH = "ovs-vswitchd"
 FRAME = "50540000000a50540000000908004500001c00000000401166d20a0000010a000002000100020008eb0c"

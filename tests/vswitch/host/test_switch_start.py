@@ -12,7 +12,7 @@ from tests.leftovers import Processes
 from tests.vswitch.host.test_dummy import FRAME, SWITCH, Host
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.long
 
 OTHER = ("--enable-dummy", "--detach", "--no-chdir", "--pidfile=other.pid", "--log-file=other.log", "--unixctl=other.ctl")
 

@@ -11,6 +11,8 @@ from pyovn.vswitch.conntrack.table import BAD_CHECKSUM
 from pyovn.vswitch.datapath.python import forward
 from tests.vswitch.board import Board, icmp, make_board, parse_rule, tcp, udp
 
+pytestmark = pytest.mark.long
+
 PORTS = ("p1", "p2", "p3")
 HOSTS = ("10.0.0.1", "10.0.0.2", "10.0.1.1")
 MARKING = "table=1,priority=6,tcp,ct_state=+est+trk actions=ct(commit,zone=1,exec(set_field:1->ct_mark)),resubmit(,2)"

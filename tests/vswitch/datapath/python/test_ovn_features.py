@@ -5,6 +5,8 @@ import pytest
 from pyovn.lab import load
 from pyovn.vswitch.datapath.python.exact_match import ExactMatchCache
 
+pytestmark = pytest.mark.long
+
 NETWORK = """
 switch:
   front: {subnet: [10.0.1.0/24, "fd01::/64"]}
