@@ -24,8 +24,6 @@ from pyovn.vswitch.xlate import pipeline
 from pyovn.vswitch.xlate.translate import translate
 from tests.vswitch.board import Board, bridge_operations, ipv4, ipv6, make_board, parse_rule
 
-pytestmark = pytest.mark.long
-
 SEEDS = range(int(os.environ.get("PYOVN_SEEDS", "6")))
 LAST_TABLE = 5
 ADDRESSES = {4: ("10.0.0.1", "10.0.0.130", "10.0.64.7", "192.0.2.9"), 6: ("2001:db8::1", "2001:db8:0:1::8000", "fe80::5")}
@@ -129,6 +127,8 @@ class ScannedClassifier:
         return found, bits
 
 
+@pytest.mark.long
+@pytest.mark.essential
 @pytest.mark.parametrize("seed", SEEDS)
 def test_cached_megaflows_agree_with_the_tables(seed, monkeypatch):
     random = Random(seed)
@@ -158,3 +158,27 @@ def test_cached_megaflows_agree_with_the_tables(seed, monkeypatch):
         for _ in range(4):
             board.send(random.choice(PORTS), random_frame(random))
         refresh(board.switch.ofproto, board.now)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_new_flows_apply_to_registers_that_change_several_times_along_a_path(seed):
+    random = Random(seed)
+    board, tables = make_board("p1", "p2", "p3"), range(1, 9)
+    board.add("priority=1 actions=load:1->metadata,resubmit(,1)", "table=9 actions=2")
+
+    def register():
+        return random.choice(("reg0", "reg1", "reg14"))
+
+    def load():
+        return f"load:{random.randint(0, 3)}->{register()}{random.choice(('', '', '[0..1]'))}"
+
+    for table in tables:
+        writes = random.choices((load(), load(), load(), f"move:{register()}->{register()}"), k=random.choice((1, 1, 2)))
+        board.add(f"table={table},priority=1,metadata=1 actions={','.join(writes)},resubmit(,{table + 1})")
+    for _ in range(150):
+        for _ in range(3):
+            board.send("p1", random_frame(random))
+        flow = parse_rule(f"table={random.choice(tables)},priority=9,metadata=1,{register()}={random.randint(0, 3)} actions=3")
+        for change in (flow, replace(flow, command=FlowCommand.DELETE_STRICT, actions=())):
+            assert board.ask(change) == []
+            check_megaflows(board, random)

@@ -125,6 +125,7 @@ def _record(xlate: Xlate, start: Partition) -> Segment:
     passed: dict[Partition, Rule] = {}
     loaded: dict[int, tuple[int, int]] = {}
     depends: dict[int, int] = {}
+    writes: list[int] = []
     while last is None:
         rule, read = partition.search(partition, flow)
         if rule is None or read & _VARIED_BITS:
@@ -142,11 +143,14 @@ def _record(xlate: Xlate, start: Partition) -> Segment:
         for at, keep, value in loads:
             flow[at] = flow[at] & keep | value
             _add_load(loaded, at, value, ~keep)
+        writes += shortcut[0].writes if isinstance(shortcut, tuple) and shortcut[0] else ()
         if isinstance(shortcut, tuple):
             partition = partition_of(table_of(xlate.bridge, shortcut[1]), flow)
         else:
             last = rule
-    segment = Segment(tuple(passed), tuple(passed.values()), _as_loads(loaded) if loaded else None, bits, partition, last)
+    # Record the loads of each flow, and not only the last value of a register, because the tables in between have seen them.
+    merged = _as_loads(loaded)._replace(writes=tuple(writes)) if loaded else None
+    segment = Segment(tuple(passed), tuple(passed.values()), merged, bits, partition, last)
     xlate.ofproto.segments.add(start, xlate.flow, depends, (each.table for each in (*passed, partition)), segment)
     return segment
 
