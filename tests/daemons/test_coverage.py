@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from contextlib import closing
 from pathlib import Path
@@ -12,6 +13,7 @@ import pytest
 from pyovn.core.coverage import ALL, Counter, counter
 from pyovn.core.management import CommandError
 from pyovn.daemons.real.coverage import Coverage
+from pyovn.daemons.real.program import log_long_iteration
 from pyovn.runtime.io.loop import LONG_ITERATIONS, Loop
 from tests.ovsdb.reference import program
 from tests.runtime.processes import Place
@@ -29,7 +31,7 @@ def test_parent_counter_includes_each_child_counter_only_once() -> None:
     assert [Coverage(0.0, counters).read(name) for name in counters] == ["5\n", "6\n"]
 
 
-def test_slow_event_loop_iterations_are_counted_but_long_poll_waits_are_not(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_slow_event_loop_iterations_are_counted_and_logged_but_long_poll_waits_are_not(monkeypatch, caplog) -> None:
     now = [0.0]
 
     def take(seconds: float) -> list[object]:
@@ -37,11 +39,17 @@ def test_slow_event_loop_iterations_are_counted_but_long_poll_waits_are_not(monk
         return []
 
     monkeypatch.setattr(time, "monotonic", lambda: now[0])
+    monkeypatch.setattr(os, "times", lambda: SimpleNamespace(user=now[0] / 2, system=now[0] / 4))
     before, durations = LONG_ITERATIONS.count, [0.1, 2.0, 0.9, 1.5, 0.0]
     with closing(Loop()) as loop, monkeypatch.context() as patch:
         patch.setattr(loop, "_epoll", SimpleNamespace(poll=lambda _: take(100.0)))
+        loop.on_long_iteration = log_long_iteration
         loop.run(until=lambda: take(durations.pop(0)) or not durations)
     assert LONG_ITERATIONS.count - before == 2
+    assert caplog.messages == [
+        "Unreasonably long 2000ms poll interval (1000ms user, 500ms system)",
+        "Unreasonably long 1500ms poll interval (750ms user, 375ms system)",
+    ]
 
 
 Rise = tuple[float, int]

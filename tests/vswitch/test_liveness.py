@@ -103,6 +103,21 @@ def test_bfd_detects_a_cut_within_three_seconds_and_recovers() -> None:
     assert pair.status(0)["flap_count"] == "3"
 
 
+def test_each_change_of_a_bfd_session_is_logged_with_its_reason(caplog) -> None:
+    pair = Pair()
+    with caplog.at_level("INFO", "bfd"):
+        pair.run(5)
+        assert sum('-> (bfd.SessionState: up, bfd.LocalDiag: "No Diagnostic")' in line for line in caplog.messages) == 2
+        caplog.clear()
+        pair.cut = True
+        pair.run(10)
+    expired = (
+        'g1: BFD state change: (bfd.SessionState: up, bfd.LocalDiag: "No Diagnostic") '
+        '-> (bfd.SessionState: down, bfd.LocalDiag: "Control Detection Time Expired")'
+    )
+    assert caplog.messages == [expired, expired]
+
+
 def test_disabling_bfd_empties_bfd_status_and_stops_its_packets() -> None:
     pair = Pair()
     pair.run(5)

@@ -244,6 +244,7 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
         seed_uuids(tape.seed)
     loop = Loop(tape)
     loop.catch_signals()
+    loop.on_long_iteration = log_long_iteration
     network = Network(loop, ovs_paths(env).rundir, Tls(settings_from(options)), OVSDB_PORT)
     process = Process(program.name, options, env, network, log)
     process.daemon = daemon
@@ -282,6 +283,12 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
         signal.signal(loop.stopped_by, signal.SIG_DFL)
         os.kill(os.getpid(), loop.stopped_by)
     return process.status
+
+
+def log_long_iteration(seconds: float, user_s: float, system_s: float) -> None:
+    """Warn of a long iteration of the event loop, with the text by which log filters recognize that of upstream's daemons."""
+    milliseconds = (round(1000 * each) for each in (seconds, user_s, system_s))
+    logging.getLogger("timeval").warning("Unreasonably long %dms poll interval (%dms user, %dms system)", *milliseconds)
 
 
 def _daemonize(program: Program, options: Options, paths: Paths, log: vlog.Log) -> daemons.Daemon:

@@ -21,6 +21,8 @@ from pyovn.runtime.io.replay import Player, Recorder
 WAKEUPS, ZERO_TIMEOUTS = counter("poll_wakeup"), counter("poll_zero_timeout")
 LONG_ITERATIONS = counter("long_poll_interval")
 LONG_ITERATION_S = 1.0
+CPU_SAMPLE_S = 0.02
+"""The process's CPU time is read before an iteration, unless it was read this recently. It takes a system call."""
 
 MAX_WAIT_S = 3600.0
 READ_SIZE = 256 * 1024
@@ -43,8 +45,11 @@ class Loop:
         """The buffer that all streams read into. Allocating a buffer for each read would map and unmap memory, which costs five times
         as much as the read.
         """
+        self.on_long_iteration: Callable[[float, float, float], None] | None = None
+        """Called with the duration of a long iteration, and with its CPU time in user mode and in the kernel."""
         self._running = True
-        self._woke_at = 0.0
+        self._woke_at = self._sampled_at = 0.0
+        self._cpu_s = _cpu_s()
         self._epoll = select.epoll()
         self._readers: dict[int, Callable[[], None]] = {}
         self._writers: dict[int, Callable[[], None]] = {}
@@ -99,7 +104,8 @@ class Loop:
         if self.player is not None:
             return self._play(self.player)
         end = self.now() + timeout_s
-        wait_s, self._woke_at = 0.0, time.monotonic()
+        wait_s = 0.0
+        self._begin_iteration()
         while self._running:
             WAKEUPS.count += 1
             if not wait_s:
@@ -166,10 +172,9 @@ class Loop:
     def _dispatch(self, wait_s: float) -> None:
         if self.recorder is not None:
             self.recorder.write("wait")
-        if time.monotonic() - self._woke_at >= LONG_ITERATION_S:
-            LONG_ITERATIONS.count += 1
+        self._end_iteration()
         ready = self._epoll.poll(wait_s)
-        self._woke_at = time.monotonic()
+        self._begin_iteration()
         for fd, events in ready:
             if self.recorder is not None:
                 self.recorder.stamp()
@@ -177,6 +182,19 @@ class Loop:
                 read()
             if events & ~select.EPOLLIN and (write := self._writers.get(fd)) is not None:
                 write()
+
+    def _begin_iteration(self) -> None:
+        self._woke_at = time.monotonic()
+        if self._woke_at >= self._sampled_at + CPU_SAMPLE_S:
+            self._sampled_at, self._cpu_s = self._woke_at, _cpu_s()
+
+    def _end_iteration(self) -> None:
+        seconds = time.monotonic() - self._woke_at
+        if seconds >= LONG_ITERATION_S:
+            LONG_ITERATIONS.count += 1
+            user_s, system_s = _cpu_s()
+            if self.on_long_iteration is not None:
+                self.on_long_iteration(seconds, user_s - self._cpu_s[0], system_s - self._cpu_s[1])
 
     def _time_to_wait(self, end: float) -> float:
         due = min((task.due() for task in self._tasks), default=NEVER)
@@ -205,6 +223,11 @@ class Drive:
 def wall_s() -> float:
     """The time in seconds since 1970; for time stamps only, not for timers."""
     return time.time()
+
+
+def _cpu_s() -> tuple[float, float]:
+    times = os.times()
+    return times.user, times.system
 
 
 def _put(table: dict[int, Any], fd: int, value: Any) -> None:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from pyovn.core.machine import NEVER
 from pyovn.core.number import whole_number
 from pyovn.packet import bfd, slot
-from pyovn.packet.bfd_session import PATH_IS_DOWN, Session
+from pyovn.packet.bfd_session import NO_DIAGNOSTIC, PATH_IS_DOWN, Session
 from pyovn.packet.ethernet import mac_from_text
 from pyovn.packet.flow import ETH_IPV4, UDP
 from pyovn.schemas.vswitch_settings import BFDConfig
@@ -89,6 +89,8 @@ class Monitor:
     """Returns whether the session must be held down. While it is, the peer's packets are ignored."""
     forwarding: bool = False
     flaps: int = 0
+    logged: tuple[int, int] = (bfd.DOWN, NO_DIAGNOSTIC)
+    """The state and the diagnostic that the log last reported."""
     override: bool | None = None
     """An operator's setting of `forwarding`, which overrides the session."""
     control_packets: int = 0

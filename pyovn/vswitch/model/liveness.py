@@ -6,6 +6,7 @@ configured sessions are intercepted; all others go through the tables.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
@@ -23,6 +24,8 @@ from pyovn.packet.malformed import Malformed
 from pyovn.packet.udp import Udp
 from pyovn.vswitch.model.bfd_monitor import Monitor, is_control, read_config
 from pyovn.vswitch.model.port import BridgePort
+
+log = logging.getLogger("bfd")
 
 INTERNETWORK_CONTROL, HOPS = 0xC0, 255
 FIRST_SOURCE_PORT, SOURCE_PORTS = 49152, 16384
@@ -69,7 +72,7 @@ def configure(liveness: Liveness, port: BridgePort, bfd_column: Mapping[str, str
         return
     if port.monitor is None:
         session = Session(crc32(port.name.encode(), port.mac & 0xFFFFFFFF) | 1, next_at=now)
-        notify = partial(liveness.news.setdefault, port.name)
+        notify = partial(_report, liveness, port)
         monitor = Monitor(config, session, notify, on_turn, now=now, looked_at=now, busy_at=now, seen=port.rx_packets)
         session.on_change = monitor.changed
         port.monitor = liveness.monitors[port] = monitor
@@ -83,6 +86,20 @@ def configure(liveness: Liveness, port: BridgePort, bfd_column: Mapping[str, str
     port.monitor.note(now)
     (liveness.looking.discard if _next_look(port.monitor) == NEVER else liveness.looking.add)(port.monitor)
     _plan(liveness, port.monitor, now)
+
+
+def _report(liveness: Liveness, port: BridgePort) -> None:
+    """Schedule the update of a session's `bfd_status`, and log a change of its state."""
+    liveness.news[port.name] = None
+    if (monitor := port.monitor) is None:
+        return
+    before, monitor.logged = monitor.logged, (monitor.session.state, monitor.session.diagnostic)
+    if before != monitor.logged:
+        log.info("%s: BFD state change: %s -> %s", port.name, _described(*before), _described(*monitor.logged))
+
+
+def _described(state: int, diagnostic: int) -> str:
+    return f'(bfd.SessionState: {STATES[state]}, bfd.LocalDiag: "{_diagnostic(diagnostic)}")'
 
 
 def forget(liveness: Liveness, port: BridgePort) -> None:
