@@ -9,11 +9,11 @@ from __future__ import annotations
 import errno
 import logging
 import os
+import socket
 import struct
-from collections.abc import Iterable
 from contextlib import suppress
 
-from pyovn.runtime.linux.device_users import TYPE_AND_VLAN_ID
+from pyovn.runtime.linux.device_users import TYPE_AND_VLAN_ID, Sharing, Uppers
 from pyovn.runtime.linux.netlink import ACK, CREATE, DUMP, REQUEST, Netlink, attribute, attributes
 
 log = logging.getLogger("netdev")
@@ -26,6 +26,7 @@ _BATCH_BEGIN, _BATCH_END = 0x10, 0x11
 _NEW_TABLE, _DELETE_TABLE, _NEW_CHAIN, _GET_CHAIN, _DELETE_CHAIN = (_NFTABLES << 8 | number for number in (0, 2, 3, 4, 5))
 _NEW_RULE, _DELETE_RULES, _APPEND = _NFTABLES << 8 | 6, _NFTABLES << 8 | 8, 0x800
 _VERDICT_REGISTER, _REGISTER, _ACCEPT = 0, 1, 1
+_META_PACKET_TYPE = 19
 _OWNED, _LASTING = 0x2, 0x4
 _EDGE = struct.pack(">BBH", 0, 0, _NFTABLES)
 _FAMILY = struct.pack(">BBH", _NETDEV, 0, 0)
@@ -42,25 +43,26 @@ class Barrier:
         self._closed: set[str] = set()
         self._is_refused = self._lasts = False
 
-    def close_at(self, name: str, tags: Iterable[int]) -> None:
-        """Drop a device's packets before the host's stack, except those with the VLAN `tags` of its VLAN devices. If the kernel does
-        not support this, log one warning.
+    def close_at(self, name: str, uppers: Uppers) -> None:
+        """Drop a device's packets before the host's stack, except those that its upper devices need. If the kernel does not support
+        this, log one warning.
         """
         try:
-            self._set(name, [*map(_accept_tag, tags)])
+            self._set(name, [*map(_accept_tag, uppers.tags), *_share(uppers.sharing)])
         except OSError as error:
             if not self._is_refused:
                 reason = os.strerror(error.errno or errno.EIO)
                 log.warning("cannot set up nftables (%s), so the host's network stack also receives the ports' frames", reason)
             self._is_refused = True
 
-    def forward(self, name: str, tags: Iterable[int], ifindex: int) -> bool:
+    def forward(self, name: str, uppers: Uppers, ifindex: int) -> bool:
         """Like `close_at`, but forward the packets to another device. Returns False if the rule would not outlast the process."""
         register = _number(1, _REGISTER)
-        rule = _expression(b"immediate", register, _value(2, struct.pack("=I", ifindex))) + _expression(b"fwd", register)
+        rule = _expression(b"immediate", register, _value(2, struct.pack("=I", ifindex)))
+        rule += _expression(b"dup", _number(2, _REGISTER)) if uppers.sharing else _expression(b"fwd", register)
         with suppress(OSError):
             if self._session() and self._lasts:
-                self._set(name, [*map(_accept_tag, tags), rule])
+                self._set(name, [*map(_accept_tag, uppers.tags), rule, *_share(uppers.sharing)])
                 return True
         return False
 
@@ -147,13 +149,25 @@ def _chain(name: str) -> bytes:
 def _accept_tag(tag: int) -> bytes:
     """The expressions of a rule that accepts frames with this outer VLAN tag: load the tag, mask it, compare it, accept."""
     register, mask = _number(1, _REGISTER), TYPE_AND_VLAN_ID.to_bytes(4)
-    verdict = attribute(2 | _NESTED, attribute(2 | _NESTED, _number(1, _ACCEPT)))
     return (
         _expression(b"payload", register, _number(2, 0), _number(3, 12), _number(4, 4))
         + _expression(b"bitwise", register, _number(2, _REGISTER), _number(3, 4), _value(4, mask), _value(5, bytes(4)))
         + _expression(b"cmp", register, _number(2, 0), _value(3, tag.to_bytes(4)))
-        + _expression(b"immediate", _number(1, _VERDICT_REGISTER), verdict)
+        + _accept()
     )
+
+
+def _share(sharing: Sharing) -> list[bytes]:
+    """The rules that pass all remaining frames on to upper devices."""
+    if sharing is Sharing.FOR_OTHER_HOSTS:
+        load = _expression(b"immediate", _number(1, _REGISTER), _value(2, bytes([socket.PACKET_OTHERHOST])))
+        return [load + _expression(b"meta", _number(2, _META_PACKET_TYPE), _number(3, _REGISTER)) + _accept()]
+    return [_accept()] if sharing else []
+
+
+def _accept() -> bytes:
+    verdict = attribute(2 | _NESTED, attribute(2 | _NESTED, _number(1, _ACCEPT)))
+    return _expression(b"immediate", _number(1, _VERDICT_REGISTER), verdict)
 
 
 def _expression(name: bytes, *parts: bytes) -> bytes:

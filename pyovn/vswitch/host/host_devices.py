@@ -27,9 +27,9 @@ class HostDevices:
     """The open devices by port name, and the nftables rules (`Barrier`) that keep their frames from the host's network stack."""
 
     def __init__(self, loop: Loop, follow: Callable[[str], None]) -> None:
-        """`follow` is called with a port's name when VLAN devices or tc filters on its device have changed."""
+        """`follow` is called with a port's name when upper devices or tc filters of its device have changed."""
         self.open: dict[str, HostDevice] = {}
-        self.barrier, self.users = Barrier(), DeviceUsers()
+        self.barrier, self.users = Barrier(), DeviceUsers(loop.now)
         self._loop, self._follow, self._internal = loop, follow, InternalPorts()
         loop.watch_read(self.users.fileno(), self._users_changed)
 
@@ -39,6 +39,7 @@ class HostDevices:
         An internal port is a veth pair, unless Open vSwitch's userspace datapath has left a TAP device. With `send_only`, the packet
         socket receives nothing, but keeps its device in promiscuous mode.
         """
+        self._users_changed()
         io: PacketPort | Tap
         try:
             if kind == "tap" or (kind == "internal" and netdev.is_tap(name)):
@@ -80,6 +81,11 @@ class HostDevices:
             return _link_of_tap(io, first)
         link = netdev.read_link(name) if io.name == name else self._internal.state(name)
         return link if io.is_bound else None
+
+    def turn(self, now: float) -> None:
+        """Run a search for upper devices that had to wait; `users.due()` gives its time."""
+        if now >= self.users.due():
+            self._users_changed()
 
     def _users_changed(self) -> None:
         changed = self.users.changed()

@@ -62,11 +62,12 @@ class UserspaceProvider:
         return io.name
 
     def _shield(self, name: str) -> None:
-        """Keep the port's frames away from the host's network stack, except those for the host's VLAN devices."""
+        """Keep the port's frames away from the host's network stack, but not from the upper devices of its device."""
         io, link = self._devices.open[name]
         if isinstance(io, PacketPort):
-            io.ignored_tags = self._urgent.get(name, io).ignored_tags = self._devices.users.tags(link.ifindex)
-            self._devices.barrier.close_at(io.name, io.ignored_tags)
+            uppers = self._devices.users.uppers(link.ifindex)
+            io.ignored_tags = self._urgent.get(name, io).ignored_tags = uppers.tags
+            self._devices.barrier.close_at(io.name, uppers)
 
     def close_device(self, name: str, *, delete: bool) -> None:
         if name in self._devices.open:
@@ -118,6 +119,7 @@ class UserspaceProvider:
         self._leftovers.remove()
 
     def turn(self, now: float) -> None:
+        self._devices.turn(now)
         if now >= self._retry_at:
             self._retry_at = NEVER
             for number in list(self._taken):
@@ -136,7 +138,7 @@ class UserspaceProvider:
                 self._intake.add(urgent, name, is_urgent=True)
 
     def due(self) -> float:
-        return self._retry_at
+        return min(self._retry_at, self._devices.users.due())
 
     def close(self, *, is_final: bool) -> None:
         for name in list(self._devices.open):

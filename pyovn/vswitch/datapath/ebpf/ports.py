@@ -2,7 +2,8 @@
 
 The openvswitch module receives a frame after tc filters and the host's VLAN devices, whereas the eBPF program runs before them. To
 behave like the module, the program ignores frames with the tag of a host VLAN device. If other tools have filters on a port, the
-program lets frames pass, and nftables forwards them to the egress of the upcall TAP device, where the program runs again.
+program lets frames pass, and nftables forwards them to the egress of the upcall TAP device, where the program runs again. If a
+port has other upper devices, such as macvlan, the frames pass too, and only copies go to the upcall TAP device.
 """
 
 from __future__ import annotations
@@ -14,11 +15,22 @@ from itertools import islice
 
 from pyovn.packet.offload import Offload
 from pyovn.runtime.linux import ingress_programs, links, netdev
+from pyovn.runtime.linux.device_users import Sharing
 from pyovn.runtime.linux.netdev import LinkState
 from pyovn.runtime.linux.netlink import LINKS, Watch
 from pyovn.vswitch.datapath.ebpf import keys
 from pyovn.vswitch.datapath.ebpf.kernel import Kernel
-from pyovn.vswitch.datapath.ebpf.program.settings import BY_DAEMON, FILTERED_PORT, HOST_VLAN, PORT, TUNNEL_DEVICE, Device, Role
+from pyovn.vswitch.datapath.ebpf.program.settings import (
+    BY_DAEMON,
+    FILTERED_PORT,
+    HOST_VLAN,
+    MACVLAN_PORT,
+    PORT,
+    SHARED_PORT,
+    TUNNEL_DEVICE,
+    Device,
+    Role,
+)
 from pyovn.vswitch.datapath.module.vports import delete_device
 from pyovn.vswitch.effects import OffloadedFrame
 from pyovn.vswitch.host.devices import PacketPort, Tap
@@ -28,6 +40,8 @@ from pyovn.vswitch.host.provider import ProviderContext
 log = logging.getLogger("bridge")
 
 CHECKED_AT_ONCE = 10
+_ROLES = {Sharing.NONE: PORT, Sharing.FOR_OTHER_HOSTS: MACVLAN_PORT, Sharing.UNCHANGED: SHARED_PORT}
+_PORT_ROLES = (*_ROLES.values(), FILTERED_PORT)
 
 
 class Ports:
@@ -61,11 +75,12 @@ class Ports:
     def _attach(self, name: str) -> None:
         (io, link), kernel = self._devices.open[name], self._kernel
         old_tags, had_filters = self._users.pop(name, (frozenset(), False))
-        tags, has_filters = self._users[name] = self._devices.users.tags(link.ifindex), ingress_programs.has_others(link.ifindex)
+        uppers = self._devices.users.uppers(link.ifindex)
+        tags, has_filters = self._users[name] = uppers.tags, ingress_programs.has_others(link.ifindex)
         for tag in tags:
             kernel.devices.put(Device(link.ifindex, tag), Role(HOST_VLAN))
-        is_forwarded = has_filters and self._devices.barrier.forward(io.name, tags, kernel.settings.upcall_tap)
-        kernel.attach(link.ifindex, Role(FILTERED_PORT if is_forwarded else PORT, kernel.numbers[name]))
+        is_forwarded = has_filters and self._devices.barrier.forward(io.name, uppers, kernel.settings.upcall_tap)
+        kernel.attach(link.ifindex, Role(FILTERED_PORT if is_forwarded else _ROLES[uppers.sharing], kernel.numbers[name]))
         self._attached.add(link.ifindex)
         if not is_forwarded:
             self._devices.barrier.open_at(io.name)
@@ -84,7 +99,7 @@ class Ports:
         """Detach the eBPF program from a port's device, unless the device is gone and its ifindex now belongs to another port."""
         kernel = self._kernel
         number, role = kernel.add_port(name), kernel.devices.get(Device(ifindex))
-        if role is not None and role.kind in (PORT, FILTERED_PORT) and role.port == number:
+        if role is not None and role.kind in _PORT_ROLES and role.port == number:
             kernel.detach(ifindex)
             for tag in tags:
                 kernel.devices.remove(Device(ifindex, tag))
@@ -98,6 +113,12 @@ class Ports:
         if unused := self._attached.intersection(link.ifindex for link in gone):
             devices = (device for device in self._devices.open.values() if device.first.ifindex in unused)
             self._attached -= unused - {link.ifindex for io, link in devices if isinstance(io, PacketPort) and io.is_bound}
+
+    def turn(self, now: float) -> None:
+        self._devices.turn(now)
+
+    def due(self) -> float:
+        return self._devices.users.due()
 
     def check_some(self) -> None:
         """Check the next few ports for eBPF programs of other tools. This polls, because the kernel sends no notification for tcx
@@ -153,7 +174,7 @@ class Ports:
                 delete_device(name)
             elif role.kind == HOST_VLAN and (device.ifindex, device.tag) not in wanted:
                 kernel.devices.remove(device)
-            elif role.kind in (PORT, FILTERED_PORT) and (device.ifindex, 0) not in wanted:
+            elif role.kind in _PORT_ROLES and (device.ifindex, 0) not in wanted:
                 kernel.detach(device.ifindex)
         for name in {*kernel.numbers} - {*self._devices.open, *tunnels}:
             kernel.remove_port(name)

@@ -139,6 +139,7 @@ class EbpfProvider:
         settings.shortest_fragments[:], settings.max_fragments = (fragments.min_size[4], fragments.min_size[6]), fragments.max_waiting
         settings.gathered_families = sum(1 << version for version, is_enabled in fragments.enabled.items() if is_enabled)
         self._tunnels.close_unused()
+        self._ports.turn(now)
         if self._takeover.turn(now):
             self._chores.append(self.datapath.delete_inherited())
         if now >= self._turn_at:
@@ -182,7 +183,7 @@ class EbpfProvider:
             self.datapath.count_too_long(port for _, port in ofproto.by_device.values())
 
     def due(self) -> float:
-        return 0.0 if self._chores or self._takeover.is_renewing() else self._turn_at
+        return 0.0 if self._chores or self._takeover.is_renewing() else min(self._turn_at, self._ports.due())
 
     def close(self, *, is_final: bool) -> None:
         self._tracker.default_max, self._tracker.fragments.in_kernel = entry.MAX_CONNECTIONS, 0

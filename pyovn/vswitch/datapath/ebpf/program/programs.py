@@ -15,7 +15,9 @@ from pyovn.vswitch.datapath.ebpf.program.settings import (
     DEVICES,
     FILTERED_PORT,
     IP_UNDERLAY,
+    MACVLAN_PORT,
     SETTINGS,
+    SHARED_PORT,
     TUNNEL_DEVICE,
     UNDERLAY,
     UPCALL_TAP,
@@ -30,19 +32,25 @@ _ROUNDS, _STEPS = 128, 64
 The verifier walks every iteration of a loop. With nested loops in two BPF subprograms, it walks only the sum of the two counts.
 """
 _VLAN_ID = 0xFFF
+_PACKET_OTHERHOST = 3
 _PACKET = PerCpu("packet", Packet, 1)
 
 
 def receive(skb: Skb) -> int:
-    """The entry point. No frame that arrives at a port reaches the host's own stack, except those of its VLAN devices."""
+    """The entry point. No frame that arrives at a port reaches the host's own stack, except as its upper devices need."""
     packet = _PACKET[0]
     if packet.is_going_up:
         return NEXT_PROGRAM
     role = DEVICES.get(Device(skb.ingress_ifindex))
     # The two ifindexes differ only at the egress of the upcall TAP device, to which nftables forwards the frames of ports with other
-    # tools' filters.
+    # tools' filters, and `_share` sends its copies.
     is_late = skb.ifindex != skb.ingress_ifindex
-    if role is None or (role.kind == FILTERED_PORT) != is_late:
+    if role is None:
+        return SHOT if is_late else NEXT_PROGRAM
+    if role.kind in (SHARED_PORT, MACVLAN_PORT):
+        if not is_late:
+            return _share(skb, role.kind)
+    elif (role.kind == FILTERED_PORT) != is_late:
         return SHOT if is_late else NEXT_PROGRAM
     _reset(packet)
     outcome = _resume(skb, packet) if role.kind == UPCALL_TAP else _arrive(skb, packet, role.kind, role.port)
@@ -57,12 +65,27 @@ def receive(skb: Skb) -> int:
     return NEXT_PROGRAM if outcome == NEXT_PROGRAM else SHOT
 
 
+def _share(skb: Skb, kind: int) -> int:
+    """Leave a frame to the port's upper devices, and send a copy through the datapath."""
+    if not _is_for_vlan_device(skb):
+        skb.clone_redirect(SETTINGS[0].upcall_tap, 0)
+        if kind == MACVLAN_PORT:
+            skb.change_type(_PACKET_OTHERHOST)
+    return NEXT_PROGRAM
+
+
+def _is_for_vlan_device(skb: Skb) -> bool:
+    if not skb.vlan_present:
+        return False
+    return DEVICES.get(Device(skb.ifindex, swap16(skb.vlan_proto) << 16 | skb.vlan_tci & _VLAN_ID)) is not None
+
+
 def _arrive(skb: Skb, packet: Packet, kind: int, port: int) -> int:
     key = packet.current.key
     key.pkt_mark = skb.mark
     if kind in (UNDERLAY, IP_UNDERLAY):
         return _begin(skb, packet) if encap.parse_tunnel(skb, packet, sizeof(Ethernet) * (kind == UNDERLAY)) else NEXT_PROGRAM
-    if skb.vlan_present and DEVICES.get(Device(skb.ifindex, swap16(skb.vlan_proto) << 16 | skb.vlan_tci & _VLAN_ID)) is not None:
+    if _is_for_vlan_device(skb):
         return NEXT_PROGRAM
     if kind == TUNNEL_DEVICE and not tunnel_devices.read_outer(skb, packet):
         return drop(Reason.DROP_TUNNEL_OPTIONS)

@@ -86,12 +86,13 @@ class Device(Struct):
     """The TPID in the high 16 bits and the VLAN id in the low bits; 0 for the device itself."""
 
 
-PORT, FILTERED_PORT, TUNNEL_DEVICE, UNDERLAY, IP_UNDERLAY, UPCALL_TAP, HOST_VLAN = range(7)
+PORT, FILTERED_PORT, TUNNEL_DEVICE, UNDERLAY, IP_UNDERLAY, UPCALL_TAP, HOST_VLAN, SHARED_PORT, MACVLAN_PORT = range(9)
 """The values of `Role.kind`.
 
 UPCALL_TAP is the upcall TAP device. The frames of a FILTERED_PORT pass other tools' filters first, and return to the program at the
 egress of the upcall TAP device. UNDERLAY and IP_UNDERLAY devices receive tunnel datagrams for `encap`, with and without an Ethernet
-header. HOST_VLAN marks a tag that belongs to one of the host's VLAN devices.
+header. HOST_VLAN marks a tag that belongs to one of the host's VLAN devices. The frames of a SHARED_PORT or MACVLAN_PORT go on to
+its upper devices, and copies return like the frames of a FILTERED_PORT.
 """
 
 

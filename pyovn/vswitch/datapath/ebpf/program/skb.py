@@ -93,6 +93,10 @@ class Skb(Context):
     def set_tunnel_options(self, options: Struct, size: int) -> int:
         raise NotImplementedError
 
+    @helper(32)
+    def change_type(self, pkt_type: int) -> int:
+        raise NotImplementedError
+
     @helper(38)
     def change_tail(self, length: int, flags: int) -> int:
         raise NotImplementedError
