@@ -7,6 +7,7 @@ import pytest
 from pyovn.core.coverage import counter
 from pyovn.ovsdb.operation import EVERY, Insert, Mutate, Mutation, Named, Update
 from pyovn.schemas import vswitch as db
+from pyovn.vswitch.commands import refused
 from pyovn.vswitch.commands.command import CommandRefused
 from pyovn.vswitch.commands.contents import COMMANDS
 from tests.vswitch.board import Board, icmp, make_board, parse_rule, tcp, udp
@@ -151,3 +152,27 @@ def test_coverage_counters_count_reconfigurations_openflow_messages_and_translat
     board.send("p1", udp("10.0.0.1", "10.0.0.2", 1, 2))
     configured, received, translated = (counter(name).count - old for name, old in zip(names, before))
     assert configured > 0 and (received, translated) == (2, 1)
+
+
+WITH_DATAPATH = [
+    "dump-conntrack", "flush-conntrack", "flush-conntrack zone=5", "ct-stats-show", "ct-get-maxconns", "ct-set-maxconns 10",
+    "ct-get-nconns", "ct-get-sweep-interval", "ct-set-sweep-interval 100", "ct-get-tcp-seq-chk", "ct-enable-tcp-seq-chk",
+    "ct-disable-tcp-seq-chk", "ct-get-limits", "ct-set-limits default=1", "ct-del-limits default", "ipf-get-status -m",
+    "ipf-set-enabled v4", "ipf-set-disabled v4", "ipf-set-min-frag v4 400", "ipf-set-max-nfrags 3", "dump-flows", "del-flows", "show",
+    "get-flow UFID", "del-flow UFID",
+]  # fmt: skip
+
+
+@pytest.mark.parametrize("line", WITH_DATAPATH)
+def test_dpctl_commands_accept_only_a_datapath_that_exists(board: Board, line: str) -> None:
+    ufid = ask(board, "dpctl/dump-flows", "-m")[0].split(",")[0]
+    name, *words = line.replace("UFID", ufid).split()
+    with pytest.raises(CommandRefused, match=r"datapath not found|no-such-datapath|invalid zone|zone limit"):
+        ask(board, f"dpctl/{name}", "no-such-datapath", *words)
+    ask(board, f"dpctl/{name}", "system@ovs-system", *words)
+
+
+def test_every_dpctl_command_with_a_datapath_argument_is_tested() -> None:
+    assert {each.name for each in COMMANDS if "[dp" in each.usage and each.name.startswith("dpctl/") and each not in refused.COMMANDS} == {
+        f"dpctl/{line.split()[0]}" for line in WITH_DATAPATH
+    }

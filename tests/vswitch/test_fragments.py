@@ -10,7 +10,7 @@ from pyovn.packet.checksum import checksum
 from pyovn.packet.fragmentation import reassemble
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.commands.command import CommandRefused
-from pyovn.vswitch.commands.fragments import COMMANDS, set_min_size
+from pyovn.vswitch.commands.fragments import COMMANDS
 from pyovn.vswitch.conntrack import entry as conntrack
 from pyovn.vswitch.conntrack.fragments import LIFE_S, MAX_WAITING, _read_fragment
 from tests.vswitch.board import Board, address, ethernet, make_board, parse_rule, udp
@@ -250,6 +250,7 @@ def test_fragments_are_counted_and_their_limits_can_be_set() -> None:
 )  # fmt: skip
 def test_invalid_minimum_fragment_size_is_refused(words: str, message: str) -> None:
     board = stateful()
+    (set_min_size,) = (command.answer for command in COMMANDS if command.name == "dpctl/ipf-set-min-frag")
     with pytest.raises(CommandRefused, match=message):
         set_min_size(board.switch, words.split(), 0.0)
     assert board.switch.userspace.conntrack.fragments.min_size == {4: 0, 6: 0}

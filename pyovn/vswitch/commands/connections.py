@@ -9,7 +9,7 @@ from pyovn.openflow.text.flush_text import parse_flush
 from pyovn.packet.address import format_ipv4, format_ipv6
 from pyovn.packet.flow import ICMP, ICMPV6, SCTP, TCP, UDP
 from pyovn.vswitch.commands.command import Command, CommandRefused
-from pyovn.vswitch.commands.datapaths import datapaths
+from pyovn.vswitch.commands.datapaths import datapath_command, datapaths
 from pyovn.vswitch.conntrack.entry import Conntrack
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.datapath.interface import Connection
@@ -24,7 +24,9 @@ INVALID = "(Invalid argument)"
 
 
 def _without_datapath(switch: Switch, words: Sequence[str]) -> list[str]:
-    """The arguments without options and without the datapath name, which is ignored because all datapaths share one connection table."""
+    """The arguments without options and without the name of a datapath; all datapaths share one connection table. An unknown name stays,
+    so the caller refuses it as an invalid argument.
+    """
     known = {name for each in datapaths(switch) for name in (each, each.partition("@")[2])}
     return [word for word in words if word not in known and not word.startswith("-")]
 
@@ -211,14 +213,14 @@ COMMANDS = (
     Command("dpctl/dump-conntrack", "[-m] [-s] [dp] [zone=N]", 0, 4, dump_connections),
     Command("dpctl/flush-conntrack", "[dp] [zone=N] [mark=X[/M]] [labels=Y[/N]] [ct-orig-tuple [ct-reply-tuple]]", 0, 6, flush_connections),
     Command("dpctl/ct-stats-show", "[-m] [dp] [zone=N]", 0, 3, show_statistics),
-    Command("dpctl/ct-get-maxconns", "[dp]", 0, 1, show_max_connections),
-    Command("dpctl/ct-set-maxconns", "[dp] maxconns", 1, 2, set_max_connections),
-    Command("dpctl/ct-get-nconns", "[dp]", 0, 1, count_connections),
-    Command("dpctl/ct-get-sweep-interval", "[dp]", 0, 1, show_interval),
-    Command("dpctl/ct-set-sweep-interval", "[dp] ms", 1, 2, set_interval),
-    Command("dpctl/ct-get-tcp-seq-chk", "[dp]", 0, 1, show_sequence_check),
-    Command("dpctl/ct-enable-tcp-seq-chk", "[dp]", 0, 1, check_sequence),
-    Command("dpctl/ct-disable-tcp-seq-chk", "[dp]", 0, 1, trust_sequence),
+    datapath_command("dpctl/ct-get-maxconns", "[dp]", 0, 1, show_max_connections),
+    datapath_command("dpctl/ct-set-maxconns", "[dp] maxconns", 1, 2, set_max_connections),
+    datapath_command("dpctl/ct-get-nconns", "[dp]", 0, 1, count_connections),
+    datapath_command("dpctl/ct-get-sweep-interval", "[dp]", 0, 1, show_interval),
+    datapath_command("dpctl/ct-set-sweep-interval", "[dp] ms", 1, 2, set_interval),
+    datapath_command("dpctl/ct-get-tcp-seq-chk", "[dp]", 0, 1, show_sequence_check),
+    datapath_command("dpctl/ct-enable-tcp-seq-chk", "[dp]", 0, 1, check_sequence),
+    datapath_command("dpctl/ct-disable-tcp-seq-chk", "[dp]", 0, 1, trust_sequence),
     Command("dpctl/ct-get-limits", "[dp] [zone=N1[,N2]...]", 0, 9, show_limits),
     Command("dpctl/ct-set-limits", "[dp] [default=L] [zone=N,limit=L]...", 1, 99, set_limits),
     Command("dpctl/ct-del-limits", "[dp] [default] [zone=N1[,N2]...]", 1, 9, remove_limits),

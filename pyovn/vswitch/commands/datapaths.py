@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from pyovn.core.number import whole_number
 from pyovn.schemas.vswitch_settings import InterfaceOptions
-from pyovn.vswitch.commands.command import Command, CommandRefused, with_json
+from pyovn.vswitch.commands.command import Answer, Command, CommandRefused, with_json
 from pyovn.vswitch.datapath.rounds import in_effect, refresh_if_cheap
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.dp_ports import datapath_name
@@ -38,6 +38,18 @@ def asked_datapath(switch: Switch, words: Sequence[str]) -> str:
     if found is None:
         raise CommandRefused("datapath not found (Invalid argument)")
     return found
+
+
+def datapath_command(name: str, usage: str, min_args: int, max_args: int, answer: Answer) -> Command:
+    """A command that takes an optional datapath before `min_args` operands. It refuses a datapath that does not exist."""
+
+    def checked(switch: Switch, words: list[str], now: float) -> str | Iterator[str]:
+        operands = [word for word in words if not word.startswith(("-", "pmd="))]
+        if len(operands) > min_args:
+            asked_datapath(switch, operands)
+        return answer(switch, words, now)
+
+    return Command(name, usage, min_args, max_args, checked)
 
 
 def _type(ofproto: Ofproto, port: BridgePort) -> str:

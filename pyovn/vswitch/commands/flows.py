@@ -10,7 +10,7 @@ from pyovn.core.coverage import counter
 from pyovn.openflow.text.action_text import format_actions
 from pyovn.openflow.text.match_text import format_match, parse_match
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
-from pyovn.vswitch.commands.datapaths import asked_datapath, datapath_of
+from pyovn.vswitch.commands.datapaths import asked_datapath, datapath_command, datapath_of
 from pyovn.vswitch.datapath import revalidator
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.rounds import in_effect, refresh_in_slices
@@ -136,8 +136,6 @@ def detrace(switch: Switch, words: list[str], now: float) -> str:
 
 def purge(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/del-flows` and `revalidator/purge`: deletes all megaflows."""
-    if words:
-        asked_datapath(switch, words)
     FLUSHED.count += 1
     invalidate_all(switch.ofproto.changes, removes=True)
     # Packets paused for a controller can still resume after this, because they look up their recirculation points in `by_id`.
@@ -150,9 +148,9 @@ COMMANDS = (
     Command("bridge/dump-flows", "[--offload-stats] bridge", 1, 2, dump_rules),
     Command("dpif/dump-flows", "[-m] [--names | --no-names] bridge", 1, 9, dump_bridge_cache),
     Command("dpctl/dump-flows", "[-m] [--names] [dp] [filter=...] [type=...]", 0, 9, dump_cache),
-    Command("dpctl/get-flow", "[dp] ufid", 1, 4, show_megaflow),
-    Command("dpctl/del-flow", "[dp] flow", 1, 3, delete_megaflow),
-    Command("dpctl/del-flows", "[dp]", 0, 1, purge),
+    datapath_command("dpctl/get-flow", "[dp] ufid", 1, 4, show_megaflow),
+    datapath_command("dpctl/del-flow", "[dp] flow", 1, 3, delete_megaflow),
+    datapath_command("dpctl/del-flows", "[dp]", 0, 1, purge),
     Command("ofproto/detrace", "UFID", 1, 2, detrace),
     Command("revalidator/purge", "", 0, 0, purge),
 )

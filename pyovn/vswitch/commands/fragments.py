@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from pyovn.vswitch.commands.command import Command, CommandRefused
+from pyovn.vswitch.commands.command import CommandRefused
 from pyovn.vswitch.commands.connections import python_conntrack
-from pyovn.vswitch.commands.datapaths import asked_datapath
+from pyovn.vswitch.commands.datapaths import datapath_command
 from pyovn.vswitch.conntrack.fragments import KINDS, Fragments
 from pyovn.vswitch.switch import Switch
 
@@ -51,9 +51,7 @@ def disable(switch: Switch, words: list[str], now: float) -> str:
 
 def set_min_size(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ipf-set-min-frag [DATAPATH] v4|v6 BYTES`."""
-    *datapath, name, size = words
-    if datapath:
-        asked_datapath(switch, datapath)
+    name, size = words[-2:]
     version = _version([name])
     if not (size.isascii() and size.isdecimal()):
         raise CommandRefused("parameter missing for minimum fragment size (Invalid argument)")
@@ -74,9 +72,9 @@ def set_max_waiting(switch: Switch, words: list[str], now: float) -> str:
 
 
 COMMANDS = (
-    Command("dpctl/ipf-get-status", "[dp] [-m | --more]", 0, 2, show),
-    Command("dpctl/ipf-set-enabled", "[dp] v4 | v6", 1, 2, enable),
-    Command("dpctl/ipf-set-disabled", "[dp] v4 | v6", 1, 2, disable),
-    Command("dpctl/ipf-set-min-frag", "[dp] v4 | v6 minfragment", 2, 3, set_min_size),
-    Command("dpctl/ipf-set-max-nfrags", "[dp] maxfrags", 1, 2, set_max_waiting),
+    datapath_command("dpctl/ipf-get-status", "[dp] [-m | --more]", 0, 2, show),
+    datapath_command("dpctl/ipf-set-enabled", "[dp] v4 | v6", 1, 2, enable),
+    datapath_command("dpctl/ipf-set-disabled", "[dp] v4 | v6", 1, 2, disable),
+    datapath_command("dpctl/ipf-set-min-frag", "[dp] v4 | v6 minfragment", 2, 3, set_min_size),
+    datapath_command("dpctl/ipf-set-max-nfrags", "[dp] maxfrags", 1, 2, set_max_waiting),
 )
