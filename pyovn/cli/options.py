@@ -51,7 +51,7 @@ DAEMON = (
     Option("overwrite-pidfile", help="start even if the pid file is in use"),
     Option("monitor", help="restart the daemon if it crashes"),
     Option("user", "required", metavar="USER", help="run as USER[:GROUP]"),
-    Option("no-self-confinement", help="has no effect: sockets and pid files may be in any directory"),
+    Option("no-self-confinement", help="has no effect, except that ovs-vswitchd allows controllers' sockets in any directory"),
     Option("unixctl", "required", metavar="SOCKET", help="name of the control socket, for ovs-appctl and ovn-appctl"),
 )
 LOGGING = (

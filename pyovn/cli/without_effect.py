@@ -45,9 +45,10 @@ NO_DPDK = "there are no DPDK devices"
 NO_WRAPPER = "valgrind, strace and glibc's checks are for programs in C"
 NO_MLOCK = "the switch does not lock its memory"
 NO_CONFINEMENT = "sockets and pid files may be in any directory"
+_UNCONFINED = tuple(name for name in DAEMONS if name != "ovs-vswitchd")
 
 TABLE = (
-    NoEffect((*DAEMONS, "ovn-nbctl", "ovn-sbctl", "ovs-ofctl", "ovsdb-client"), ("--no-self-confinement",), NO_CONFINEMENT),
+    NoEffect((*_UNCONFINED, "ovn-nbctl", "ovn-sbctl", "ovs-ofctl", "ovsdb-client"), ("--no-self-confinement",), NO_CONFINEMENT),
     NoEffect(("ovn-northd",), ("--n-threads=ARG", "--dummy-numa=ARG"), ONE_THREAD),
     NoEffect(COMPILERS, ("parallel-build/set-n-threads N_THREADS",), ONE_THREAD),
     NoEffect(COMPILERS, ("inc-engine/compute-log-timeout MSECS",), "slow computations are not logged; see `stopwatch/show`"),
@@ -81,7 +82,7 @@ TABLE = (
     NoEffect(("ovs-ctl",), ("--ovsdb-server-wrapper=ARG", "--ovs-vswitchd-wrapper=ARG"), NO_WRAPPER),
     NoEffect(("ovs-ctl",), ("--mlockall",), NO_MLOCK),
     NoEffect(("ovs-ctl",), ("--restart-ike-daemon",), "strongSwan is never started or restarted"),
-    NoEffect(("ovs-ctl",), ("--self-confinement",), NO_CONFINEMENT),
+    NoEffect(("ovs-ctl",), ("--self-confinement",), "ovs-vswitchd always keeps the sockets of controllers in its run directory"),
     NoEffect(
         ("ovs-ctl",),
         ("--force-corefiles", "--ulimit-core=ARG", "--dump-hugepages", "--daemon-cwd=ARG"),

@@ -119,8 +119,9 @@ def _interfaces(call: QuestionRun) -> list[Row]:
     except (Unreachable, ServerError):
         return []
     for row in (row for row in rows if "remote_ip" in row["options"]):
+        device = row["status"].get("tunnel_egress_iface", "")
         try:
-            row["mtu"] = whole_number(call.host.read(f"/sys/class/net/{row['status']['tunnel_egress_iface']}/mtu").strip())
-        except (KeyError, CommandError):
+            row["mtu"] = whole_number(call.host.read(f"/sys/class/net/{device}/mtu").strip()) if device and "/" not in device else 0
+        except CommandError:
             row["mtu"] = 0
     return rows

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import socket
+import stat
 from collections.abc import Callable
 
 MAX_NAME = 107
@@ -16,9 +17,12 @@ def connect_unix(sock: socket.socket, file: str) -> None:
 
 
 def bind_unix(sock: socket.socket, file: str) -> None:
-    """Bind to `file`, replacing an existing socket; only the owner and group can connect."""
+    """Bind to `file`, replacing an existing socket; only the owner and group can connect. Any other file stays and makes this
+    fail, because a database can name the path.
+    """
     with contextlib.suppress(FileNotFoundError):
-        os.unlink(file)
+        if stat.S_ISSOCK(os.lstat(file).st_mode):
+            os.unlink(file)
     _through_directory(file, sock.bind)
     os.chmod(file, 0o750)
 

@@ -191,6 +191,9 @@ def name_field(name: str) -> bytes:
     encoded = os.fsencode(name)
     if not 0 < len(encoded) < 16:
         raise NetdevError(os.strerror(errno.ENAMETOOLONG if encoded else errno.EINVAL))
+    if "/" in name:
+        # Only an alternative name can have a slash. Refuse it, because device names become part of paths in /sys and /proc.
+        raise NetdevError(os.strerror(errno.EINVAL))
     return encoded
 
 

@@ -118,7 +118,10 @@ def wanted_bridges(store: Store) -> dict[str, WantedBridge]:
     for top in store.rows(OpenvSwitch).values():
         for uuid in top.bridges:
             bridge = rows.get(uuid)
-            if bridge is not None:
+            if bridge is not None and "/" in bridge.name:
+                # The name becomes part of the paths of the bridge's sockets.
+                log.warning('ignoring bridge with invalid name "%s"', bridge.name)
+            elif bridge is not None:
                 bridges[bridge.name] = _bridge(store, bridge)
     return bridges
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import logging
+import os
 from collections.abc import Callable
 
 from pyovn.core.machine import NEVER
+from pyovn.core.paths import in_folder
 from pyovn.core.remote import OPENFLOW_PORT, RemoteError, is_passive, with_port
 from pyovn.core.transport import ByteStream, StreamListener
 from pyovn.daemons.link import Link, listen_on
@@ -126,6 +128,10 @@ class Sessions:
         except RemoteError as error:
             log.error("bridge %s: controller %s cannot be reached (%s)", wanted.bridge, wanted.target, error)
             return
+        if not self._is_allowed(wanted.bridge, remote):
+            allowed = f"{self._process.paths.rundir}/{f'{wanted.bridge}.' * is_passive(remote)}*"
+            log.error("bridge %s: ignoring controller %s, because only the sockets %s are allowed", wanted.bridge, wanted.target, allowed)
+            return
         if is_passive(remote):
             self._listen(wanted.bridge, wanted.target, remote)
             return
@@ -135,6 +141,17 @@ class Sessions:
         session = self._switch.attach(wanted.bridge, connection.channel, service=False, target=wanted.target)
         _follow_link(session, link)
         self._sessions[wanted.bridge, wanted.target] = (link, session)
+
+    def _is_allowed(self, bridge: str, remote: str) -> bool:
+        """Whether a controller's Unix socket is in the run directory and, if the switch creates it, named after the bridge. Otherwise
+        a client of the database could use or replace any socket of the host.
+        """
+        scheme, _, file = remote.partition(":")
+        if scheme not in ("unix", "punix") or "no-self-confinement" in self._process.options:
+            return True
+        rundir = self._process.paths.rundir
+        folder, name = os.path.split(in_folder(rundir, file))
+        return os.path.realpath(folder) == os.path.realpath(rundir) and (scheme == "unix" or name.startswith(f"{bridge}."))
 
     def disconnect(self, bridge: str, target: str) -> None:
         listener = self._listeners.pop((bridge, target), None)

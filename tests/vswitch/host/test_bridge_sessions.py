@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import socket
 
+import pytest
+
 from tests.vswitch.host.test_dummy import Host
 from tests.waiting import PATIENCE_S
 
@@ -43,5 +45,30 @@ def test_passive_controller_socket_offers_the_openflow_versions_of_the_bridge(tm
             made.connect(str(host.folder / "br0.controller"))
             # A hello message whose version bitmap has only wire version 4 (OpenFlow 1.3).
             assert made.recv(100) == bytes.fromhex("04000010000000010001000800000010")
+    finally:
+        host.end()
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "add-br ../other/x",
+        "add-br br0 -- set-controller br0 punix:../other/x.mgmt",
+        "add-br br0 -- set-controller br0 punix:{other}/x.snoop",
+        "add-br br0 -- set-controller br0 punix:br0./../../other/x.snoop",
+        "set-manager punix:{other}/x.mgmt",
+    ],
+)
+def test_database_values_change_no_file_outside_the_run_directory(tmp_path, command):
+    host, other = Host(tmp_path / "a"), tmp_path / "other"
+    other.mkdir()
+    (other / "x.mgmt").write_text("kept")
+    try:
+        host.boot()
+        (host.folder / "br0.").mkdir()
+        host.appctl("ovsdb-server/add-remote", "db:Open_vSwitch,Open_vSwitch,manager_options", target="ovsdb-server")
+        host.vsctl("--no-wait", *command.format(other=other).split())
+        host.vsctl("add-br", "br1")
+        assert [(path.name, path.is_file()) for path in other.iterdir()] == [("x.mgmt", True)]
     finally:
         host.end()
