@@ -35,6 +35,7 @@ from pyovn.controller.host.patch import MISSING as MISSING_PATCHES
 from pyovn.controller.host.patch import patch_operations
 from pyovn.controller.host.qos import qos_operations
 from pyovn.controller.host.settings import bridge_name, integration_bridge, missing_settings, open_vswitch, settings_to_keep
+from pyovn.controller.host.udp_backends import UDP_BACKENDS, former_backends, has_own_conntrack
 from pyovn.controller.lflow.groups import METERS, group_mod, meter_mod
 from pyovn.controller.lflow.names import PORTS_BY_KEY
 from pyovn.controller.lflow.numbers import take_back
@@ -407,12 +408,21 @@ class Controller:
         self._collisions.resolve(self.switch.desired)
         adjusted = {meter.name for meter in chain(*self.db.take(METERS))}
         self.switch.adjust(self.allocators.meters.of[name] for name in adjusted & self.allocators.meters.of.keys())
-        self.switch.end(self.zones.grace.flushes(*self.db.take(LET_THROUGH)))
+        self._end_connections()
+        return True
+
+    def _end_connections(self) -> None:
+        """Flush the connections of removed backends, ACLs and next hops with the next update."""
+        gained, lost = self.db.take(LET_THROUGH)
+        backends, obsolete = self.db.take(UDP_BACKENDS), self.switch.take_obsolete()
+        if has_own_conntrack(self.db):
+            self.zones.grace.postpone(former_backends(self.db, obsolete))
+            lost = (*lost, *backends.lost)
+        self.switch.end(self.zones.grace.flushes((*gained, *backends.gained), lost))
         if not self.zones.grace.zones:
             # Do not flush the connections of removed next hops during a conntrack zone's grace period: when this host loses a gateway,
             # its next hops leave the replica one round trip after that period begins.
             self.switch.end(self.db.take(BY_NEXT_HOP).lost)
-        return True
 
     def _serve(self, now: float) -> None:
         """Run the timers of the packet-in services and send their queued messages. Called after the flow update, because the messages

@@ -20,6 +20,7 @@ from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.grace import Grace, is_uncompiled
 from pyovn.controller.host.interfaces import interface_of
 from pyovn.controller.host.settings import datapath_row, setting
+from pyovn.controller.host.udp_backends import has_own_conntrack
 from pyovn.controller.lflow.variables import expanded
 from pyovn.controller.physical.hairpin import PROTOCOLS, is_balanced_here, parse_address
 from pyovn.core.number import whole_number
@@ -192,7 +193,7 @@ class CtZones:
         """The operations that store the conntrack zones in the bridge's `external_ids`. Zones in `stale` still await their flush and
         are left out.
         """
-        held, is_private = bridge.external_ids, self._uses_shared and bridge.datapath_version == "<built-in>"
+        held, is_private = bridge.external_ids, self._uses_shared and has_own_conntrack(self._db)
         if is_private and not self._has_warned:
             log.warning("snat-ct-zone=0 needs the openvswitch kernel module; without it, SNAT can break the host's connections")
         self._has_warned = is_private

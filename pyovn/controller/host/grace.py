@@ -73,6 +73,10 @@ class Grace:
         self._has_new_zones |= not zones.keys() <= self.zones.keys()
         self.zones, self._until = zones, {name: until[name] for name in zones}
 
+    def postpone(self, flushes: Iterable[CtFlush]) -> None:
+        """Have `flushes` return these connections as soon as no zone is kept, unless they are allowed again before."""
+        self._flushes |= dict.fromkeys(flushes)
+
     def flushes(self, gained: Collection[CtFlush], lost: Collection[CtFlush]) -> list[CtFlush]:
         """Return the connections to flush now. `gained` and `lost` are the changes to the connections that load balancers
         and ACLs allow.
@@ -81,7 +85,7 @@ class Grace:
             self._flushes.pop(flush, None)
         due: list[CtFlush] = []
         if self._has_new_zones:
-            self._flushes |= dict.fromkeys(lost)
+            self.postpone(lost)
         else:
             due += lost
         self._has_new_zones = False

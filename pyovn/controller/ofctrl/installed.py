@@ -104,6 +104,9 @@ class Switch:
         """Maps each conntrack zone to flush to the number of the update that flushes it, or to None if that update has not been sent."""
         self.ended: dict[CtFlush, None] = {}
         """Connections to flush with the next update."""
+        self._ending: dict[CtFlush, int] = {}
+        """The flush requests that ovs-vswitchd has not confirmed yet, each with the number of its update."""
+        self._obsolete: list[RuleKey] = []
         self.unnamed: list[tuple[int, int]] = []
         """Groups (0, number) and meters (1, number) that no wanted flow uses any more."""
         self.sent = 0
@@ -247,6 +250,11 @@ class Switch:
         packets, self.packets = self.packets, []
         return packets
 
+    def take_obsolete(self) -> list[RuleKey]:
+        """The unwanted flows that were found in the bridge at the start of a session, since the last call."""
+        obsolete, self._obsolete = self._obsolete, []
+        return obsolete
+
     def take_counts(self) -> list[FlowStats]:
         """The flow statistics received since the last call."""
         counts, self.counts = self.counts, []
@@ -322,6 +330,7 @@ class Switch:
         elif isinstance(message, BarrierReply):
             self.confirmed = max(self.confirmed, self._barriers.pop(xid, 0))
             self._unconfirmed.pop(self.confirmed, None)
+            self._ending = {flush: update_number for flush, update_number in self._ending.items() if update_number > self.confirmed}
             self.stale = {
                 zone: update_number for zone, update_number in self.stale.items() if update_number is None or update_number > self.confirmed
             }
@@ -363,6 +372,7 @@ class Switch:
         take_changed(self.desired)
         self._groups, self._meters, self._limiting, self._unconfirmed = {}, {}, set(), {}
         self.stale = dict.fromkeys(self.stale)
+        self.ended |= dict.fromkeys(self._ending)
         self.phase, self._retry_at, self._is_first, self._repeats = Phase.SYNCED, NEVER, True, False
         wanted = ((key, None, content) for key, content in self._accepted())
         if survey is None:
@@ -378,6 +388,7 @@ class Switch:
             len(survey.surplus),
         )
         self._survey, self._limiting = None, set(survey.meters)
+        self._obsolete += survey.surplus
         # Delete before adding: ovs-vswitchd may report a wanted match in another form, and deleting that form would remove the new
         # flow.
         changes: Iterable[Difference] = chain(((key, None, None) for key in survey.surplus), wanted)
@@ -447,6 +458,7 @@ class Switch:
         self._sent += 1
         for connections in self.ended:
             self._send_message(connections)
+            self._ending[connections] = self._sent
         self.ended.clear()
         for zone in [zone for zone, update_number in self.stale.items() if update_number is None]:
             self._send_message(CtFlushZone(zone))

@@ -13,12 +13,13 @@ from typing import NamedTuple
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local
 from pyovn.controller.lflow.logical_flows import MEMBERS, PRESENT, kinds
 from pyovn.controller.lflow.variables import expanded
-from pyovn.controller.rule import Rule, bits, cookie_of, put
+from pyovn.controller.rule import Rule, RuleKey, bits, cookie_of, put
 from pyovn.controller.tables import FLAGS, SNAT_ZONE, LogicalFlag, OFTable
 from pyovn.core.number import whole_number
 from pyovn.openflow.action import DELETE_LEARNED, Ct, Learn, LearnLoad, LearnMatch, Nat
 from pyovn.openflow.fields import whole
 from pyovn.openflow.match import Asked, Match
+from pyovn.packet import slot
 from pyovn.query import Engine, query
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import BalancerOptions
@@ -110,6 +111,16 @@ def _recognized(vip: Address, member: Address, seen_as: Address, balancer: Balan
     hairpin = LogicalFlag.LOOKUP_LB_HAIRPIN
     teach = Learn(OFTable.CHECK_LB_HAIRPIN_REPLY, _answer(vip, seen_as, protocol), cookie=cookie, flags=DELETE_LEARNED)
     return Rule(OFTable.CHECK_LB_HAIRPIN, 100, Match.of(asked), (put(FLAGS, hairpin, hairpin), teach), cookie)
+
+
+def udp_backend_of(flow: RuleKey) -> tuple[int, int, int] | None:
+    """The IP version, address and port of the UDP backend whose hairpin packets a flow detects; None for any other flow."""
+    if flow.table != OFTable.CHECK_LB_HAIRPIN:
+        return None
+    values = {field: value for field, value, _ in flow.match.terms}
+    version, address = (4, values.get(slot.NW_DST)) if values.get(slot.ETH_TYPE) == IPV4 else (6, values.get(slot.IPV6_DST))
+    port = values.get(slot.TP_DST)
+    return (version, address, port) if address and port and values.get(slot.NW_PROTO) == PROTOCOLS["udp"] else None
 
 
 def _answer(vip: Address, seen_as: Address, protocol: int) -> tuple[LearnMatch | LearnLoad, ...]:
