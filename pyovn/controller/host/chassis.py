@@ -56,6 +56,9 @@ _ECHOED: dict[str, str] = {
 }
 """Settings of the host that are copied to Chassis, with their defaults."""
 
+_WRITTEN_BY_OTHERS = (ChassisConfig.is_remote, ChassisConfig.is_vtep)
+"""The keys of Chassis.other_config that other programs, such as ovn-kubernetes, may set in this host's row."""
+
 
 @query
 def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
@@ -159,7 +162,7 @@ def _changed_chassis(db: Engine, row: sb.Chassis) -> Iterator[Operation]:
         columns["hostname"] = hostname(db)
     if row.transport_zones != transport_zones(db):
         columns["transport_zones"] = transport_zones(db)
-    wanted = dict(other_config(db))
+    wanted = dict(other_config(db)) | {key: value for key, value in row.other_config.items() if key in _WRITTEN_BY_OTHERS}
     if row.other_config != wanted:
         # Remove keys that another release wrote, so that ovn-northd does not rely on features that this release lacks.
         for key in sorted(row.other_config.keys() - wanted.keys()):
