@@ -38,6 +38,12 @@ class ContainerTag(Numbered):
     __slots__ = ()
 
 
+class WithdrawnTag(Numbered):
+    """A value in `tag` that came from a `tag_request` which a client has cleared, by the uuid of the Logical_Switch_Port."""
+
+    __slots__ = ()
+
+
 class Queue(Numbered):
     """The egress queue number of a port with a bandwidth limit, keyed by port name."""
 

@@ -7,7 +7,7 @@ rows. An instance that takes over from another therefore finds the desired rows 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -15,14 +15,16 @@ from typing import Any
 from pyovn.core.machine import NEVER
 from pyovn.northd import stopwatches
 from pyovn.northd.allotments import Fed
-from pyovn.northd.allotted import Report
+from pyovn.northd.allotted import Report, WithdrawnTag
 from pyovn.northd.compilation import Compilation
 from pyovn.northd.flow import Problem
 from pyovn.northd.problems.contents import PROBLEMS
 from pyovn.northd.southbound.fail_closed import fail_closed
+from pyovn.northd.tags import withdrawn_tags
 from pyovn.northd.writebacks import stamped, write_backs
 from pyovn.northd.writer import Writer
 from pyovn.ovsdb.bulk import BULK, gc_paused
+from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import tables_of
 from pyovn.ovsdb.store import Store, differences
 from pyovn.query import Engine
@@ -179,7 +181,7 @@ class Northd:
         set to 0, so that no MAC binding or FDB row ages out.
         """
         self._read_changes()
-        self.db.feed(differences(self.nb, nb_store, tables_of(nb).values()))
+        self._feed_northbound(list(differences(self.nb, nb_store, tables_of(nb).values())))
         self.nb, self.sb, self.epoch_s, self._term = nb_store, sb_store, 0.0, None
         for store in (nb_store, sb_store):
             store.take_changes()
@@ -200,7 +202,7 @@ class Northd:
         if not northbound and not southbound:
             return 0
         self._has_changes = True
-        self.db.feed(northbound)
+        self._feed_northbound(northbound)
         self.db.feed(change for change in southbound if change.table in READ_BY_QUERIES)
         if self._term is not None:
             self._term.nb.saw(northbound)
@@ -210,6 +212,13 @@ class Northd:
         changed_rows = len(northbound) + len(southbound)
         self.had_bulk |= changed_rows >= BULK
         return changed_rows
+
+    def _feed_northbound(self, changes: Sequence[Change]) -> None:
+        db = self.db
+        withdrawn = dict(withdrawn_tags(db, changes))
+        db.feed(changes)
+        if withdrawn:
+            db.feed([Fed(WithdrawnTag, port, old, new) for port, new in withdrawn.items() if (old := db.get(WithdrawnTag, port)) != new])
 
     def _stand_by(self, changed_rows: int) -> None:
         """Periodically drain the query engine's queues while on standby, because an engine that has compiled before keeps queuing work and

@@ -151,7 +151,9 @@ class LogicalSwitchPort(Table, table="Logical_Switch_Port", indexes=(("name",),)
     """The requested VLAN id of a nested container; 0 lets ovn-northd choose one."""
 
     tag: Annotated[int, Range(1, 4095)] | None
-    """The VLAN id of a nested container, or of the physical network at a `localnet` or `l2gateway` port."""
+    """The VLAN id of a nested container, or of the physical network at a `localnet` or `l2gateway` port. ovn-northd derives it
+    from `tag_request`. Without a request, a value that a client writes stays.
+    """
 
     addresses: tuple[str, ...]
     """The addresses of the VM or hosts behind the port: `MAC [IP…]`, `dynamic`, `router` or `unknown`."""

@@ -98,6 +98,22 @@ def test_requested_vlan_tag_displaces_an_automatically_assigned_one() -> None:
     assert tags(pair) == {"a": 3, "b": 2, "c": 1}
 
 
+def test_tag_without_a_request_is_kept_and_is_not_assigned_to_another_container() -> None:
+    pair = Pair()
+    pair.load([nb.NBGlobal("global"), *switch(port("a", parent_name="vm", tag_request=0), port("b", parent_name="vm", tag=1))])
+    assert tags(pair) == {"a": 2, "b": 1}
+
+
+def test_tag_is_cleared_with_its_request_even_if_northd_was_paused_meanwhile() -> None:
+    pair = containers(a=0, b=5)
+    pair.northd.paused = True
+    pair.say(*(Update(nb.LogicalSwitchPort, by_uuid(name), {"tag_request": None}) for name in "ab"))
+    assert tags(pair) == {"a": 1, "b": 5}
+    pair.northd.paused = False
+    pair.northd.tick(1.0)
+    assert tags(pair) == {"a": None, "b": None}
+
+
 def test_tag_written_by_a_client_is_kept_unless_it_is_in_use() -> None:
     pair = containers(a=0, b=0)
     for chosen, kept in ((77, 77), (2, 1)):

@@ -13,6 +13,7 @@ from pyovn.northd.pipeline import Stage
 from pyovn.northd.places import Placed
 from pyovn.northd.registers import EGRESS_LOOPBACK, PACKET_TOO_LARGE, SAVED_STATE
 from pyovn.northd.router.nat import Nat
+from pyovn.northd.tags import tag_of
 from pyovn.northd.topology import RouterPort, ports_of_type, router_port, switch_port
 from pyovn.query import Engine, cross, index, query
 from pyovn.schemas.nb import LogicalRouterPort, LogicalSwitchPort
@@ -39,7 +40,7 @@ def _header(db: Engine, port: RouterPort) -> int:
     side = switch_port(db, port.peer) if port.peer else None
     for name in ports_of_type(db, side.switch, "localnet") if side else ():
         rows = (db.get(LogicalSwitchPort, ref) for ref in db.find(LogicalSwitchPort, "name", name))
-        if any(row is not None and row.tag_request is not None and (row.tag_request or row.parent_name) for row in rows):
+        if any(row is not None and (tag_of(db, row) or (row.tag_request == 0 and row.parent_name)) for row in rows):
             return ETHERNET_HEADER + VLAN_TAG
     return ETHERNET_HEADER
 

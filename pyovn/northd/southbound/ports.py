@@ -6,7 +6,6 @@ from collections.abc import Iterator
 
 from pyovn.core.number import whole_number
 from pyovn.northd import topology
-from pyovn.northd.allotted import ContainerTag
 from pyovn.northd.bindings import port_key
 from pyovn.northd.load_balancers import is_distributing
 from pyovn.northd.router import advertisements, dynamic_routing
@@ -20,6 +19,7 @@ from pyovn.northd.southbound.nat_addresses import announced
 from pyovn.northd.southbound.port_kinds import port_kind
 from pyovn.northd.southbound.wanted import Key, Wanted, wanted
 from pyovn.northd.southbound.watchers import group_name
+from pyovn.northd.tags import tag_of
 from pyovn.northd.topology import RouterPort, SwitchPort
 from pyovn.query import Engine, each, some
 from pyovn.schemas import nb, sb
@@ -53,13 +53,13 @@ PORT_KEYS = each((nb.LogicalSwitchPort, _switch_port_key), (MIRRORED, exit_key),
 
 def _container(db: Engine, ref: str) -> Iterator[KeyRequest]:
     row = db.get(nb.LogicalSwitchPort, ref)
-    if row is None or not row.parent_name or row.tag_request is None or topology.switch_port(db, ref) is None:
+    if row is None or not row.parent_name or topology.switch_port(db, ref) is None:
         return
-    if row.tag_request:
-        # Use the tag itself as the owner, so that it is reserved once, however many ports request it.
-        yield KeyRequest(row.parent_name, f"{row.parent_name} {row.tag_request}", row.tag_request)
-    else:
+    if row.tag_request == 0:
         yield KeyRequest(row.parent_name, ref, 0, held=row.tag or 0)
+    elif tag := row.tag_request or tag_of(db, row):
+        # Use the tag itself as the owner, so that it is reserved once, however many ports request it.
+        yield KeyRequest(row.parent_name, f"{row.parent_name} {tag}", tag)
 
 
 CONTAINERS = some(nb.LogicalSwitchPort, lambda row: bool(row.parent_name))
@@ -82,14 +82,6 @@ QUEUES = each((some(nb.LogicalSwitchPort, lambda row: topology.is_shaped(row.opt
 
 MAX_QUEUE = 0xF000
 """The highest egress queue number that can be used on a Linux device."""
-
-
-def tag_of(db: Engine, row: nb.LogicalSwitchPort) -> int | None:
-    """A port's VLAN tag: the requested one, or the assigned one; None if it asks for none."""
-    if row.tag_request is None:
-        return None
-    given = db.get(ContainerTag, row.uuid)
-    return row.tag_request or (given.key if given else None)
 
 
 TYPES = {name: name for name in ("", "external", "l2gateway", "localnet", "localport", "remote", "virtual", "vtep")} | {"switch": "patch"}
