@@ -66,6 +66,41 @@ def test_snat_address_can_also_be_a_vip_without_an_l4_port(gateway):
     assert answers(net, "out", "192.0.2.33") == ("vm2", "vm2 192.0.2.1")
 
 
+@pytest.mark.parametrize("gateway", ["node1", "node2"])
+@pytest.mark.parametrize(
+    "floating", ["", "lr-nat-add r1 dnat_and_snat 192.0.2.22 10.0.0.2", FLOATING], ids=["snat", "central", "distributed"]
+)
+def test_fragmented_reply_of_a_backend_gets_the_vip_and_other_fragments_keep_their_nat_address(floating, gateway):
+    net = provider_network()
+    net.must("node1", f"ovn-nbctl lrp-del-gateway-chassis r1-up node1 -- lrp-set-gateway-chassis r1-up {gateway}")
+    net.must("node1", f"ovn-nbctl lr-nat-add r1 snat 192.0.2.10 10.0.0.0/24 -- {floating}")
+    forward(net, "192.0.2.30:2222", "10.0.0.2:80")
+    backend, outside, large = device(net, "vm2"), device(net, "out"), bytes(3000)
+    backend.mtu = outside.mtu = 1400
+    backend.serve_udp(80, lambda datagram: datagram.payload)
+    outside.serve_udp(80, lambda datagram: str(datagram.source).encode())
+    for address, port in [("192.0.2.30", 2222), ("192.0.2.22", 80)] if floating else [("192.0.2.30", 2222)]:
+        assert outside.ask_udp(address, port, b"resolves the neighbors", timeout=3)
+        reply = outside.ask_udp(address, port, large, timeout=3)
+        assert reply and (str(reply.source), reply.port, reply.payload) == (address, port, large)
+    assert backend.ask_udp("192.0.2.1", 80, large, timeout=3).payload == (b"192.0.2.22" if floating else b"192.0.2.10")
+
+
+def test_fragmented_ipv6_reply_of_a_backend_gets_the_vip():
+    net = provider_network()
+    forward(net, "[2001:db8:1::30]:2222", "[fd00::2]:80")
+    backend, outside = device(net, "vm2"), device(net, "out")
+    backend.mtu = outside.mtu = 1400
+    backend.add_address("fd00::2/64")
+    backend.add_route("::/0", "fd00::fe")
+    outside.add_address("2001:db8:1::1/64")
+    backend.serve_udp(80, lambda datagram: datagram.payload)
+    net.wait(3)
+    for payload in (b"resolves the neighbors", bytes(3000)):
+        reply = outside.ask_udp("2001:db8:1::30", 2222, payload, timeout=3)
+        assert reply and (str(reply.source), reply.port, reply.payload) == ("2001:db8:1::30", 2222, payload)
+
+
 def bridged_network() -> Network:
     """A provider network with `redirect-type=bridged`: the VMs' logical switch is a VLAN, and packets reach the gateway on a third host
     through the physical network.

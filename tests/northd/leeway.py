@@ -162,6 +162,9 @@ def common_flow(row: Row) -> Row | None:
     stage = dict(row["external_ids"]).get("stage-name")
     if (stage, row["priority"]) in OUR_FLOWS:
         return None
+    if stage == "lr_in_ip_input" and row["match"].startswith(("arp.spa == {0.0.0.0, ", "ip6.src == {::, ")):
+        # Upstream answers a VM's probe for its own address if a NAT rule maps that address to itself.
+        return None
     if stage == "lr_in_unsnat" and row["match"].endswith(("tcp", "udp", "sctp")):
         # Ignore upstream's unSNAT flow for a VIP without an L4 port. pyovn omits it, because it mistakes replies to the SNAT address for
         # new requests.
@@ -178,10 +181,12 @@ OUR_FLOWS = {
     ("lr_in_unsnat", BEFORE_NAT): "the same",
     ("lr_in_dnat", BEFORE_NAT): "the same",
     ("lr_in_arp_resolve", BEFORE_NAT): "the same",
+    ("ls_in_arp_rsp", 31): "only the gateway chassis answers a physical network for an arp_proxy",
+    ("lr_out_undnat", 119): "fragmented replies of a UDP backend",
 }
 """The flows that only pyovn generates, by (stage, priority), with the reason."""
 
-_PLACES = (f'"{stage}".*"priority": {priority},' for stage, priority in (*OUR_FLOWS, ("lr_in_unsnat", 120)))
+_PLACES = (f'"{stage}".*"priority": {priority},' for stage, priority in (*OUR_FLOWS, ("lr_in_unsnat", 120), ("lr_in_ip_input", 91)))
 DELIBERATE = re.compile(f"Logical_Flow .*(DHCP_RELAY_REQ|{'|'.join(_PLACES)})")
 """A regular expression for the flows that `common_flow` may change, and for the flows that may then be equal to them."""
 

@@ -39,6 +39,10 @@ def answers(db: Engine, nat: Nat) -> Iterator[Flow]:
     """Flows that answer ARP and ND requests for a NAT rule's external address. On a gateway port's network, only one chassis answers."""
     meter = controller_meter(db, nat.router, "nd-na") if nat.external.is_ipv6 else None
     yield Flow(INPUT, 90, _asks(nat), _answer(nat, PORT_MAC), hint=nat.uuid, meter=meter)
+    if nat.internal.is_host and nat.internal.address == nat.external.address:
+        # The address is the VM's own. The VM would take a reply to its probe or announcement for an address conflict.
+        sender = "ip6.src == {::, " if nat.external.is_ipv6 else "arp.spa == {0.0.0.0, "
+        yield Flow(INPUT, 91, f"{sender}{nat.external.address}}} && {_asks(nat)}", DROP, hint=nat.uuid)
     for port in nat.responding_ports:
         # Skip these flows if all routing happens on the gateway chassis, because no other chassis then sees the request.
         if port.peer and redirect_port_of(db, port.peer):

@@ -33,19 +33,25 @@ def where_central(db: Engine, port: RouterPort) -> str:
 
 
 def arp_responder_chassis(db: Engine, port: RouterPort) -> str:
-    """A match suffix that selects the chassis that answers ARP and ND for the port.
+    """A match suffix that selects the chassis that answers ARP and ND for the port."""
+    responder = arp_responder_port(db, port)
+    return f" && {resident(responder)}" if responder else ""
+
+
+def arp_responder_port(db: Engine, port: RouterPort) -> str | None:
+    """The chassis-redirect port whose chassis answers ARP and ND for the port; None if every chassis with the router does.
 
     On a physical network only one chassis may answer, so that physical switches learn the MAC address in one place. It is the gateway
     port's chassis or, with `reside-on-redirect-chassis`, the chassis of the router's only gateway port.
     """
     side = switch_port(db, port.peer) if port.peer else None
     if side is None or not ports_of_type(db, side.switch, "localnet") or is_distributing(db, port.router):
-        return ""
+        return None
     if port.redirect or not RouterPortOptions.reside_on_redirect_chassis(port.options):
-        return on_gateway(port)
+        return port.redirect
     only = only_gateway_port(db, port.router)
     found = router_port(db, only) if only else None
-    return on_gateway(found) if found else ""
+    return found.redirect if found else None
 
 
 def serves_vtep(db: Engine, port: RouterPort) -> bool:

@@ -111,6 +111,8 @@ def _balanced(db: Engine, lb: Balancer, vip: Vip, traits: OnRouters) -> Iterator
         if vip.backends:
             restored = "ct_dnat_in_czone;" if global_options.is_on(db, GlobalOptions.use_common_zone) else "ct_dnat;"
             yield from _reply_flows(lb, vip, (port, redirect), FLAG[snat_mode] + NEXT if snat_mode else restored)
+            if lb.protocol == "udp" and vip.seen.port and not snat_mode and not lb.has(LoadBalancerOptions.distributed):
+                yield _reply_fragments(lb, vip, (port, redirect), restored)
 
 
 def _reply_flows(lb: Balancer, vip: Vip, gateway: tuple[str, str], actions: str) -> Iterator[Flow]:
@@ -122,6 +124,14 @@ def _reply_flows(lb: Balancer, vip: Vip, gateway: tuple[str, str], actions: str)
     here = "" if distributed else f" && {resident(redirect)}"
     passes = f"(inport == {quoted(port)} || outport == {quoted(port)}){here}"
     yield Flow(Stage.LR_OUT_UNDNAT, 120, f"{match} && {passes}", actions, hint=lb.uuid)
+
+
+def _reply_fragments(lb: Balancer, vip: Vip, gateway: tuple[str, str], actions: str) -> Flow:
+    """Later fragments have no UDP port, so all of a backend's fragments pass conntrack, which translates only the replies."""
+    port, redirect = gateway
+    backends = ", ".join(dict.fromkeys(backend.address for backend in vip.backends))
+    passes = f"(inport == {quoted(port)} || outport == {quoted(port)}) && {resident(redirect)}"
+    return Flow(Stage.LR_OUT_UNDNAT, 119, f"ip.is_frag && {vip.ip}.src == {{{backends}}} && {passes}", actions, hint=lb.uuid)
 
 
 def _affinity_flows(lb: Balancer, vip: Vip, snat_mode: str) -> Iterator[Flow]:

@@ -9,11 +9,12 @@ from functools import lru_cache
 
 from pyovn.northd.addresses import Addresses, parse_addresses
 from pyovn.northd.copp import controller_meter
-from pyovn.northd.flow import Flow
+from pyovn.northd.flow import NEXT, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import SKIP_ARP_REPLY
+from pyovn.northd.router.gateway import arp_responder_port, resident
 from pyovn.northd.router.own_addresses import SEND_BACK, arp_reply
-from pyovn.northd.topology import RouterPort, SwitchPort, router_port, switch_port
+from pyovn.northd.topology import RouterPort, SwitchPort, gateway_chassis, ports_of_type, router_port, switch_port
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas.nb import LogicalSwitchPort
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -63,20 +64,34 @@ def has_proxy(db: Engine, switch: str) -> bool:
     return bool(_BY_SWITCH(db, switch))
 
 
+def _gateway(db: Engine, port: SwitchPort, peer: RouterPort) -> str | None:
+    """The port whose chassis alone may answer requests from a physical network; None if there is no such network, or no such chassis."""
+    if gateway_chassis(db, peer.router) and ports_of_type(db, port.switch, "localnet"):
+        return port.name
+    return arp_responder_port(db, peer)
+
+
 def replies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """Answers ARP and ND requests for the `arp_proxy` networks, unless they come from a router."""
     proxy, peer = proxied(port), router_port(db, port.peer) if port.peer else None
     if proxy is None or peer is None:
         return
     mac = own_mac(port) or peer.mac
-    asked = f"{SKIP_ARP_REPLY} == 0 &&"
+    asked, gateway = f"{SKIP_ARP_REPLY} == 0 &&", _gateway(db, port, peer)
+    flows = []
     if proxy.ipv4:
         networks = ",".join(f"{network.address}/{network.prefix}" for network in proxy.ipv4)
-        yield Flow(Stage.LS_IN_ARP_RSP, 30, f"{asked} arp.op == 1 && arp.tpa == {{{networks}}}", arp_reply(mac), hint=port.uuid)
+        flows.append(Flow(Stage.LS_IN_ARP_RSP, 30, f"{asked} arp.op == 1 && arp.tpa == {{{networks}}}", arp_reply(mac), hint=port.uuid))
     if proxy.ipv6:
         targets = ", ".join(f"{network.address}/{network.prefix}" for network in proxy.ipv6)
         groups = ", ".join(f"{network.address}/{network.prefix}, {network.solicited_node}/{network.prefix}" for network in proxy.ipv6)
         match = f"{asked} nd_ns && ip6.dst == {{ {groups} }} && nd.target == {{ {targets} }}"
         advert = f"eth.src = {mac}; ip6.src = nd.target; nd.target = nd.target; nd.tll = {mac}; {SEND_BACK}"
         meter = controller_meter(db, port.switch, "nd-na")
-        yield Flow(Stage.LS_IN_ARP_RSP, 30, match, f"nd_na_router {{ {advert} }};", hint=port.uuid, meter=meter)
+        flows.append(Flow(Stage.LS_IN_ARP_RSP, 30, match, f"nd_na_router {{ {advert} }};", hint=port.uuid, meter=meter))
+    for flow in flows:
+        yield flow
+        if gateway:
+            # Every chassis receives a request from a physical network. If all answered, the physical switches would learn the MAC
+            # address on any of them.
+            yield Flow(Stage.LS_IN_ARP_RSP, 31, f"{flow.match} && flags.localnet == 1 && !{resident(gateway)}", NEXT, hint=port.uuid)
