@@ -67,7 +67,7 @@ class Problem(NamedTuple):
     uuid: str = ""
     """The row's uuid, if the problem concerns a single row."""
     is_idle: bool = False
-    """The row is valid, but has no effect yet."""
+    """The problem is only a warning: the row is valid, but has no effect yet, or none with upstream's programs."""
 
     @property
     def text(self) -> str:

@@ -15,6 +15,7 @@ from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DatapathIds
 
 PORT_GROUP_NAMES = re.compile(r"@([\w.:-]+)")
+_IN_LIST = re.compile(r"\{[^}]*@")
 
 
 @query
@@ -92,10 +93,13 @@ def port_group(db: Engine, name: str) -> tuple[str, ...] | None:
     return tuple(name for name in row.ports if concerns(db, name)) if row else None
 
 
-def _group_at(db: Engine, datapath: int | None, name: str) -> tuple[str, ...] | None:
-    """The members of a port group on one datapath, from the row `KEY_NAME`. If there is no such row, the members of the row `NAME`."""
+def _group_at(db: Engine, datapath: int | None, name: str) -> tuple[str, ...]:
+    """The members of a port group on one datapath, from the row `KEY_NAME`, or else from the row `NAME`.
+
+    ovn-northd writes no row for a datapath on which the group has no member, so a group without a row is empty.
+    """
     there = port_group(db, f"{datapath}_{name}")
-    return port_group(db, name) if there is None else there
+    return (port_group(db, name) or ()) if there is None else there
 
 
 def scope_of(db: Engine, match: str, datapath: str, given: Iterable[StandIn] = ()) -> Scope:
@@ -106,10 +110,9 @@ def scope_of(db: Engine, match: str, datapath: str, given: Iterable[StandIn] = (
     key = datapath_key(db, datapath) if groups else None
     made_up = {placeholder.name: placeholder.texts for placeholder in given}
     addresses = {name: made_up.get(name) or address_set(db, name) for name in sets}
-    ports = {name: _group_at(db, key, name) for name in groups}
     return Scope(
         address_sets={name: members for name, members in addresses.items() if members is not None},
-        port_groups={name: members for name, members in ports.items() if members is not None},
+        port_groups={name: _group_at(db, key, name) for name in groups},
     )
 
 
@@ -125,8 +128,8 @@ POPULATED = index((sb.PortGroup, _populated))
 
 
 def _needed_groups(match: str) -> list[str]:
-    """The port groups that must be nonempty for `match` to apply: all that it names, unless it has `|` or `!`."""
-    return [] if "@" not in match or "|" in match or "!" in match else PORT_GROUP_NAMES.findall(match)
+    """The port groups that must be nonempty for `match` to apply: all that it names, unless it has `|`, `!` or a list with a group."""
+    return [] if "@" not in match or "|" in match or "!" in match or _IN_LIST.search(match) else PORT_GROUP_NAMES.findall(match)
 
 
 def has_empty_port_group(db: Engine, match: str, datapath: str) -> bool:

@@ -141,13 +141,15 @@ def _parsed(part: str, scope: Scope) -> Predicate:
 
 @remembered
 def _named(network: ReadNetwork, part: str, datapath_key: int, host: int) -> Predicate:
-    """The predicate for a part with address sets or port groups. A port group has one southbound row for each datapath."""
+    """The predicate for a part with address sets or port groups. A port group without a row for the datapath is empty there."""
     sets: dict[str, dict[str, list[str]]] = {"$": {}, "@": {}}
     for sign, name in _SET.findall(part):
         table, own = ("Address_Set", name) if sign == "$" else ("Port_Group", f"{datapath_key}_{name}")
         row = network.southbound.named(table, own)
         if row is not None:
             sets[sign][name] = as_list(row["addresses"]) if sign == "$" else _ports_for_host(network, row, host)
+        elif sign == "@":
+            sets[sign][name] = []
     if (simple := _IN_SET.fullmatch(part)) and (predicate := _in_addresses(simple[1], simple[2], tuple(sets["$"].get(simple[3], ())))):
         return predicate
     return _parsed(part, Scope(sets["$"], sets["@"]))

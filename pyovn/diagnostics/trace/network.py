@@ -207,8 +207,10 @@ class Network:
         return _Members(lambda name: self._members("Address_Set", "addresses", name))
 
     def port_groups(self, datapath: Datapath) -> Mapping[str, tuple[str, ...]]:
-        """The port groups, `@name`, with their members on this datapath. A group has one southbound row for each datapath."""
-        return _Members(lambda name: self._members("Port_Group", "ports", f"{datapath.key}_{name}"))
+        """The port groups, `@name`, with their members on this datapath. A group has a southbound row only for the datapaths on
+        which it has members.
+        """
+        return _Members(lambda name: self._members("Port_Group", "ports", f"{datapath.key}_{name}") or ())
 
 
 class _Members(Mapping[str, tuple[str, ...]]):

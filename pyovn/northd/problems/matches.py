@@ -94,7 +94,15 @@ def _faults(db: Engine, table: type[Table], ref: str, match: str, name: str = ""
         sign, group = found_name.groups()
         if sign and not _exists(db, sign, group):
             remedy = nbctl("pg-add", group) if sign == "@" else nbctl("create", "Address_Set", f"name={group}")
-            yield Problem(kind, name or ref, f'match "{match}" names {sign}{group}, which does not exist; it has no effect', remedy)
+            effect = "it has no effect"
+            if sign == "@" and has_alternatives(match):
+                effect = "the group counts as empty, and upstream's ovn-controller ignores the whole match"
+            yield Problem(kind, name or ref, f'match "{match}" names {sign}{group}, which does not exist; {effect}', remedy)
+
+
+def has_alternatives(match: str) -> bool:
+    """Whether a match may select packets although one of its port groups is empty."""
+    return "||" in match or "{" in match or "!(" in match.replace(" ", "")
 
 
 def _missing_ports(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:

@@ -1,8 +1,8 @@
-"""Checks for shadowed ACLs: on every switch where such an ACL applies, earlier ACLs match all of its packets.
+"""Checks of ACLs that depend on the current members of address sets and port groups. ovn-northd does not log their results; only
+`ovn-nbctl problems` and the network map show them.
 
-Shadowing depends on the current members of address sets and port groups, so ovn-northd does not log it; only `ovn-nbctl problems` and
-the network map show it. The rows of a cloud management system (CMS) are skipped, because a CMS overrides one policy by another on
-purpose.
+An ACL is shadowed if, on every switch where it applies, earlier ACLs match all of its packets. That check skips the rows of a cloud
+management system (CMS), because a CMS overrides one policy by another on purpose.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
-from pyovn.northd.problems.matches import FAMILY, NAMED
+from pyovn.northd.problems.matches import FAMILY, NAMED, has_alternatives
 from pyovn.northd.southbound.groups import GROUP_ADDRESSES
 from pyovn.northd.switch.acl import REFUSING
 from pyovn.northd.switch.acl_policy import place_of
@@ -55,7 +55,7 @@ def _packets(db: Engine, match: str, switch: str) -> list[Box]:
     """The packets that a match selects on a switch; none if the match is invalid."""
     named = [found.groups() for found in NAMED.finditer(match)]
     sets = {name: found for sign, name in named if sign == "$" and (found := _addresses(db, name)) is not None}
-    groups = {name: found for sign, name in named if sign == "@" and (found := _ports(db, name, switch)) is not None}
+    groups = {name: _ports(db, name, switch) or () for sign, name in named if sign == "@"}
     try:
         return boxes_of(annotate(parse(match, Scope(sets, groups))))
     except (LogicalError, TooComplex):
@@ -96,6 +96,28 @@ def _verdict(row: ACL) -> str:
     return "drop" if row.action in REFUSING else row.action.partition("-")[0]
 
 
+def _switches_of(db: Engine, ref: str) -> list[str]:
+    """The switches on which an ACL applies."""
+    groups = db.referrers(PortGroup, "acls", ref)
+    return sorted({*switches_with(db, "acls", ref), *(switch for group in groups for switch in _BESIDE(db, group))})
+
+
+def empty_groups(db: Engine, ref: str) -> Iterator[Problem]:
+    """Warn of an ACL that selects packets on a switch although a port group in its match has no member there."""
+    row = db.get(ACL, ref)
+    if row is None:
+        return
+    for name in dict.fromkeys(found[2] for found in NAMED.finditer(row.match) if found[1] == "@"):
+        lacking = (switch for switch in _switches_of(db, ref) if _ports(db, name, switch) == () and _packets(db, row.match, switch))
+        switch = db.get(LogicalSwitch, next(lacking, ""))
+        if switch is not None:
+            fact = (
+                f'match "{row.match}" names @{name}, which has no member on switch {switch.name or switch.uuid}; '
+                "upstream's ovn-controller ignores the whole ACL there, so give each port group its own ACL if a host runs it"
+            )
+            yield Problem("ACL", row.name or ref, fact, is_idle=True)
+
+
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
     """Report a shadowed ACL. If the earlier ACLs all have its verdict, or it is a default rule, the ACL is reported as redundant
     (`is_idle`) rather than as a mistake.
@@ -105,7 +127,7 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
     if row is None or set(groups).intersection(db.find(PortGroup, "name", "neutron_pg_drop")):
         return
     rivals: dict[str, ACL] = {}
-    for switch in sorted({*switches_with(db, "acls", ref), *(switch for group in groups for switch in _BESIDE(db, group))}):
+    for switch in _switches_of(db, ref):
         try:
             found = _shadows(db, row, switch)
         except TooComplex:
@@ -133,5 +155,8 @@ def _problem(row: ACL, rivals: list[ACL]) -> Problem:
     return Problem("ACL", row.name or row.uuid, fact, remedy, is_idle=not opposed)
 
 
-PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = ((some(ACL, lambda row: not row.external_ids), acl),)
+PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
+    (some(ACL, lambda row: not row.external_ids), acl),
+    (some(ACL, lambda row: "@" in row.match and has_alternatives(row.match)), empty_groups),
+)
 """The checks of this module, each with the table or collection whose items it checks."""
