@@ -8,7 +8,7 @@ to the same table become `Learned_Route` rows.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import ip_address, ip_network
+from ipaddress import IPv6Address, ip_address, ip_network
 from typing import NamedTuple
 
 from pyovn.controller.binding.local_datapaths import gateway_of, is_local, peer_of, port_ref
@@ -142,7 +142,7 @@ def _announced(db: Engine, ref: str) -> Iterator[tuple[str, Route]]:
         return
     version = 6 if ":" in prefix else 4
     hop = datapath.external_ids.get(f"dynamic-routing-v{version}-prefix-nexthop", "")
-    yield row.datapath, Route(prefix, LOCAL_METRIC if is_short else METRIC, _address(hop))
+    yield row.datapath, Route(prefix, LOCAL_METRIC if is_short else METRIC, _next_hop(hop, version))
 
 
 def _network(text: str) -> str:
@@ -153,10 +153,12 @@ def _network(text: str) -> str:
         return ""
 
 
-def _address(text: str) -> str:
-    """An IP address in canonical form; empty if it is invalid."""
+def _next_hop(text: str, version: int) -> str:
+    """The next hop for prefixes of an IP version, in canonical form; empty if it is invalid. An IPv4 prefix may have an IPv6 next hop,
+    but Linux refuses the reverse.
+    """
     try:
-        return str(ip_address(text))
+        return str(IPv6Address(text) if version == 6 else ip_address(text))
     except ValueError:
         return ""
 

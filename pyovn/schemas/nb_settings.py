@@ -10,6 +10,23 @@ INTERFACE = "the name of a network device"
 ROUTES = ("connected", "connected-as-host", "static", "nat", "lb")
 
 
+def _ip_version(text: str) -> int | None:
+    from ipaddress import ip_address  # Imported here, so that the ctl programs start faster.
+
+    try:
+        return ip_address(text).version
+    except ValueError:
+        return None
+
+
+def _ip_fault(text: str) -> str:
+    return "" if _ip_version(text) else "is not an IP address"
+
+
+def _ipv6_fault(text: str) -> str:
+    return "" if _ip_version(text) == 6 else "is not an IPv6 address"
+
+
 class GlobalOptions(Settings, of="NB_Global.options"):
     """Settings of the whole deployment."""
 
@@ -411,10 +428,14 @@ class RouterOptions(Settings, of="Logical_Router.options"):
     dynamic_routing_no_learning = Flag("dynamic-routing-no-learning", readers=(COMPILER, AGENT))
     """Advertise routes, but do not learn any."""
 
-    dynamic_routing_v4_prefix_nexthop = Text("dynamic-routing-v4-prefix-nexthop", "an IP address", readers=(COMPILER, AGENT))
-    """Next hop of advertised IPv4 routes."""
+    dynamic_routing_v4_prefix_nexthop = Text(
+        "dynamic-routing-v4-prefix-nexthop", "an IP address", check=_ip_fault, readers=(COMPILER, AGENT)
+    )
+    """Next hop of advertised IPv4 routes. It may be an IPv6 address."""
 
-    dynamic_routing_v6_prefix_nexthop = Text("dynamic-routing-v6-prefix-nexthop", "an IPv6 address", readers=(COMPILER, AGENT))
+    dynamic_routing_v6_prefix_nexthop = Text(
+        "dynamic-routing-v6-prefix-nexthop", "an IPv6 address", check=_ipv6_fault, readers=(COMPILER, AGENT)
+    )
     """Next hop of advertised IPv6 routes."""
 
     ct_commit_all = Flag("ct-commit-all")
@@ -578,7 +599,9 @@ class LoadBalancerOptions(Settings, of="Load_Balancer.options"):
     """Session affinity: for how many seconds a client's new connections go to the same backend; 0 disables affinity."""
 
     ct_flush = Flag("ct_flush", readers=(AGENT,))
-    """Flush a backend's conntrack entries when the backend is removed."""
+    """Flush a backend's conntrack entries when the backend is removed. Without the kernel module, a backend that has left every UDP load
+    balancer loses its entries even without this option.
+    """
 
     use_stateless_nat = Flag("use_stateless_nat")
     """On a router with several gateway ports: translate without connection tracking, so that replies may take another gateway."""
