@@ -34,9 +34,11 @@ Print errors and unused rows in the northbound database, and problems of hosts,
 with commands that fix them. This is the same as `ovn-nbctl problems`.
 
 OPTIONS
+  --json              print the problems as JSON
+  --fail-on-error     exit with 1 if there is an error; warnings do not count
 {_COMMON_HELP}
 
-The exit status is 0 if the database was examined, even if it has problems.
+Without --fail-on-error, the exit status is 0 if the database was examined, even if it has problems.
 """
 
 PREVIEW_USAGE = f"""\

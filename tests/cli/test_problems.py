@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from io import StringIO
 
 from pyovn.cli import nbctl
@@ -31,6 +32,41 @@ def test_problems_lists_the_rows_that_northd_could_not_write() -> None:
     bench, line = Bench(), "southbound database: the new DNS is left out: constraint violation"
     bench.run("ovn-nbctl", "set", "NB_Global", ".", f'external_ids:ovn-left-out="{line}"')
     assert bench.run("ovn-nbctl", "problems") == Result(0, f"{line}\n", "")
+
+
+def test_problems_prints_json_and_fails_on_errors_only_on_request() -> None:
+    lab = load("switch:\n  a: {subnet: 10.0.1.0/24, vms: [a1]}")
+    lab.nbctl("--wait=hv", "lsp-add", "a", "unused")
+    for command in ("ovn-nbctl {} problems", "pyovn problems {}"):
+        report = json.loads(lab.must("node1", command.format("--json --fail-on-error")))
+        assert (report["errors"], report["hosts_examined"]) == (0, True)
+        assert {(each["severity"], each["row"]) for each in report["problems"]} == {("warning", "unused")}
+    lab.nbctl("--wait=hv", "set", "Logical_Switch_Port", "unused", "type=nope")
+    error = {
+        "severity": "error",
+        "text": 'Logical_Switch_Port unused: type "nope" is not known; the port is treated as a VM port',
+        "table": "Logical_Switch_Port",
+        "row": "unused",
+        "uuid": lab.must("node1", "ovn-nbctl get Logical_Switch_Port unused _uuid").strip(),
+        "fix": "ovn-nbctl lsp-set-type unused ''",
+    }
+    for command in ("ovn-nbctl {} problems", "pyovn problems {}"):
+        report = json.loads(lab.must("node1", command.format("--json")))
+        assert report == {"errors": 1, "warnings": 0, "hosts_examined": True, "problems": [error]}
+        failed = lab.sh("node1", command.format("--fail-on-error"))
+        assert (failed.status, failed.out) == (1, lab.must("node1", command.format("")))
+        assert failed.err.endswith(": 1 error found\n")
+
+
+def test_problems_that_fails_commits_nothing_and_says_that_it_has_not_examined_the_hosts() -> None:
+    bench = Bench()
+    bench.run("ovn-nbctl", "set", "NB_Global", ".", "external_ids:ovn-left-out=refused")
+    failed = bench.run("ovn-nbctl", "ls-add", "sw0", "--", "--json", "--fail-on-error", "problems")
+    report = json.loads(failed.out)
+    assert (failed.status, report["hosts_examined"]) == (1, False)
+    assert report["problems"] == [{"severity": "error", "text": "refused", "table": None, "row": None, "uuid": None, "fix": None}]
+    assert bench.run("ovn-nbctl", "ls-list").out == ""
+    assert bench.run("ovn-nbctl", "--json", "show").err.startswith("ovn-nbctl: --json goes with --preview or the command problems")
 
 
 def test_nbctl_set_warns_of_misspelled_keys_and_invalid_values() -> None:

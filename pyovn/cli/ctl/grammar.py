@@ -93,8 +93,11 @@ def parse(program: Program, argv: list[str]) -> tuple[Options, list[Call]]:
     options, local, words = parse_front(program, argv)
     if options.action:
         return options, []
-    if (options.json and not options.preview) or (options.well_behaved and not options.check):
-        raise CommandError("--json goes with --preview, and --well-behaved with --check")
+    is_for_command = options.json and not options.preview
+    if (is_for_command and "problems" not in words) or (options.well_behaved and not options.check):
+        raise CommandError("--json goes with --preview or the command problems, and --well-behaved with --check")
+    if is_for_command:
+        local["--json"] = True
     calls = []
     for number, segment in enumerate(split(words) or [[]]):
         calls.append(parse_command(program, segment, local if number == 0 else {}))

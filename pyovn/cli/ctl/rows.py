@@ -175,6 +175,8 @@ class Rows:
         """
         self.hints: list[Callable[[], str]] = []
         """Functions that return hints to print after the output. They are called only if stderr is a terminal."""
+        self.failure = ""
+        """A message with which the program fails after it has printed the output. Nothing is committed then."""
         self.symbols: dict[str, str] = {}
         """Rows named with --id=@NAME: their uuids, temporary for rows that are still to be created."""
         self._known: dict[tuple[str, str], Row] = {}

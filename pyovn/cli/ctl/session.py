@@ -122,6 +122,8 @@ def answer(session: Session, out: Writer, connect: Connect) -> int:
         session.schema = Schema(session.client.call("get_schema", [session.program.database]))
         db, text, goal = transact(session)
         out.write(text)
+        if db.failure:
+            raise CommandError(db.failure)
         if is_terminal(session.err):
             session.err.write("".join(hint() for hint in db.hints))
         if goal is not None:
@@ -198,6 +200,8 @@ def transact(session: Session) -> tuple[Rows, str, int | None]:
             continue
         finally:
             log_warnings(session, db)
+        if db.failure:
+            return db, show(session, printed, {}), None
         foresight = foreseen(session, db, expectations, checks := checks + 1)
         if foresight is not None and (foresight.refusal or session.options.preview):
             output = "" if session.options.json else show(session, printed, {})

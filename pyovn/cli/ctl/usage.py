@@ -28,7 +28,7 @@ GLOBAL_HELP = {
     "no-shuffle-remotes": "try the remotes in the order given",
     "timeout": "give up after this many seconds",
     "preview": "commit nothing, but show the rows, flows and reachability that would change; =all shows all of them",
-    "json": "print the preview as JSON",
+    "json": "print the preview, or the output of `problems`, as JSON",
     "check": "commit only if the change breaks no expectation in this `pyovn check` file",
     "well-behaved": "for --check, assume that senders use their own addresses and ordinary headers",
     "dry-run": "do not commit the changes",

@@ -59,7 +59,7 @@ FAMILIES = {
 OPTIONS = (
     "may-exist stateless portrange add-route gateway-port= priority= match= if-exists route-table= bfd? chain= output-port= is-exempted "
     "log type= name= severity= meter= label= apply-after-lb tier= sample-new= sample-est= ecmp ecmp-symmetric-reply policy= "
-    "add-duplicate bootstrap all id= fair inactivity-probe= liveness reject event template columns="
+    "add-duplicate bootstrap all id= fair inactivity-probe= liveness reject event template columns= fail-on-error"
 )
 """The commands' options; `=` means that a value follows, `?` that one may."""
 
@@ -116,7 +116,7 @@ PROGRAM = Program(
     package="pyovn.cli.nbctl",
     options=OPTIONS,
     global_options=f"{CLUSTER} {WAITING} preview? json check= well-behaved",
-    additions=("preview", "check", "well-behaved"),
+    additions=("preview", "check", "well-behaved", "fail-on-error"),
     keys=KEYS,
     root="NB_Global",
     default_remote=default_remote,

@@ -19,18 +19,49 @@ if TYPE_CHECKING:
 
 family = Family("Diagnosis commands")
 
+ERROR, WARNING = "error", "warning"
+
 HOSTS = ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Port_Binding")
 """The southbound tables that describe the chassis."""
 
 
 @family.command
-def problems(nb: Rows) -> str:
-    """Print errors and unused rows in the northbound database, and problems of hosts, with commands that fix them."""
+def problems(nb: Rows, *, json: bool = False, fail_on_error: bool = False) -> str:
+    """Print errors and unused rows in the northbound database, and problems of hosts, with commands that fix them.
+
+    `--json` prints them as JSON. With `--fail-on-error`, the exit status is 1 if there is an error. Warnings, such as those for unused
+    rows, do not count.
+    """
     from pyovn.cli.packages import reach_packages
 
     reach_packages()
+    from json import dumps
+
+    found, has_hosts = _examine(nb)
+    errors = sum(each.severity == ERROR for each in found)
+    if fail_on_error and errors:
+        nb.failure = f"{errors} error{'s' if errors > 1 else ''} found"
+    if not json:
+        return "".join(_lines(each.text, each.fix) for each in found)
+    report = {"errors": errors, "warnings": len(found) - errors, "hosts_examined": has_hosts, "problems": [vars(each) for each in found]}
+    return dumps(report, indent=2) + "\n"
+
+
+class Finding:
+    """One entry of the output. Its attributes are the keys of the JSON."""
+
+    def __init__(self, text: str, problem: Problem | None = None) -> None:
+        self.severity = WARNING if problem and problem.is_idle else ERROR
+        self.text = text
+        self.table = problem.table if problem else None
+        self.row = problem.row if problem else None
+        self.uuid = (problem.uuid or None) if problem else None
+        self.fix = (problem.remedy or None) if problem else None
+
+
+def _examine(nb: Rows) -> tuple[list[Finding], bool]:
+    """All findings, and whether the southbound database's rows of the hosts were examined too."""
     from pyovn.cli.copies import scratch, selected, whole_tables
-    from pyovn.core.printable import printable
     from pyovn.northd.northd import Northd
     from pyovn.northd.problems.finder import shown
     from pyovn.schemas import nb as northbound
@@ -45,27 +76,29 @@ def problems(nb: Rows) -> str:
     other_problems = shown([*rows, *southbound_changes])
     northd = Northd(copy, scratch(southbound))
     northd.tick(0.0)
-    lines = [f"Chassis {fact}\n" for fact in reported.splitlines()] if not southbound_changes else []
-    refused = (f"{printable(line)}\n" for line in left_out.splitlines())
-    return "".join((*refused, *map(problem_text, northd.problems), *lines, *map(problem_text, other_problems), _of_this_host(nb)))
+    found = [Finding(line) for line in left_out.splitlines()]
+    found += (Finding(problem.text, problem) for problem in northd.problems)
+    if not southbound_changes:
+        found += (Finding(f"Chassis {fact}") for fact in reported.splitlines())
+    found += (Finding(problem.text, problem) for problem in other_problems)
+    return [*found, *_of_this_host(nb)], bool(southbound_changes)
 
 
-def _of_this_host(nb: Rows) -> str:
-    """A line with the reason why this machine's `ovn-controller` cannot register its chassis; empty if there is none. The daemon is
-    asked directly, because with a duplicate tunnel endpoint it has no southbound row in which to report the fault.
+def _of_this_host(nb: Rows) -> list[Finding]:
+    """The reason why this machine's `ovn-controller` cannot register its chassis, if there is one. The daemon is asked directly, because
+    with a duplicate tunnel endpoint it has no southbound row in which to report the fault.
     """
     from pyovn.core.management import CHASSIS_FAILED, CHASSIS_STATUS, CHASSIS_UNREGISTERED
-    from pyovn.core.printable import printable
 
     status = (nb.ask_controller and nb.ask_controller(CHASSIS_STATUS)) or ""
-    return f"This host is {printable(status.removeprefix(CHASSIS_FAILED).strip())}\n" if status.startswith(CHASSIS_UNREGISTERED) else ""
+    return [Finding(f"This host is {status.removeprefix(CHASSIS_FAILED).strip()}")] if status.startswith(CHASSIS_UNREGISTERED) else []
 
 
-def problem_text(problem: Problem) -> str:
+def _lines(text: str, fix: str | None) -> str:
     """A problem, and below it the command that fixes it."""
     from pyovn.core.printable import printable
 
-    return f"{printable(problem.text)}\n" + (f"    {printable(problem.remedy)}\n" if problem.remedy else "")
+    return f"{printable(text)}\n" + (f"    {printable(fix)}\n" if fix else "")
 
 
 def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -> list[Change]:
