@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.lab.network import Network
+from tests.lab.provider import answers, provider_network, settle
 
 pytestmark = pytest.mark.long
 
@@ -97,6 +98,19 @@ def test_bfd_route_is_used_only_while_its_next_hop_answers() -> None:
     net.must("node2", "ip link set ens3 up")
     net.world.run(5)
     assert (status(), is_routed()) == ({"up"}, True)
+
+
+def test_route_ignores_a_bfd_session_with_another_next_hop() -> None:
+    net = provider_network()
+    net.must("out", "ip addr add 198.51.100.1/32 dev eth0")
+    net.must("node1", "ovn-nbctl --bfd lr-route-add r1 198.51.100.0/24 192.0.2.77 r1-up")
+    settle(net)
+    assert answers(net, "node2", "198.51.100.1") == 0
+    route = net.must("node1", "ovn-nbctl --bare --columns=_uuid list Logical_Router_Static_Route").strip()
+    net.must("node1", f"ovn-nbctl set Logical_Router_Static_Route {route} nexthop=192.0.2.1")
+    settle(net)
+    assert net.must("node1", "ovn-nbctl --bare --columns=status list BFD").strip() != "up"
+    assert answers(net, "node2", "198.51.100.1") == 3
 
 
 def test_vms_receive_periodic_router_advertisements() -> None:

@@ -185,6 +185,18 @@ def test_service_monitor_status_changes_after_success_count_or_failure_count_pro
     assert seen == [[], ["online"], ["online"], ["online"], ["offline"]]
 
 
+def test_rare_losses_do_not_add_up_to_offline() -> None:
+    prober = Prober(network(options={"success_count": "2", "failure_count": "2", "interval": "1", "timeout": "1"}))
+    seen: set[object] = set()
+    for now, answered in enumerate([True, True, False] * 3):
+        frame = next(message.data for message in prober.tick(2.0 * now) if tcp.parse(message.data[34:]).flags == tcp.SYN)
+        if answered:
+            prober.receive(segment(frame, tcp.SYN | tcp.ACK), 2.0 * now + 0.1)
+        list(prober.tick(2.0 * now + 1.0))
+        seen.update(statuses(prober))
+    assert seen == {"online"}
+
+
 def test_backend_is_no_longer_probed_when_its_port_leaves_this_chassis() -> None:
     db = network()
     prober = Prober(db)
