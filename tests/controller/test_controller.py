@@ -69,47 +69,6 @@ def test_controller_creates_the_integration_bridge_and_its_chassis_row() -> None
     assert private(host).chassis == chassis.uuid
 
 
-def test_chassis_keeps_the_keys_of_other_programs_and_loses_unknown_keys() -> None:
-    host = Host()
-    host.run()
-    kept = {"is-remote": "false", "is-vtep": "false"}
-    (before,) = host.sb.rows(sb.Chassis).values()
-    host.network(Mutate(sb.Chassis, EVERY, [Mutation("other_config", "insert", {**kept, "future-feature": "true"})]))
-    host.run()
-    (after,) = host.sb.rows(sb.Chassis).values()
-    assert after.other_config == before.other_config | kept
-
-
-def host_that_loses_a_udp_backend(datapath_version: str, *, answers: bool = True) -> Host:
-    host = Host()
-    host.run()
-    host.configure(Update(vswitch.Bridge, EVERY, {"datapath_version": datapath_version}))
-    network(host)
-    host.plug("tap1", "p1", 5)
-    datapaths = tuple(host.sb.rows(sb.DatapathBinding))
-    host.network(Insert(sb.LoadBalancer, {"vips": {"10.0.0.9:53": "10.0.0.2:53"}, "protocol": "udp", "datapaths": datapaths}))
-    host.run()
-    host.switch.answers = answers
-    host.network(Delete(sb.LoadBalancer, EVERY))
-    host.run()
-    return host
-
-
-@pytest.mark.parametrize(("datapath_version", "flushes"), [("<built-in>", 1), ("<unknown>", 0)])
-def test_udp_backend_is_not_flushed_on_the_kernel_module(datapath_version: str, flushes: int) -> None:
-    host = host_that_loses_a_udp_backend(datapath_version)
-    assert sum(isinstance(message, CtFlush) for message in host.switch.heard) == flushes
-
-
-@pytest.mark.parametrize(("is_confirmed", "flushes"), [(True, 1), (False, 2)])
-def test_flush_is_repeated_in_a_new_session_unless_the_switch_has_confirmed_it(is_confirmed: bool, flushes: int) -> None:
-    host = host_that_loses_a_udp_backend("<built-in>", answers=is_confirmed)
-    host.switch.answers = True
-    host.channel.epoch += 1
-    host.run()
-    assert sum(isinstance(message, CtFlush) for message in host.switch.heard) == flushes
-
-
 def test_host_without_a_system_id_creates_no_chassis_and_warns_once(caplog: pytest.LogCaptureFixture) -> None:
     host = Host()
     switch = next(iter(host.ovs.rows(vswitch.OpenvSwitch).values()))

@@ -10,7 +10,7 @@ from pyovn.schemas import sb, vswitch
 from tests.controller.rows import BRIDGE, OURS, chassis, feed, host, tunnel, uuid
 
 GROUPS = [
-    ({}, None),
+    ({}, ()),
     ({"7_web": ("vm",)}, ("vm",)),
     ({"7_web": ("vm", "elsewhere")}, ("vm",)),
     ({"7_web": ("elsewhere",)}, ()),
@@ -20,7 +20,7 @@ GROUPS = [
 
 
 @pytest.mark.parametrize(("groups", "members"), GROUPS)
-def test_port_group_in_a_match_expands_to_its_local_ports_only(groups: dict[str, tuple[str, ...]], members: tuple[str, ...] | None) -> None:
+def test_port_group_in_a_match_expands_to_its_local_ports_only(groups: dict[str, tuple[str, ...]], members: tuple[str, ...]) -> None:
     db = host()
     feed(db, sb.DatapathBinding, uuid(0x50), tunnel_key=7)
     feed(db, sb.PortBinding, uuid(0x51), logical_port="vm", datapath=uuid(0x50), tunnel_key=1, chassis=OURS)
