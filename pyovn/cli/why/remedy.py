@@ -25,6 +25,9 @@ from pyovn.diagnostics.why.result import NOT_ALWAYS, Answer, Unclear
 from pyovn.diagnostics.why.words import counted, is_complete, some_of
 
 MAX_COMMANDS, MAX_LINES = 12, 6
+UNTESTED = "the fix may also allow packets that were not tested: --preview tests low source ports, forged packets and fragments"
+UNTESTED_IN_PREVIEW = "the fix may also allow packets that were not tested, such as replies to forged packets"
+"""No test covers all packets (see `consequences.NOT_EXAMINED`), so the effect never says that a fix allows nothing else."""
 
 
 class _PreviewClient(ReadOnlyClient):
@@ -87,8 +90,7 @@ def tried(
         effect = (
             f"not verified; the logical network of a test copy allows the traffic, but with the hosts as they are now, {hosted.sentence}"
         )
-    limits = changes.left_out or (() if thoroughly else ("--preview also tests forged packets and fragments",))
-    effect = "; ".join((effect, *(() if opens else ["the test found no other traffic that the fix allows"]), *limits))
+    effect = "; ".join((effect, UNTESTED_IN_PREVIEW if thoroughly else UNTESTED, *changes.left_out))
     needs = tuple(f"{each.table} {each.row}: {each.sentence}" for each in changes.dependencies)
     return replace(original, remedy=tuple(commands), effect=effect, opens=opens, closes=closes, depends=needs)
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 MAX_NAMES, MAX_LINES, WIDEST_COLUMN = 4, 12, 48
 HEADING = "LINE  RESULT   EXPECTATION"
-NOT_TRIED = "not tested; pyovn preview shows the other traffic that it opens"
+NOT_TRIED = "not tested; it may need further commands, and allow other traffic; --preview tests it"
 _SCOPE = f"  {'scope:':8} the logical network; `pyovn doctor --probe` on each host checks devices and tunnels"
 
 

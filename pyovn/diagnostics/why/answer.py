@@ -34,6 +34,7 @@ from pyovn.diagnostics.why.packet_trace import packet_traces
 from pyovn.diagnostics.why.path import hops
 from pyovn.diagnostics.why.question import Question, kind_of
 from pyovn.diagnostics.why.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Cause, Unclear
+from pyovn.diagnostics.why.sample_address import without_sample_address
 from pyovn.diagnostics.why.unverified import unverified_features
 from pyovn.northd.pipeline import Stage
 
@@ -223,4 +224,5 @@ def _no(question: Question, reasons: list[Cause]) -> Answer:
     ways = hops(question, question.there), hops(question, question.back)
     seen = dict.fromkeys([*(cause.sentence for cause in more), *notes(question)])
     owner = first.owner or owner_of(question, first.row)
-    return Answer(*about, False, first.sentence, *ways, first.row, first.remedy, notes=tuple(seen), certain=first.certain, owner=owner)
+    found = Answer(*about, False, first.sentence, *ways, first.row, first.remedy, notes=tuple(seen), certain=first.certain, owner=owner)
+    return without_sample_address(found, ipv6=question.ipv6) if INTERNET.key in (question.start.key, question.goal.key) else found

@@ -10,7 +10,9 @@ from shlex import quote
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
-_BLANK = re.compile(r"\b(?:DEVICE|EXTERNAL_IP|HOST|IP|IPV[46]|KEY|MAC|MATCH|NETWORK|NEXTHOP|PORT|ROUTER(?:PORT)?|SUBNET|SWITCH|VLAN|VM)\b")
+_BLANK = re.compile(
+    r"\b(?:CIDR|DEVICE|EXTERNAL_IP|HOST|IP|IPV[46]|KEY|MAC|MATCH|NETWORK|NEXTHOP|PORT|ROUTER(?:PORT)?|SUBNET|SWITCH|VLAN|VM)\b"
+)
 _DIGITS = re.compile("[0-9]+")
 
 

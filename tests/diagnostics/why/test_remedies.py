@@ -9,6 +9,7 @@ import json
 import pytest
 
 from pyovn.cli.why import replies
+from pyovn.diagnostics.why.endpoints import INTERNET
 from tests.diagnostics.why.small_network import type_in
 
 
@@ -69,7 +70,7 @@ def test_why_names_the_neutron_security_groups_and_port_responsible_for_a_drop(n
     type_in(net, """set Logical_Switch_Port vm2 'external_ids:"neutron:security_group_ids"="sg1 sg2"'""")
     fact, command = asked(net, "--no-preview vm1 vm2 tcp/22")["owner"]
     assert fact.startswith("Neutron") and fact.endswith("of vm2: sg1, sg2")
-    assert command.endswith(" rule create --ingress --ethertype IPv4 --protocol tcp --dst-port 22 --remote-ip 10.0.1.2/32 sg1")
+    assert " rule create --ingress --ethertype IPv4 --protocol tcp --dst-port 22 --remote-ip 10.0.1.2/32 sg1  # " in command
     type_in(net, "lsp-set-enabled vm1 disabled -- set Logical_Switch_Port vm1 'external_ids:\"neutron:revision_number\"=1'")
     assert asked(net, "--no-preview vm1 vm2")["owner"][0].startswith("Neutron's port vm1;")
 
@@ -115,3 +116,57 @@ def test_fix_that_opens_only_one_backend_is_not_enough(net):
     type_in(net, """--apply-after-lb acl-add web from-lport 5 'inport == "vm1" && tcp' drop""")
     effect = json.loads(net.sh("node1", "pyovn why --json vm1 10.96.0.11 tcp/80").out)["effect"]
     assert effect.startswith("not enough; in a test copy, vm1 reaches 10.96.0.11, but only sometimes"), effect
+
+
+NEUTRON_DROP = "pg-add neutron_pg_drop vm2 -- acl-add neutron_pg_drop {} 1001 ip drop"
+DUAL_STACK = """
+add Logical_Router_Port r1-db networks '"2001:db8:2::1/64"' -- add Logical_Router_Port r1-outside networks '"2001:db8::1/64"'
+lr-route-add r1 ::/0 2001:db8::fe -- lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.2.2 2001:db8:2::2'
+lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2
+"""
+
+
+@pytest.mark.parametrize("address", ["10.0.2.2", "2001:db8:2::2"])
+@pytest.mark.parametrize(
+    ("mistake", "question"),
+    [
+        (NEUTRON_DROP.format("to-lport"), "internet {} tcp/80"),
+        (NEUTRON_DROP.format("from-lport"), "vm2@{} internet tcp/80"),
+        ("acl-add db to-lport 5 ip drop", "vm2@{} internet udp/53"),
+        ("lr-policy-add r1 5 tcp drop", "vm2@{} internet tcp/80"),
+        ("lr-policy-add r1 5 tcp drop", "internet {} tcp/80"),
+    ],
+)
+def test_fix_for_the_internet_has_a_placeholder_instead_of_the_sample_address(net, mistake, question, address):
+    type_in(net, DUAL_STACK + mistake)
+    found = asked(net, question.format(address))
+    commands = [*found["remedy"], *found["owner"][1:]]
+    assert commands and all("CIDR" in command for command in commands), found
+    assert not any(sample in command for sample in INTERNET.addresses for command in commands)
+    assert not found["effect"] and any("CIDR" in note for note in found["notes"])
+
+
+def test_no_fix_is_suggested_that_would_help_only_the_sample_address(net):
+    type_in(net, "lr-route-add r1 1.1.1.1 discard")
+    assert asked(net, "vm1 internet")["remedy"] == []
+    assert asked(net, "vm1 1.1.1.1")["remedy"] == ["ovn-nbctl lr-route-del r1 1.1.1.1"]
+
+
+def test_stateless_fix_for_replies_does_not_let_the_server_open_connections(net):
+    type_in(net, "acl-add web to-lport 1000 ip drop")
+    type_in(net, "\n".join(f"node1# {command}" for command in asked(net, "vm1 vm3 tcp/81")["remedy"]))
+    assert asked(net, "vm1 vm3 tcp/81")["reached"]
+    assert net.sh("node2", "ip netns exec vm3 nc -z -w1 -p 81 10.0.1.2 80").status != 0
+
+
+@pytest.mark.parametrize("options", ["", "--preview"])
+def test_effect_says_which_packets_were_not_tested(net, options):
+    type_in(net, "lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.2' -- acl-add web to-lport 1000 ip drop")
+    effect = asked(net, f"{options} vm1 vm3 udp/53")["effect"]
+    assert "no other traffic" not in effect and "may also allow packets that were not tested" in effect
+
+
+def test_openstack_command_changes_the_smallest_security_group_and_says_that_it_is_untested(net):
+    type_in(net, f"{NEUTRON_DROP.format('to-lport')} -- pg-add pg_a_1 vm1 vm2 vm3 -- pg-add pg_b_2 vm2 vm3")
+    type_in(net, """set Logical_Switch_Port vm2 'external_ids:"neutron:security_group_ids"="a-1 b-2"'""")
+    assert asked(net, "vm1 vm2 tcp/22")["owner"][1].endswith("/32 b-2  # not tested; applies to the whole group, which has 2 ports")

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from shlex import quote
 
 from pyovn.diagnostics.reach.rows import NORTHBOUND
-from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.why.packet_trace import Leg
 from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.result import Row
-from pyovn.diagnostics.why.words import pod_name, some_of
+from pyovn.diagnostics.why.words import counted, pod_name, some_of
 
 DEFAULT_DROP = "neutron_pg_drop"
 """The port group whose ACLs drop all traffic that no security group allows."""
@@ -59,7 +60,7 @@ def _of_kubernetes(name: str, ids: Mapping[str, str]) -> str:
 
 def security_groups(question: Question, leg: Leg, port: LogicalPort, direction: str) -> tuple[str, ...]:
     """For a drop by Neutron's default drop ACLs: a line that names the port's security groups and, for a request, the `openstack`
-    command that adds the missing rule.
+    command that adds the missing rule to the smallest of them.
     """
     groups = _columns(question, "Logical_Switch_Port", "", port.name)[1].get("neutron:security_group_ids", "").split()
     fact = (
@@ -71,5 +72,17 @@ def security_groups(question: Question, leg: Leg, port: LogicalPort, direction: 
     traffic, ipv6 = question.traffic, question.ipv6
     protocol = "ipv6-icmp" if ipv6 and traffic.protocol == "icmp" else traffic.protocol.removeprefix("ip/")
     words = way, f"--ethertype IPv{6 if ipv6 else 4} --protocol {protocol}", *[f"--dst-port {traffic.port}"] * bool(traffic.port)
-    rule = " ".join([*words, f"--remote-ip {remote}/{128 if ipv6 else 32}", groups[0] if groups else "GROUP"])
-    return fact, f"openstack security group rule create {rule}"
+    sizes = _group_sizes(question, groups)
+    group = min(sizes, key=sizes.__getitem__, default=groups[0] if groups else "GROUP")
+    rule = " ".join([*words, f"--remote-ip {remote}/{128 if ipv6 else 32}", quote(group)])
+    size = f", which has {counted(sizes[group], 'port')}" if sizes else ""
+    return fact, f"openstack security group rule create {rule}  # not tested; applies to the whole group{size}"
+
+
+def _group_sizes(question: Question, groups: list[str]) -> dict[str, int]:
+    """The number of ports of each security group that has a port group."""
+    sizes = {}
+    for group in groups:
+        for row in question.northbound.where("Port_Group", "name", f"pg_{group.replace('-', '_')}", columns="ports"):
+            sizes[group] = len(as_list(row["ports"]))
+    return sizes

@@ -26,7 +26,7 @@ from pyovn.logical.lexer import quote
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
-from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, PacketFields
+from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, TCP, PacketFields
 from pyovn.schemas.nb_settings import ACLOptions
 from pyovn.schemas.sb_settings import ChassisConfig
 
@@ -228,7 +228,10 @@ def match_for(packet: PacketFields, sides: tuple[str, ...], *, is_reply: bool, i
     if protocol not in NAMES:
         return f"{addresses} && ip.proto == {protocol}"
     service = packet[slot.TP_SRC if is_reply else slot.TP_DST]
-    return f"{addresses} && {NAMES[protocol]}.{'src' if is_reply and not is_turned else 'dst'} == {service}"
+    if not is_reply or is_turned:
+        return f"{addresses} && {NAMES[protocol]}.dst == {service}"
+    # Require the ACK flag, or the server could open connections to every port of the client.
+    return f"{addresses} && {NAMES[protocol]}.src == {service}{' && tcp.flags == 0x10/0x10' if protocol == TCP else ''}"
 
 
 def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Cause:
