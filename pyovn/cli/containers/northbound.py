@@ -29,7 +29,7 @@ from pyovn.cli.containers.database import (
     with_uuid,
     without_port,
 )
-from pyovn.cli.containers.errors import IN_USE, INVALID_CONFIG, TRY_AGAIN_LATER, CniError
+from pyovn.cli.containers.errors import IN_USE, INVALID_CONFIG, TRY_AGAIN_LATER, CniError, ConditionUnmet
 from pyovn.cli.containers.request import AddParameters, Attachment
 from pyovn.core.value import Value, replace
 from pyovn.ovsdb.data.plain import elements, plain
@@ -50,6 +50,7 @@ TITLE = "neutron:port_name"
 IS_UP: list[object] = ["up", "==", True]
 IS_DOWN: list[object] = ["up", "!=", True]
 IPV6_PREFIX_BITS = 64
+NORTHD_HINT = "`ovn-ctl status_northd` on the central node shows details"
 
 
 class Switch(Value, frozen=True):
@@ -117,6 +118,20 @@ def switch_of(database: Database, port: str) -> Switch:
     uuids = [row["_uuid"] for row in database.rows(PORTS, "_uuid", named(port))]
     names = [row["name"] for uuid in uuids for row in database.rows("Logical_Switch", "name", ["ports", "includes", uuid])]
     return find_switch(database, next(iter(names), ""))
+
+
+def disabled_gateways(database: Database, switch: Switch) -> set[str]:
+    """The addresses of a logical switch's routers whose router, router port or switch port is disabled."""
+    is_disabled: list[object] = ["enabled", "==", False]
+    addresses: set[str] = set()
+    for port in database.rows(PORTS, "_uuid options enabled", ["type", "==", "router"]):
+        if port["_uuid"][1] not in switch.ports:
+            continue
+        for peer in database.rows("Logical_Router_Port", "_uuid networks enabled", named(plain(port["options"]).get("router-port", ""))):
+            routers = database.rows("Logical_Router", "_uuid", ["ports", "includes", peer["_uuid"]], is_disabled)
+            if routers or False in (*elements(port["enabled"]), *elements(peer["enabled"])):
+                addresses.update(map(_canonical, elements(peer["networks"])))
+    return addresses
 
 
 def _subnets(config: Mapping[str, str]) -> Iterator[IPv4Network | IPv6Network]:
@@ -197,11 +212,16 @@ def await_lease(database: Database, port: str, switch: Switch, wishes: AddParame
     """Wait until ovn-northd has assigned addresses to a port. Returns the port's uuid and its addresses; requested addresses take
     precedence over assigned ones.
     """
-    _, (row,) = database.transact(
-        wait_for_row(PORTS, port, ["dynamic_addresses", "!=", ["set", []]], timeout_s),
-        select(PORTS, "_uuid dynamic_addresses", named(port)),
-        if_late=f"ovn-northd has assigned no address in {timeout_s} s; `ovn-ctl status_northd` on the central node shows details",
-    )
+    try:
+        _, (row,) = database.transact(
+            wait_for_row(PORTS, port, ["dynamic_addresses", "!=", ["set", []]], timeout_s),
+            select(PORTS, "_uuid dynamic_addresses", named(port)),
+            if_late=f"ovn-northd has assigned no address in {timeout_s} s; {NORTHD_HINT}",
+        )
+    except ConditionUnmet:
+        # Leave a request that `await_northd` sees on every host until ovn-northd works again.
+        database.transact(ops.mutate("NB_Global", [], ["nb_cfg", "+=", 1]))
+        raise
     mac, *assigned = row["dynamic_addresses"].split()
     requested = [str(address) for address in wishes.addresses]
     if denied := tuple(address for address in wishes.addresses if str(address) not in assigned):
@@ -215,6 +235,16 @@ def await_lease(database: Database, port: str, switch: Switch, wishes: AddParame
             raise CniError(TRY_AGAIN_LATER, f"no address of {subnet} is free on logical switch {switch.name}")
         addresses.append(ip_interface(f"{address}/{subnet.prefixlen}"))
     return row["_uuid"], Lease(wishes.mac or mac, tuple(addresses))
+
+
+def await_northd(database: Database, timeout_s: int) -> None:
+    """Wait until ovn-northd has confirmed the present `nb_cfg`; raises `ConditionUnmet` on timeout.
+
+    This does not increment `nb_cfg`, because runtimes call STATUS every few seconds, and every host would have to confirm each call.
+    """
+    for row in database.rows("NB_Global", "nb_cfg"):
+        late = f"ovn-northd has not processed the northbound database in {timeout_s} s; {NORTHD_HINT}"
+        database.transact(wait_for_none("NB_Global", timeout_s, ["sb_cfg", "<", row["nb_cfg"]]), if_late=late)
 
 
 def secure_port(database: Database, uuid: list[str], switch: Switch, lease: Lease, more: Sequence[Json], *, forwards: bool) -> None:

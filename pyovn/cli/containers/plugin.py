@@ -104,12 +104,21 @@ class Plugin:
 
     def collect(self) -> None:
         """The GC command: remove this host's attachments to the network, except those that the runtime lists as valid. If one removal
-        fails, the others are still tried.
+        fails, the others are still tried. Without a list, only the attachments of containers that no longer exist are removed.
         """
         valid, network, wiring = self._request.valid_attachments, self._request.network, self._wiring()
-        present = bridge.attachments(self._local, network) | northbound.attachments(self._northbound, network, wiring.chassis.name)
-        if failures := [failure for attachment in present - valid for failure in wiring.try_to_detach(attachment)]:
-            raise CniError(failures[0].code, f"{len(failures)} stale attachments remain: {failures[0]}")
+        if valid is None:
+            wiring.reclaim()
+            return
+        present, failures = bridge.attachments(self._local, network), []
+        try:
+            present |= northbound.attachments(self._northbound, network, wiring.chassis.name)
+        except CniError as error:
+            failures.append(error)
+        for attachment in present - valid:
+            failures += wiring.try_to_detach(attachment)
+        if failures:
+            raise CniError(failures[0].code, f"stale attachments may remain: {failures[0]}")
 
     def reclaim(self) -> list[str]:
         """Delete the ports of this host's containers that no longer exist; returns the names of the logical ports."""
@@ -134,6 +143,11 @@ class Plugin:
         if not (link and peer and link.is_up and peer.is_up):
             yield f"{name} or its peer {device} is {'down' if link and peer else 'missing'}"
             return
+        outer: Json = next((entry for entry in result["interfaces"] if entry.get("name") == device), {})
+        for end, mtu, entry in ((name, link.mtu, result["interfaces"][index]), (device, peer.mtu, outer)):
+            # Results before version 1.1.0 have no MTU.
+            if entry.get("mtu") and entry["mtu"] != mtu:
+                yield f"{end} has the MTU {mtu} instead of {entry['mtu']}"
         addresses = [str(entry.get("address")) for entry in result["ips"] if entry.get("interface") == index]
         present = container.addresses(name)
         yield from (f"{name} lacks the address {address}" for address in addresses if address not in present)
@@ -164,11 +178,13 @@ class Plugin:
         own = wiring.host_addresses(switch).values()
         for gateway in sorted(gateways.difference(switch.routers, own)):
             yield f"the gateway {gateway} is no longer on logical switch {switch.name}"
+        for gateway in sorted(gateways & northbound.disabled_gateways(self._northbound, switch)):
+            yield f"the gateway {gateway} is disabled"
         for subnet in wiring.unrouted_subnets(switch) if gateways.intersection(own) else ():
             yield f"the host lacks the route to {subnet} on {gateway_of(switch.name).interface}"
 
     def status(self) -> None:
-        """Check whether ADD can succeed. Only this host is checked, not ovn-northd."""
+        """Check whether ADD can succeed."""
         wishes = self._request.wishes
         if self._host.ask("ovs-vswitchd", "version") is None:
             raise CniError(errors.LIMITED_CONNECTIVITY, f"ovs-vswitchd {NO_ANSWER}")
@@ -179,6 +195,9 @@ class Plugin:
             bridge.check_joined(wiring.chassis)
             wiring.check_registered()
             switch = northbound.find_switch(self._northbound, wishes.switch)
+            mtu_for(self._host.namespace(), wiring.chassis, switch, wishes.mtu)
+            routes_for(switch, wishes.routes)
+            northbound.await_northd(self._northbound, self._request.timeout_s)
             is_full = northbound.is_full(self._northbound, switch)
         except CniError as error:
             raise CniError(errors.NOT_AVAILABLE, str(error)) from None

@@ -46,6 +46,7 @@ FIELDS = {
 """The configuration fields that the plugin defines, with their help texts."""
 OF_THE_RUNTIME = ("cniVersion", "cniVersions", "name", "type", "args", "capabilities", "runtimeConfig", "prevResult")
 TLS = {"privateKey": "private-key", "certificate": "certificate", "caCert": "ca-cert"}
+_DNS_LISTS = ("nameservers", "search", "options")
 _KINDS = {str: "a string", int: "an integer", list: "a list", dict: "an object", bool: "true or false"}
 
 
@@ -168,17 +169,19 @@ class Request:
     @property
     def previous(self) -> dict[str, Any]:
         """The "prevResult" field: the result of the preceding plugins or, for CHECK, of ADD. "interfaces", "ips" and "routes" are
-        always lists of objects.
+        always lists of objects, and "dns" is valid.
         """
         result = _field(self._config, "prevResult", dict, {})
-        return {**result, **{key: _objects(result, key) for key in ("interfaces", "ips", "routes")}}
+        return {**result, **{key: _objects(result, key) for key in ("interfaces", "ips", "routes")}, "dns": _dns(result)}
 
     @property
-    def valid_attachments(self) -> set[Attachment]:
-        """The attachments that GC must keep. A null list counts as empty, because runtimes written in Go encode an empty list as null."""
+    def valid_attachments(self) -> set[Attachment] | None:
+        """The attachments that GC must keep; None if the runtime does not say. A null list counts as empty, because runtimes written in
+        Go encode an empty list as null.
+        """
         key = "cni.dev/valid-attachments"
         if key not in self._config:
-            raise CniError(INVALID_CONFIG, f'"{key}" is missing')
+            return None
         pairs = [(_field(each, "containerID", str, ""), _field(each, "ifname", str, "")) for each in _objects(self._config, key)]
         if not all(map(all, pairs)):
             raise CniError(INVALID_CONFIG, f'an entry of "{key}" lacks "containerID" or "ifname"')
@@ -200,7 +203,7 @@ class Request:
         mac = _field(requested, "mac", str, arguments.get("MAC", ""))
         texts = _field(requested, "ips", list, list(filter(None, arguments.get("IP", "").split(","))))
         addresses = _addresses(texts)
-        dns, domain = _field(config, "dns", dict, {}), _text(config, "domain", "").lower().removesuffix(".")
+        dns, domain = _dns(config), _text(config, "domain", "").lower().removesuffix(".")
         if domain and not _is_domain(domain):
             raise CniError(INVALID_CONFIG, f'"domain" is not a DNS name: {domain!r}')
         name = [part for key in ("K8S_POD_NAMESPACE", "K8S_POD_NAME") if (part := arguments.get(key))]
@@ -212,12 +215,31 @@ class Request:
             addresses,
             _number(config, "mtu", MIN_MTU, MAX_MTU),
             None if config.get("routes") is None else tuple(map(_route, _objects(config, "routes"))),
-            {**dns, "search": [domain, *_field(dns, "search", list, [])]} if domain else dns,
+            merged_dns({"search": [domain]}, dns) if domain else dns,
             "/".join(name),
             _field(config, "hostGateway", bool, False),
             domain,
             tuple(dict.fromkeys(text for text in names if _is_domain(f"{text}.{domain}"))),
         )
+
+
+def _dns(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """The "dns" field of a configuration or a result, without its null values."""
+    dns = _field(fields, "dns", dict, {})
+    _field(dns, "domain", str, "")
+    for key in _DNS_LISTS:
+        if not all(type(each) is str for each in _field(dns, key, list, [])):
+            raise CniError(INVALID_CONFIG, f'"{key}" must be a list of strings, not {text_of(dns[key])}')
+    return {key: value for key, value in dns.items() if value is not None}
+
+
+def merged_dns(first: Mapping[str, Any], second: Mapping[str, Any]) -> dict[str, Any]:
+    """Both DNS settings in one. Those of `first` take precedence."""
+    merged = {**second, **first}
+    for key in _DNS_LISTS:
+        if key in first and key in second:
+            merged[key] = list(dict.fromkeys([*first[key], *second[key]]))
+    return merged
 
 
 def _addresses(texts: list[Any]) -> tuple[IPv4Address | IPv6Address, ...]:

@@ -6,6 +6,7 @@ from ipaddress import ip_address
 
 from pyovn.cli.containers.errors import INVALID_CONFIG, CniError
 from pyovn.cli.containers.host import ETHERNET_MTU, EVERYWHERE, MIN_IPV6_MTU, Route
+from pyovn.cli.containers.request import merged_dns
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -47,13 +48,18 @@ def mtu_for(host: Namespace, chassis: Chassis, switch: Switch, wanted: int | Non
 
 
 def routes_for(switch: Switch, wanted: Sequence[Route] | None) -> list[Route]:
-    """The configured routes. A route without a gateway gets the logical switch's router; raises `CniError` if there is none."""
+    """The configured routes. A route without a gateway gets the logical switch's router. Raises `CniError` if there is none, or if
+    a gateway is not on the logical switch.
+    """
     routes = [
         Route(each.destination, each.gateway or switch.gateways.get(6 if ":" in each.destination else 4, "")) for each in wanted or ()
     ]
     for route in routes:
         if not route.gateway:
             raise CniError(INVALID_CONFIG, f'the route to {route.destination} needs "gw": logical switch {switch.name} has no such router')
+        gateway = ip_address(route.gateway)
+        if not any(gateway in subnet or (gateway.version == subnet.version == 6 and gateway.is_link_local) for subnet in switch.subnets):
+            raise CniError(INVALID_CONFIG, f"the gateway {gateway} is not in a subnet of logical switch {switch.name}")
     return routes
 
 
@@ -78,5 +84,5 @@ def result_of(request: Request, interfaces: Sequence[Json], gateways: Mapping[in
         "interfaces": [*previous["interfaces"], *interfaces],
         "ips": [*previous["ips"], *ips],
         "routes": [*previous["routes"], *({"dst": route.destination, "gw": route.gateway} for route in routes)],
-        "dns": request.wishes.dns or previous.get("dns", {}),
+        "dns": merged_dns(request.wishes.dns, previous["dns"]),
     }

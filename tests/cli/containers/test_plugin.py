@@ -9,7 +9,7 @@ import pytest
 
 from pyovn.cli.containers import plugin
 from pyovn.cli.containers.request import Attachment
-from tests.cli.containers.hosts import NETWORK, Faulty, Killed, addresses, cni, network, reaches, remains, remote
+from tests.cli.containers.hosts import NETWORK, Faulty, Killed, addresses, cni, network, reaches, remains, remote, vanish
 
 
 def test_added_containers_can_ping_over_ipv4_and_ipv6_at_once_and_del_removes_everything(host):
@@ -169,7 +169,11 @@ MISTAKES = [
     ({"CNI_IFNAME": "eth%d"}, {}, 4, "CNI_IFNAME"),
     ({"CNI_NETNS": ""}, {}, 4, "CNI_NETNS is missing"),
     ({"CNI_NETNS": "/run/netns/none"}, {}, 4, "CNI_NETNS"),
-    ({"CNI_COMMAND": "GC"}, {}, 7, "valid-attachments"),
+    ({"CNI_COMMAND": "STATUS"}, {"mtu": 1000}, 50, "at least 1280"),
+    ({"CNI_COMMAND": "STATUS"}, {"routes": [{"dst": "10.0.0.0/8", "gw": "192.0.2.1"}]}, 50, "192.0.2.1"),
+    ({}, {"dns": {"nameservers": "10.5.0.53"}}, 7, '"nameservers" must be a list'),
+    ({}, {"dns": {"options": [1]}}, 7, '"options" must be a list of strings'),
+    ({}, {"prevResult": {"dns": {"domain": 5}}}, 7, '"domain" must be a string'),
     ({"CNI_COMMAND": "GC"}, {"cni.dev/valid-attachments": [{"containerID": "a"}]}, 7, "ifname"),
     ({"CNI_COMMAND": "CHECK"}, {}, 7, "prevResult"),
     ({"CNI_COMMAND": "STATUS"}, {"cniVersion": "1.0.0"}, 1, "1.1.0"),
@@ -202,7 +206,7 @@ MISTAKES = [
     ({}, {"routes": [{"dst": "10.0.0.1/8"}]}, 7, "host bits"),
     ({}, {"routes": [{"dst": "10.0.0.0/8", "gw": "fd05::1"}]}, 7, "another family"),
     ({}, {"routes": [{"dst": "10.0.0.0/8", "table": 5}]}, 2, "table"),
-    ({}, {"routes": [{"dst": "10.0.0.0/8", "gw": "192.0.2.1"}]}, 5, ""),
+    ({}, {"routes": [{"dst": "10.0.0.0/8", "gw": "192.0.2.1"}]}, 7, "is not in a subnet"),
     ({}, {"prevResult": {"ips": 5}}, 7, "ips"),
     ({}, {"northbound": "127.0.0.1:6641"}, 7, '"northbound" must be a remote such as'),
     ({}, {"northbound": "tcp:127.0.0.1:1"}, 11, "tcp:127.0.0.1:1"),
@@ -240,7 +244,7 @@ def test_version_command_and_invalid_json_are_answered_without_accessing_the_hos
 
 
 OUTAGES = [
-    ("ovn-ctl stop_northd", "ovn-northd has assigned no address in 3 s", None),
+    ("ovn-ctl stop_northd", "ovn-northd has assigned no address in 3 s", 50),
     ("ovn-ctl stop_controller", "has not installed the flows", 50),
     ("ovs-appctl -t ovs-vswitchd exit", "has not installed the flows", 51),
     ("ovs-vsctl remove open . external_ids system-id", "ovn-ctl join", 50),
@@ -259,7 +263,7 @@ def test_during_an_outage_add_returns_try_again_later_and_status_reports_the_out
     before, answer = remains(host), cni(host, "ADD", timeout=3)
     assert answer["code"] == 11 and words in answer["msg"]
     assert remains(host) == before
-    assert cni(host, "STATUS").get("code") == status
+    assert cni(host, "STATUS", timeout=3).get("code") == status
 
 
 DAMAGES = [
@@ -275,6 +279,11 @@ DAMAGES = [
     ("ovn-nbctl lsp-set-enabled {port} disabled", "is disabled"),
     (f"ovn-nbctl lsp-set-port-security {{port}} {MAC}", "port security"),
     ("ovn-nbctl lr-del r0", "the gateway 10.5.0.1 is no longer"),
+    ("ovn-nbctl lrp-set-enabled r0-net0 disabled", "the gateway 10.5.0.1 is disabled"),
+    ("ovn-nbctl lsp-set-enabled net0-r0 disabled", "the gateway 10.5.0.1 is disabled"),
+    ("ovn-nbctl set Logical_Router r0 enabled=false", "the gateway fd05::1 is disabled"),
+    ("ip -n a link set eth0 mtu 1400", "eth0 has the MTU 1400 instead of 8942"),
+    ("ip link set {device} mtu 1400", "has the MTU 1400 instead of 8942"),
 ]
 
 
@@ -297,3 +306,32 @@ def test_cni_check_accepts_any_port_security_that_allows_the_addresses(host):
         host.sh(f"ovn-nbctl --wait=hv lsp-set-port-security {port} {entries}")
         assert cni(host, "CHECK", prevResult=result).get("msg", "").rpartition(" ")[2] == address
         assert reaches(host, "a", "10.5.0.1") == (not address)
+
+
+def test_cni_add_keeps_the_dns_settings_of_earlier_plugins(host):
+    earlier = {"dns": {"nameservers": ["10.5.0.53"], "search": ["example.org"], "domain": "example.org"}}
+    result = cni(host, "ADD", domain="c.internal", dns={"nameservers": ["10.5.0.54", "10.5.0.53"]}, prevResult=earlier)
+    assert result["dns"] == {"nameservers": ["10.5.0.54", "10.5.0.53"], "search": ["c.internal", "example.org"], "domain": "example.org"}
+
+
+def test_cni_status_succeeds_again_when_ovn_northd_is_back(host):
+    host.net.stop(host.node, "ovn-northd")
+    assert cni(host, "ADD", timeout=3)["code"] == 11 and "ovn-northd" in cni(host, "STATUS", timeout=3)["msg"]
+    host.net.start(host.node, "ovn-northd")
+    assert cni(host, "STATUS") == {}
+
+
+def test_cni_gc_without_a_list_removes_only_containers_that_are_gone(host):
+    cni(host, "ADD", "a")
+    kept = cni(host, "ADD", "b")
+    vanish(host, "a")
+    assert cni(host, "GC") == {} and len(remains(host)) == 3
+    assert cni(host, "CHECK", "b", prevResult=kept) == {}
+
+
+def test_cni_gc_cleans_the_host_while_the_northbound_database_is_down(host):
+    cni(host, "ADD")
+    port, none = remains(host)[0], {"cni.dev/valid-attachments": []}
+    assert cni(host, "GC", northbound="unix:/run/missing.sock", **none)["code"] == 11
+    assert remains(host) == [port]
+    assert cni(host, "GC", **none) == {} and remains(host) == []
