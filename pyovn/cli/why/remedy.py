@@ -22,6 +22,7 @@ from pyovn.diagnostics.why.difference import TrafficChange
 from pyovn.diagnostics.why.notes import NOT_COMPILED
 from pyovn.diagnostics.why.preview import Preview
 from pyovn.diagnostics.why.result import NOT_ALWAYS, Answer, Unclear
+from pyovn.diagnostics.why.sample_address import NOTES
 from pyovn.diagnostics.why.words import counted, is_complete, some_of
 
 MAX_COMMANDS, MAX_LINES = 12, 6
@@ -90,9 +91,14 @@ def tried(
         effect = (
             f"not verified; the logical network of a test copy allows the traffic, but with the hosts as they are now, {hosted.sentence}"
         )
+    notes = original.notes
+    if placeholder_notes := [note for note in after.notes if note in NOTES.values()]:
+        commands += after.remedy
+        effect = f"the last command is not tested; without it, in a test copy, {after.sentence}"
+        notes = (*placeholder_notes, *notes)
     effect = "; ".join((effect, UNTESTED_IN_PREVIEW if thoroughly else UNTESTED, *changes.left_out))
     needs = tuple(f"{each.table} {each.row}: {each.sentence}" for each in changes.dependencies)
-    return replace(original, remedy=tuple(commands), effect=effect, opens=opens, closes=closes, depends=needs)
+    return replace(original, remedy=tuple(commands), effect=effect, opens=opens, closes=closes, depends=needs, notes=notes)
 
 
 def _is_asked(change: TrafficChange, before: Answer, after: Answer) -> bool:

@@ -12,14 +12,16 @@ from pyovn.diagnostics.why.result import Answer
 
 _SAMPLE = re.compile(rf"(?<![\w.:])(?:{'|'.join(map(re.escape, INTERNET.addresses))})(?![\w.])(?:/32|/128)?")
 _IN_RULE = re.compile(rf"(== |--remote-ip ){_SAMPLE.pattern}")
-NOTE = "replace CIDR by the addresses to allow ({} is everybody, also other VMs); the fix is not tested, and may allow other traffic too"
+_NOTE = "replace CIDR by the addresses to allow ({} is everybody, also other VMs); that rule is not tested, and may allow other traffic too"
+NOTES = {False: _NOTE.format("0.0.0.0/0"), True: _NOTE.format("::/0")}
+"""The note that explains the placeholder, for IPv4 (False) and IPv6 (True)."""
 
 
 def without_sample_address(found: Answer, *, ipv6: bool) -> Answer:
     """Put the placeholder CIDR into the rules of an answer about `internet`, and drop any other command that has the sample address."""
     remedy, owner = _generalized(found.remedy), _generalized(found.owner)
     has_placeholder = any(map(_IN_RULE.search, (*found.remedy, *found.owner)))
-    notes = (NOTE.format("::/0" if ipv6 else "0.0.0.0/0"), *found.notes) if has_placeholder else found.notes
+    notes = (NOTES[ipv6], *found.notes) if has_placeholder else found.notes
     return replace(found, remedy=remedy, owner=owner, notes=notes)
 
 
