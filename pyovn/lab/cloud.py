@@ -28,6 +28,12 @@ RESERVED = ("all", "default", "lo", "ens3", "eth0", "eth1", "br-int", "br-ex", "
 """Names that the lab or the kernel reserves."""
 
 
+def binding(device: str, port: str, *settings: str) -> str:
+    """The command line that adds a device with these column settings to the integration bridge, as a logical port."""
+    iface_id = f"external_ids:iface-id={json.dumps(port, ensure_ascii=False)}"
+    return shlex.join(["ovs-vsctl", "add-port", "br-int", device, "--", "set", "interface", device, *settings, iface_id])
+
+
 class Cloud(LabSite):
     """A `LabSite` that can create logical switches, routers and VMs, and keeps them by name."""
 
@@ -139,22 +145,20 @@ class Cloud(LabSite):
         return vm
 
     def add_namespace(self, host: str, name: str, image: str = "") -> None:
-        self.must(host, f"ip netns add {name}")
+        self.must(host, f"ip netns add {shlex.quote(name)}")
 
     def plug(self, host: str, name: str, mac: str, addresses: Sequence[str], *, port: str) -> None:
         """Create the device `name` in the namespace `name`, configure it, and bind it to the logical port `port`."""
-        for line in (
-            *self.new_device(name, port),
-            f"ip -n {name} link set dev lo up",
-            f"ip -n {name} link set dev {name} address {mac} up",
-            *(f"ip -n {name} addr add {address} dev {name}{' nodad' * (':' in address)}" for address in addresses),
-        ):
+        for line in self.new_device(name, port):
             self.must(host, line)
+        settings = [["link", "set", "dev", "lo", "up"], ["link", "set", "dev", name, "address", mac, "up"]]
+        settings += (["addr", "add", address, "dev", name, *["nodad"] * (":" in address)] for address in addresses)
+        for words in settings:
+            self.must(host, shlex.join(["ip", "-n", name, *words]))
 
     def new_device(self, name: str, port: str) -> Sequence[str]:
         """The command lines that create a VM's device and bind it to a logical port."""
-        added = f"ovs-vsctl add-port br-int {name} -- set interface {name} type=internal external_ids:iface-id={port}"
-        return added, f"ip link set dev {name} netns {name}"
+        return binding(name, port, "type=internal"), shlex.join(["ip", "link", "set", "dev", name, "netns", name])
 
     def _route(self, vm: Vm) -> None:
         """Give the VM default routes through its switch's router, unless DHCP does."""

@@ -53,3 +53,11 @@ def test_whole_shell_command_line_runs_in_the_vm(ovn):
 
     ovn.vms["a"].sh("bash")
     assert "ens3" in ovn.must("node1", "ip link")
+
+
+def test_guest_can_be_attached_to_a_port_with_any_name(ovn):
+    for number, port in enumerate(["web 1", "it's", 'a "b" $(c); d', "ä=b,c"], 1):
+        ovn.nbctl("lsp-add", "web", port)
+        ovn.guest("node1", f"g'{number}", f"02:00:00:00:01:0{number}", f"10.0.0.10{number}/24", port=port)
+        ovn.sync()
+        assert ovn.nbctl("lsp-get-up", port) == "up"

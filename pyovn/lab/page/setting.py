@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv4Network
+from shlex import quote
 
 from pyovn.cli.version import OVS_VERSION
 from pyovn.lab.page.inventory import Inventory
@@ -24,11 +25,12 @@ def build_setting(cast: Inventory, site: LabSite) -> None:
     for name in dict.fromkeys([server, *nodes]):
         site.node(name, nodes[name], central=name == server, uplink=cast.uplink)
     for name, address in nodes.items():
-        site.must(name, f"ovs-vsctl set open_vswitch . ovs_version={OVS_VERSION} external_ids:hostname={cast.full_names.get(name, name)}")
+        hostname = quote(cast.full_names.get(name, name))
+        site.must(name, f"ovs-vsctl set open_vswitch . ovs_version={OVS_VERSION} external_ids:hostname={hostname}")
         if name != server and not cast.has_zones and (name == cast.central or address in cast.remotes):
             site.share_databases(name)
         for network in sorted({*map(_around, (*nodes.values(), *cast.remotes))} - {_around(address)}):
-            site.must(name, f"ip route add {network} dev {cast.uplink}")
+            site.must(name, f"ip route add {network} dev {quote(cast.uplink)}")
         for tap in cast.taps:
             site.lan(f"{name} {tap}", (name, tap))
     for address in cast.remotes:

@@ -13,7 +13,7 @@ from itertools import count
 from pathlib import Path
 from shlex import quote
 
-from pyovn.lab.cloud import Cloud
+from pyovn.lab.cloud import Cloud, binding
 from pyovn.lab.files import FileError
 from pyovn.lab.link import Link, change
 from pyovn.lab.mistake import Failed, Mistake
@@ -172,7 +172,8 @@ class RealNetwork(Cloud):
         container = self._containers[name] = GuestContainer(name, image)
         # Pass the network namespace as an open file, because the host cannot see the container's process id.
         with open(f"/proc/{container.pid}/ns/net") as namespace:
-            line = f"touch /run/netns/{name} && mount --no-canonicalize --bind /proc/self/fd/{namespace.fileno()} /run/netns/{name}"
+            file = quote(f"/run/netns/{name}")
+            line = f"touch {file} && mount --no-canonicalize --bind /proc/self/fd/{namespace.fileno()} {file}"
             outcome = Launched(self._command(host, line), self._environment, fds=[namespace.fileno()]).outcome()
         if outcome.status:
             raise Failed(f"the container {name} could not be connected: {outcome.err}")
@@ -183,10 +184,11 @@ class RealNetwork(Cloud):
         """
         if not self.bridge_settings:
             return super().new_device(name, port)
+        device = quote(name)
         return (
-            f"ip link add name {name} up type veth peer name {name} netns {name}",
-            f"ip netns exec {name} ethtool -K {name} tx off",
-            f"ovs-vsctl add-port br-int {name} -- set interface {name} external_ids:iface-id={port}",
+            f"ip link add name {device} up type veth peer name {device} netns {device}",
+            f"ip netns exec {device} ethtool -K {device} tx off",
+            binding(name, port),
         )
 
     def sh(self, host: str, line: str) -> Outcome:
