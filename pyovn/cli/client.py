@@ -105,6 +105,13 @@ class Unreachable(Exception):
         """Log entries about the failure: module, level, text."""
 
 
+def advice_for(remote: str) -> str:
+    """Text for the end of a message of `pyovn` that a database cannot be reached; empty unless that is a local OVN database."""
+    if not (remote.startswith("unix:") and remote.endswith(("/ovnnb_db.sock", "/ovnsb_db.sock"))):
+        return ""
+    return "; if OVN runs elsewhere, as in a container or a snap, name its databases with --nb and --sb; `pyovn lab` needs no OVN"
+
+
 class TimedOut(Exception):
     """The --timeout has expired. (Over a real socket, SIGALRM ends the process instead, as scripts expect.)"""
 

@@ -43,6 +43,8 @@ def usage() -> str:
 
 def run(words: Sequence[str]) -> int:
     """Run a command line; returns the exit status."""
+    if len(words) > 1 and words[0] == "help":
+        words = [words[1], "--help"]
     if not words or words[0] in ("-h", "--help", "help"):
         sys.stdout.write(usage())
         return 0

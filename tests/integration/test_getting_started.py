@@ -47,8 +47,17 @@ def in_vm(hosts, host, vm, code):
     return run(hosts, host, shlex.join(["ip", "netns", "exec", vm, sys.executable, "-c", code]))
 
 
+def enlarge_mtus(hosts):
+    """Give the VMs the default MTU, so that their TCP connections need path MTU discovery."""
+    for host, vm in ((FIRST, "vm1"), (SECOND, "vm3")):
+        run(hosts, host, f"ip -n {vm} link set {vm} mtu 1500")
+
+
 def test_a_load_balancer_carries_tcp_between_the_hosts_also_after_restarts_and_with_tls(hosts):
     follow_tutorial(hosts)
+    for host in (FIRST, SECOND):
+        run(hosts, host, "pyovn doctor")
+    enlarge_mtus(hosts)
     in_vm(hosts, SECOND, "vm3", SERVER)
     assert in_vm(hosts, FIRST, "vm1", CLIENT).strip() == "intact"
 
@@ -72,6 +81,7 @@ def test_guide_works_on_the_module_with_open_vswitch_as_peer(hosts):
         pytest.skip("needs the openvswitch module: see docs/reference/datapath.md")
     needs.need(needs.OPEN_VSWITCH)
     follow_tutorial(hosts)
+    enlarge_mtus(hosts)
     for host in (FIRST, SECOND):
         assert "Linux's openvswitch module" in run(hosts, host, "ovs-appctl dpif/show-provider")
     in_vm(hosts, SECOND, "vm3", SERVER)

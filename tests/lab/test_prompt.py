@@ -109,3 +109,9 @@ def test_files_can_be_exported_from_the_lab(tmp_path, monkeypatch, capsys):
     switches, _, ping, _ = map(json.loads, capsys.readouterr().out.splitlines())
     assert sorted(switches["out"].split()) == ["bare", "one", "two", "web"] and "time=28.0 ms" in ping["out"]
     assert len(pcap.parse((tmp_path / "b.pcap").read_bytes())) >= 2
+
+
+def test_empty_topology_file_gets_a_warning(tmp_path, capsys):
+    (tmp_path / "a.toml").write_text("# nothing yet\n")
+    assert main([str(tmp_path / "a.toml"), "-c", "node1 true"]) == 0
+    assert "a.toml is empty" in capsys.readouterr().err

@@ -164,10 +164,18 @@ def parse_command(program: Program, words: list[str], local: dict[str, str | boo
         raise CommandError("missing command name (use --help for help)")
     command = program.command(words[at])
     if command is None:
-        raise CommandError(f"unknown command '{words[at]}'; use --help for help")
+        raise CommandError(f"unknown command '{words[at]}'; use --help for help{_suggestion(program, words[at])}")
     keywords = {name.removeprefix("--"): check_option(command, name, value) for name, value in options.items()}
     check_arguments(command, words[at + 1 :])
     return Call(command, {keyword(command, name): value for name, value in keywords.items()}, words[at + 1 :])
+
+
+def _suggestion(program: Program, name: str) -> str:
+    """The command that a name is probably a typing error for, in parentheses; empty if there is none."""
+    from difflib import get_close_matches
+
+    near = get_close_matches(name, " ".join(program.families.values()).split(), 1, 0.85)
+    return f" (did you mean {near[0]}?)" if near else ""
 
 
 def check_option(command: Command, name: str, value: str | bool) -> str | bool:

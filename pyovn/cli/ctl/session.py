@@ -3,7 +3,7 @@ Nothing is printed on `out` before the commit; an error is one line on `err`."""
 
 from __future__ import annotations
 
-from pyovn.cli.client import CommandError, Exit, ServerError, Target, TimedOut, TryAgain, Unreachable
+from pyovn.cli.client import CommandError, Exit, ServerError, Target, TimedOut, TryAgain, Unreachable, advice_for
 from pyovn.cli.ctl import grammar
 from pyovn.cli.ctl.progress import progress_of
 from pyovn.cli.ctl.references import check_symbols, warn_of_lost
@@ -94,7 +94,8 @@ def run(
         for module, level, text in error.log:
             warn(session, module, text, level)
             session.warned += 1
-        err.write(f"{program.name}: {error.remote}: database connection failed ({error})\n")
+        advice = advice_for(error.remote) if program.name.startswith("pyovn ") else ""
+        err.write(f"{program.name}: {error.remote}: database connection failed ({error}){advice}\n")
     except ServerError as error:
         session.warned += 1
         warn(session, "ovsdb_idl", f"transaction error: {json_text(error.error)}")

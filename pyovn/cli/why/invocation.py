@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable
+from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable, advice_for
 from pyovn.cli.ctl.grammar import MAX_TIMEOUT_S, TLS
 from pyovn.cli.ctl.program import takes
 from pyovn.cli.getopt import SHORT, getopt
@@ -91,7 +91,7 @@ class QuestionRun:
             reason = str(error)
         except Unreachable as error:
             reason = f"{error.remote}: database connection failed ({error})"
-            reason += "".join(f"; {text}" for _, _, text in error.log)
+            reason += "".join(f"; {text}" for _, _, text in error.log) + advice_for(error.remote)
         except TimedOut:
             reason = "the database did not answer in time"
         finally:

@@ -100,7 +100,8 @@ def _network(network: Picture) -> Iterator[Metric]:
     yield Metric("ovn_logical_switches", "gauge", "Logical switches.", [({}, places["switch"])])
     yield Metric("ovn_logical_routers", "gauge", "Logical routers.", [({}, places["router"])])
     states = Counter(port.state for place in network.places if place.kind == "switch" for port in place.ports)
-    yield Metric("ovn_ports", "gauge", "VMs and containers.", [({"state": state}, states[state]) for state in ("up", "down", "disabled")])
+    shown = dict.fromkeys(("up", "down", "disabled", *states))
+    yield Metric("ovn_ports", "gauge", "VMs and containers.", [({"state": state}, states[state]) for state in shown])
     yield _problems(network.problems)
 
 

@@ -110,8 +110,13 @@ def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults)
     host = hosts.of(row.name)
     texts = [row.dynamic_addresses or ""] if any("dynamic" in text for text in row.addresses) else row.addresses
     addresses = tuple(word for text in texts for word in split_words(text)[1:])
-    is_up = bool(host) or row.type not in BOUND or (not hosts.is_known and row.up is not False)
-    state: State = "disabled" if row.enabled is False else "up" if is_up else "down"
+    state: State
+    if row.enabled is False:
+        state = "disabled"
+    elif host or row.type not in BOUND or (not hosts.is_known and row.up):
+        state = "up"
+    else:
+        state = "down" if hosts.is_known or row.up is False else "unknown"
     owners = row.external_ids.get("neutron:project_id", ""), row.external_ids.get("namespace", "")
     return ShownPort(row.name, title(row), switch, addresses, host, state, tuple(faults.get(row.uuid, ())), *owners)
 

@@ -10,7 +10,7 @@ from pyovn.diagnostics.picture.matches import shortened
 from pyovn.northd.flow import Problem
 
 Kind = Literal["physical network", "switch", "router", "host"]
-State = Literal["up", "down", "disabled"]
+State = Literal["up", "down", "disabled", "unknown"]
 RuleKind = Literal["load balancer", "ACL"]
 
 
@@ -172,4 +172,4 @@ def _line(port: ShownPort, place: Element) -> Line:
 
 
 def _joined(*words: str) -> str:
-    return "  ".join(word for word in words if word and word != "up")
+    return "  ".join(word for word in words if word and word not in ("up", "unknown"))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 from pyovn.core.value import replace
@@ -67,9 +68,10 @@ def answer(
 
 
 def traffic_of(words: Sequence[str]) -> tuple[Box, ...]:
-    """Parse a description of traffic. Raises `Unclear`."""
+    """Parse a description of traffic, whose kinds may also be separated by commas. Raises `Unclear`."""
+    text = re.sub(" ?, ?", ",", " ".join(words))
     try:
-        return parse_traffic(words)
+        return parse_traffic([re.sub(r",(?=[A-Za-z]|[0-9]+/)", " ", text)])
     except BadTraffic as error:
         raise Unclear(str(error)) from None
 

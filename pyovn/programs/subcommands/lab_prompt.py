@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pyovn.cli.options import Options
+from pyovn.core.printable import printable
 from pyovn.lab.cloud import Cloud
 from pyovn.lab.dry_run import DryRun
 from pyovn.lab.mistake import Failed, Mistake
@@ -35,6 +36,8 @@ def open_prompt(file: str, options: Options) -> int:
             topology = read(decode(load(file)) if file else SMALL)
     except (OSError, PageError, Mistake, Exhausted) as error:
         return refuse(f"{file}: {error.strerror if isinstance(error, OSError) else error}")
+    if not topology.content:
+        sys.stderr.write(f"pyovn lab: {printable(file)} is empty, so the network has only two hosts; see `pyovn lab --example`\n")
     try:
         return _use_real(topology, options) if "real" in options else _use(Network(), topology, options)
     except (Mistake, Failed) as error:

@@ -10,7 +10,7 @@ from contextlib import ExitStack, closing
 from functools import partial
 from types import ModuleType
 
-from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
+from pyovn.cli.client import CommandError, ServerError, Target, Unreachable, advice_for
 from pyovn.cli.copies import ReadOnlyClient, copy_of, scratch, without_flows
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import COMMON, TLS, Option, Options, parse_options
@@ -61,6 +61,8 @@ OPTIONS = (
         "name", "required", metavar="NAME", help="a host name in the page's address, such as ovn.example.org; can be given several times"
     ),
 )
+QUIET_S = 2.0
+"""How long to wait for the databases before saying so."""
 MAX_QUESTIONS = 16
 """The maximum number of `pyovn why` questions that may be queued."""
 
@@ -177,7 +179,10 @@ def _serve(options: Options) -> int:
     sys.stdout.write(f"http://{format_address(address, listener.port)}/\n")
     sys.stdout.flush()
     # Draw the first picture before a browser asks for it, because that takes seconds for a large network.
-    loop.run(until=view.is_connected)
+    if not loop.run(until=view.is_connected, timeout_s=QUIET_S):
+        remote = next((remote for remote, store in zip((northbound, southbound), stores) if not store.connected), northbound)
+        sys.stderr.write(f"{NAME}: waiting for the database at {remote}{advice_for(remote)}\n")
+        loop.run(until=view.is_connected)
     if loop.stopped_by is None:
         view.look()
         loop.run()

@@ -97,3 +97,10 @@ def test_boxes_in_the_network_picture_never_overlap(given_network):
         assert box.y >= 0 and box.y + box.height <= drawing.height
     for one, other in combinations(drawing.boxes.values(), 2):
         assert any(a.x + a.width <= b.x or a.y + a.height <= b.y for a, b in ((one, other), (other, one)))
+
+
+def test_port_is_not_drawn_as_up_if_no_database_says_so():
+    databases = Databases("ovn-nbctl ls-add web -- lsp-add web vm1")
+    databases.bench.run("ovn-nbctl", "clear", "Logical_Switch_Port", "vm1", "up")
+    drawn = svg(draw(picture(databases.nb, None)))
+    assert 'class="port unknown' in drawn and 'class="port up' not in drawn

@@ -8,6 +8,7 @@ import shlex
 import pytest
 
 from pyovn.cli.why.check import WatchedNetwork
+from pyovn.diagnostics.reach.traffic import describe
 from pyovn.diagnostics.why.expectations import NOT_EXAMINED, TRUSTED, check, parse_expectations
 from pyovn.lab import load
 from pyovn.programs.subcommands.why import ThisHost
@@ -193,3 +194,9 @@ def test_unknown_traffic_within_a_group_leaves_no_failure_from_a_vm_to_itself(ne
     type_in(net, "acl-add web to-lport 5 ip drop -- acl-add web to-lport 5 'ip4.src == 10.0.1.2' allow")
     type_in(net, "acl-add web to-lport 6 'ip4.src == 10.0.1.3' allow")
     assert net.sh("node1", "echo must web web | pyovn check -").status == 2
+
+
+@pytest.mark.parametrize("traffic", ["tcp/22, udp/53,123", "tcp/22,udp/53, 123", "tcp/22 , udp/53 udp/123"])
+def test_kinds_of_traffic_can_be_separated_by_commas(traffic):
+    written, plain = parse_expectations("rules", f"never a b {traffic}\nnever a b tcp/22 udp/53,123")
+    assert describe(written.traffic) == describe(plain.traffic)
