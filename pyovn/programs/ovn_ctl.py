@@ -27,6 +27,7 @@ from pyovn.programs.services.remove_host import remove_host
 from pyovn.programs.services.southbound import Database
 from pyovn.programs.services.tunnel_endpoint import LOOPBACK, check_options, check_own, choose_endpoint
 from pyovn.runtime.io.folders import make_folders
+from pyovn.schemas.vswitch_settings import HostIds
 
 NAME = "ovn-ctl"
 
@@ -321,30 +322,42 @@ class Control:
             defaults = Settings(ovs_defaults(self.ovs))
             daemons = ovs.server(defaults, self.ovs), ovs.switch(defaults, self.ovs)
             systemd.enable("openvswitch-switch", self._given(FOR_THE_SWITCH), daemons)
-        commands.run("ovs-ctl", "start", *self._given(FOR_THE_SWITCH))
+        commands.run("ovs-ctl", "start", *self._given(FOR_THE_SWITCH), *([f"--system-id={name}"] if name else []))
         if tls_files:
             vsctl(self.settings, "set-ssl", *tls_files)
             for line in switch_listener_warnings(self.settings):
                 warn(line)
-        before = partial(external_id, self.settings)
-        remote = remote or before("ovn-remote") or self.settings["ovn-northd-sb-db"]
-        address = self.settings["encap-ip"] or choose_endpoint(remote, before("ovn-remote"), before("ovn-encap-ip"))
-        kind = self.settings["encap-type"] or before("ovn-encap-type") or "geneve"
-        ids = {"ovn-remote": remote, "ovn-encap-type": kind, "ovn-encap-ip": address}
-        vsctl(self.settings, "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
-        self._remove_switch_options(*(f"external-id={key}" for key in ids))
-        say(f"This host uses the southbound database {remote}. Its tunnel endpoint is {address}.")
-        if address == LOOPBACK and not self.settings["encap-ip"]:
-            say("This host has no default route. Before other hosts join, name its address: ovn-ctl join --encap-ip=IP")
+        address = self._store_connection(remote)
         with exclusive(self.daemons("controller"), self.settings):
             self.start("controller")
         if timeout_s:
-            bridge = before("ovn-bridge") or "br-int"
+            bridge = external_id(self.settings, "ovn-bridge") or "br-int"
             service.await_chassis(ovn.controller(self.settings, self.ovn), timeout_s)
             check_own(address)
             vsctl(self.settings, f"--timeout={timeout_s}", "wait-until", "bridge", bridge)
             say(f"VMs can be added to {bridge}.")
         return 0
+
+    def _store_connection(self, remote: str) -> str:
+        """Store the southbound remote and the tunnel settings; returns the tunnel endpoint. What the command line leaves open is kept."""
+        before = partial(external_id, self.settings)
+        remote = remote or before("ovn-remote") or self.settings["ovn-northd-sb-db"]
+        stored = before("ovn-encap-ip")
+        if stored == LOOPBACK and before(HostIds.ovn_ctl_chose_loopback):
+            stored = ""
+        address = self.settings["encap-ip"] or choose_endpoint(remote, before("ovn-remote"), stored)
+        kind = self.settings["encap-type"] or before("ovn-encap-type") or "geneve"
+        ids = {"ovn-remote": remote, "ovn-encap-type": kind, "ovn-encap-ip": address}
+        words = ["remove", "Open_vSwitch", ".", "external_ids", HostIds.ovn_ctl_chose_loopback, "--", "set", "Open_vSwitch", "."]
+        words += [f'external_ids:{key}="{value}"' for key, value in ids.items()]
+        if is_last_resort := address == LOOPBACK and LOOPBACK not in (stored, self.settings["encap-ip"]):
+            words.append(f"external_ids:{HostIds.ovn_ctl_chose_loopback}=true")
+        vsctl(self.settings, *words)
+        self._remove_switch_options(*(f"external-id={key}" for key in ids))
+        say(f"This host uses the southbound database {remote}. Its tunnel endpoint is {address}.")
+        if is_last_resort:
+            say("This host has no default route. Before other hosts join, name its address: ovn-ctl join --encap-ip=IP")
+        return address
 
     def _take_name(self, name: str) -> None:
         """Store the chassis name for ovs-ctl and systemd. If ovn-controller runs under another name, stop it first, so that it deletes its

@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import os
-import platform
 import shutil
 import sys
-import uuid
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -16,7 +14,7 @@ from pyovn.cli.services import ovs
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
-from pyovn.programs.services import commands, service, systemd
+from pyovn.programs.services import commands, identity, service, systemd
 from pyovn.programs.services.command_line import check_restart, folders, run_command, start, stop
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.exclusive import exclusive, uninterrupted
@@ -40,7 +38,7 @@ Commands:
   includes   for systemd units: exit with 0 if start would start a daemon
   save-flows [DIRECTORY]      save the flows of the running switch, also Open vSwitch's, for the next start or for DIRECTORY/restore
   delete-transient-ports      delete ports with other_config:transient=true
-  record-hostname-if-not-set  record the host's name
+  record-hostname-if-not-set  record the host's name, unless external_ids:hostname is set
   start-ovs-ipsec             start ovs-monitor-ipsec; also stop-, restart- and status-ovs-ipsec. Tunnels stay encrypted meanwhile
   enable-protocol             let iptables accept --protocol=NAME (default: gre), optionally only --dport=PORT or --sport=PORT
 
@@ -75,8 +73,9 @@ class Control:
     def start(self) -> None:
         """Start ovsdb-server and ovs-vswitchd."""
         if self.server:
+            was_running = bool(service.pid_of(self.server))
             start(self.server, self.settings, self.place)
-            self._vsctl("set", "Open_vSwitch", ".", *self._identity())
+            self._identify(was_running=was_running)
             if self.settings.is_on("delete-bridges"):
                 for bridge in self._vsctl("list-br").split():
                     self._vsctl("del-br", bridge)
@@ -169,18 +168,22 @@ class Control:
     def _is_restoring(self) -> bool:
         return bool(self._vsctl("--if-exists", "get", "Open_vSwitch", ".", RESTORING).strip())
 
-    def _identity(self) -> Iterator[str]:
-        """The COLUMN=VALUE settings of the Open_vSwitch row that identify this host."""
-        release = _os_release()
-        yield f"ovs-version={OVS_VERSION}"
-        yield f"db-version={commands.run('ovsdb-tool', 'db-version', self.settings['db-file']).strip()}"
-        yield f'system-type="{self.settings["system-type"] or release.get("ID", "unknown")}"'
-        yield f'system-version="{self.settings["system-version"] or release.get("VERSION_ID", "unknown")}"'
-        yield f'external-ids:rundir="{self.place.run}"'
-        yield f'external-ids:system-id="{self._system_id()}"'
-        if self.settings.is_on("record-hostname"):
-            yield f'external-ids:hostname="{self._hostname()}"'
-        yield from self._external_ids()
+    def _identify(self, *, was_running: bool) -> None:
+        """Record the host's names, unless the operator has set them, and the values of options. The columns that describe the installed
+        software are refreshed only when the database server starts.
+        """
+        system_id = identity.SystemId(self.settings, self.place)
+        present = self._vsctl("--if-exists", "get", "Open_vSwitch", ".", "external-ids:system-id").strip().strip('"')
+        columns = [f'external-ids:system-id="{system_id.choose(present)}"']
+        if not was_running:
+            version = commands.run("ovsdb-tool", "db-version", self.settings["db-file"]).strip()
+            columns += [f"ovs-version={OVS_VERSION}", f"db-version={version}", f'external-ids:rundir="{self.place.run}"']
+        for option, default in identity.operating_system(self.place).items():
+            if self.settings[option] or not was_running:
+                columns.append(f'{option}="{self.settings[option] or default}"')
+        hostname = ("--", *self._add_hostname()) if self.settings.is_on("record-hostname") else ()
+        self._vsctl("set", "Open_vSwitch", ".", *columns, *self._external_ids(), *hostname)
+        system_id.copy_file()
 
     def _external_ids(self) -> list[str]:
         """The columns that `--external-id` sets; `ServiceError` for a malformed one."""
@@ -192,25 +195,13 @@ class Control:
             columns.append(f'external-ids:{key}="{value.strip(chr(34))}"')
         return columns
 
-    def _system_id(self) -> str:
-        """The value of --system-id, or else the id stored in system-id.conf, which is created at the first start."""
-        kept = Path(self.place.settings, "system-id.conf")
-        if self.settings["system-id"] not in ("", "random"):
-            return self.settings["system-id"]
-        if not kept.exists():
-            present = self._vsctl("--if-exists", "get", "Open_vSwitch", ".", "external-ids:system-id").strip().strip('"')
-            kept.parent.mkdir(parents=True, exist_ok=True)
-            kept.write_text(f"{present or uuid.uuid4()}\n")
-        return kept.read_text().strip()
-
-    def _hostname(self) -> str:
-        name = platform.node()
-        return name if self.settings.is_on("full-hostname") else name.partition(".")[0]
+    def _add_hostname(self) -> tuple[str, ...]:
+        """The command of ovs-vsctl that records the hostname. Unlike `set`, `add` keeps an existing value."""
+        return "add", "Open_vSwitch", ".", "external-ids", f'hostname="{identity.hostname(self.settings)}"'
 
     def record_hostname(self) -> None:
         """Set external_ids:hostname, unless it is already set."""
-        if not self._vsctl("--if-exists", "get", "Open_vSwitch", ".", "external-ids:hostname").strip():
-            self._vsctl("set", "Open_vSwitch", ".", f'external-ids:hostname="{self._hostname()}"')
+        self._vsctl(*self._add_hostname())
 
     def delete_transient_ports(self) -> None:
         """Delete the ports with `other_config:transient=true`, which should not outlive a restart."""
@@ -247,14 +238,6 @@ class Control:
                 elif waits.strip('"').lower() == "true":
                     say(f"  {WAIT} is set; a switch that starts with it handles no packets until it is removed")
         return status
-
-
-def _os_release() -> dict[str, str]:
-    """The system's description of itself (os-release(5))."""
-    try:
-        return platform.freedesktop_os_release()
-    except OSError:
-        return {}
 
 
 def main() -> int:

@@ -91,6 +91,8 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     ovn_managed_flow_restore_wait = Flag("ovn-managed-flow-restore-wait", readers=(AGENT,))
     """Written by older releases that set `flow-restore-wait`. If it is found, both keys are removed."""
 
+    ovn_ctl_chose_loopback = Flag("ovn-ctl-chose-loopback", readers=(AGENT,), only_here=True)
+    """Set by `ovn-ctl join` if it found no better tunnel endpoint than 127.0.0.1. The next `join` then chooses again."""
     ovs_ctl_restores_flows = Flag("ovs-ctl-restores-flows", readers=(AGENT,), only_here=True)
     """Set by `ovs-ctl` while it restores saved OpenFlow flows. ovn-controller waits until that is done before it connects to
     ovs-vswitchd.

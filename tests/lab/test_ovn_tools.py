@@ -87,3 +87,14 @@ def test_systemctl_and_init_scripts_start_and_stop_the_daemons():
     assert "node2" not in net.must("node1", "ovn-sbctl show")
     net.must("node2", "ovn-ctl join tcp:node1:6642 && systemctl restart openvswitch")
     assert net.vms["vm1"].ping(net.vms["vm2"])
+
+
+def test_join_and_restart_keep_the_operators_settings():
+    net = load("hosts = 2")
+    net.must("node2", "ovs-vsctl set open . external_ids:ovn-encap-type=vxlan external_ids:ovn-encap-ip=192.168.0.77")
+    net.must("node1", "ovn-sbctl --inactivity-probe=30000 set-connection ptcp:6642 ptcp:16642")
+    reads = (("node2", "ovs-vsctl list open"), ("node1", "ovn-sbctl --columns=_uuid,target,inactivity_probe list Connection"))
+    before = [re.sub(r"\w+_cfg .*", "", net.must(*each)) for each in reads]
+    net.must("node2", "ovn-ctl join; ovs-ctl restart")
+    net.must("node1", "ovn-ctl restart_northd --db-sb-create-insecure-remote=yes")
+    assert [re.sub(r"\w+_cfg .*", "", net.must(*each)) for each in reads] == before

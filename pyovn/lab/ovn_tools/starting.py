@@ -57,7 +57,7 @@ def ovn_ctl(run: NodeRun) -> int:
     if not command:
         raise ToolError("missing command name")
     if command == "join":
-        return _join(run, rest[0] if rest else SOUTHBOUND)
+        return _join(run, "".join(rest[:1]))
     action, _, what = command.partition("_")
     if action not in ACTIONS or what not in (*SERVICES, *DATABASES):
         known = f"the lab's ovn-ctl has join, and {', '.join(ACTIONS)} with _{', _'.join(SERVICES)}, _ovsdb or _ic_ovsdb"
@@ -75,8 +75,16 @@ def ovn_ctl(run: NodeRun) -> int:
     options = _options(run)
     for name, port in PORTS.items():
         if action.endswith("start") and options.get(f"db-{name}-create-insecure-remote") == "yes":
-            run.call(f"ovn-{name}ctl", "set-connection", f"ptcp:{options.get(f'db-{name}-port', port)}")
+            _add_listener(run, name, f"ptcp:{options.get(f'db-{name}-port', port)}")
     return status
+
+
+def _add_listener(run: NodeRun, database: str, target: str) -> None:
+    """Make a database listen at `target`, and keep its other connections."""
+    program, table = f"ovn-{database}ctl", f"{database.upper().replace('-', '_')}_Global"
+    targets = run.call(program, "--bare", "--columns=target", "list", "Connection").split()
+    if not any(f"{each}:".startswith(f"{target}:") for each in targets):
+        run.call(program, "--", "--id=@c", "create", "Connection", f'target="{target}"', "--", "add", table, ".", "connections", "@c")
 
 
 def ovs_ctl(run: NodeRun) -> int:
@@ -168,9 +176,15 @@ def _words(options: dict[str, str], known: Sequence[Option]) -> list[str]:
 
 def _join(run: NodeRun, remote: str) -> int:
     options = _options(run)
-    address = options.get("encap-ip", str(IPv4Address(run.node.address)))
-    ids = {"ovn-remote": remote, "ovn-encap-type": options.get("encap-type", "geneve"), "ovn-encap-ip": address}
     run.node.start("ovs-vswitchd")
+
+    def stored(key: str) -> str:
+        return run.call("ovs-vsctl", "--if-exists", "get", "Open_vSwitch", ".", f"external_ids:{key}").strip().strip('"')
+
+    remote = remote or stored("ovn-remote") or SOUTHBOUND
+    address = options.get("encap-ip") or stored("ovn-encap-ip") or str(IPv4Address(run.node.address))
+    kind = options.get("encap-type") or stored("ovn-encap-type") or "geneve"
+    ids = {"ovn-remote": remote, "ovn-encap-type": kind, "ovn-encap-ip": address}
     run.node.start("ovn-controller")
     run.call("ovs-vsctl", "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
     run.node.world.run(JOINING_S)

@@ -85,12 +85,13 @@ def default_address() -> str:
 def choose_endpoint(remotes: str, stored_remotes: str = "", stored_endpoint: str = "") -> str:
     """Choose the tunnel endpoint.
 
-    The stored endpoint stays, because tunnels may have a network of their own. It is replaced only if it is the loopback address, or if
-    the host moves to other remotes and no longer has that address. A new endpoint is the source address with which this host reaches the
-    southbound database. If the database is on this machine, it is the source address of the default route or, without one, the loopback
-    address.
+    The stored endpoint stays, because tunnels may have a network of their own. It is replaced only if the host moves to other remotes, and
+    the endpoint is the loopback address or no longer one of the host's. A new endpoint is the source address with which this host reaches
+    the southbound database. If the database is on this machine, it is the source address of the default route or, without one, the
+    loopback address.
     """
-    if stored_endpoint not in ("", LOOPBACK) and (remotes == stored_remotes or all(map(is_own, _listed(stored_endpoint)))):
+    is_usable = stored_endpoint != LOOPBACK and all(map(is_own, _listed(stored_endpoint)))
+    if stored_endpoint and (is_usable or stored_remotes in ("", remotes)):
         return stored_endpoint
     for host in hosts_in(remotes, "tcp", "ssl"):
         if not is_loopback(address := source_address(host)):
