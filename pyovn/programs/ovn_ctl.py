@@ -84,7 +84,7 @@ Options:
   --ovn-controller-system-id=NAME     the chassis name; join stores it
   --valid-for=SECONDS                 invite, renew-central: how long hosts have time (default: 3600)
   --invite-port=PORT                  invite, renew-central, renew-host: the port for getting certificates (default: 6649)
-  --replace                           invite: allow a name that is in use; using the token revokes its earlier certificates
+  --replace                           invite: using the token revokes the earlier certificates for that name
   --force                             remove-host: revoke a name that has neither a chassis nor a recorded certificate
   --invite-remote=REMOTES             invite: the southbound servers that the host will use (default: this one, or its cluster)
   --rotate[=SIZE[,FILES]]             begin a new log at this size, and keep this many old ones (default: 10M,5)

@@ -25,7 +25,7 @@ Commands:
   req+sign NAME [TYPE]  make NAME-privkey.pem and NAME-cert.pem; TYPE is switch (default) or controller
   req NAME              make a key and the request NAME-req.pem
   sign NAME [TYPE]      sign NAME-req.pem
-  verify NAME [TYPE]    check that NAME-cert.pem was signed by the CA
+  verify NAME [TYPE]    check that NAME-cert.pem was signed by the CA, and is not revoked
   fingerprint FILE      print a file's fingerprint
   self-sign NAME        sign NAME-req.pem with NAME-privkey.pem
 

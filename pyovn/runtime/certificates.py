@@ -4,12 +4,16 @@ The list is the file `CA-CERT.revoked` beside a CA's certificate. It revokes by 
 may have no record of the certificates that it has signed. A line `NAME SECONDS [SERIAL...]` revokes the certificates for NAME whose
 validity began at or before that Unix time, except those with the listed serial numbers. Certificates that are signed later are
 valid.
+
+A CA that has never revoked anything has no list. Once it has one, the file `CA-CERT.has-revocations` makes a missing list an error.
 """
 
 from __future__ import annotations
 
+import os
 import ssl
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -54,11 +58,28 @@ def revocation_file(ca_cert: str | Path) -> str:
     return f"{ca_cert}.revoked"
 
 
-def read_revocations(file: str) -> dict[str, Revocation]:
-    """The entries of a revocation list by name; empty if the file does not exist. Raises `ValueError` for a malformed line."""
+def revocation_marker(file: str) -> str:
+    """The path of the file which records that the revocation list `file` must exist."""
+    return f"{file.removesuffix('.revoked')}.has-revocations"
+
+
+def mark_revocations(file: str) -> None:
+    """If a revocation list exists without its marker, as after an upgrade or on a relay, create the marker where that is permitted."""
+    if os.path.exists(file):
+        with suppress(OSError):
+            open(revocation_marker(file), "x").close()
+
+
+def read_revocations(file: str, *, is_required: bool = False) -> dict[str, Revocation]:
+    """The entries of a revocation list by name; empty if there has never been one. Raises `ValueError` for a malformed line, and for a
+    missing list that has a marker or `is_required`.
+    """
     try:
         lines = [line.split() for line in Path(file).read_text().splitlines()]
     except FileNotFoundError:
+        if is_required or os.path.islink(file) or os.path.exists(revocation_marker(file)):
+            advice = "restore it, or create an empty file to accept all revoked certificates again"
+            raise ValueError(f"{file} is missing, although certificates have been revoked; {advice}") from None
         return {}
     for number, words in enumerate(lines, 1):
         if words and not "".join(words[1:2]).isdecimal():

@@ -8,11 +8,11 @@ import shutil
 import subprocess
 import time
 import uuid
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from pathlib import Path
 from tempfile import NamedTemporaryFile, TemporaryDirectory
 
-from pyovn.runtime.certificates import Certificate, read_certificate
+from pyovn.runtime.certificates import Certificate, is_revoked, read_certificate, read_revocations, revocation_file
 
 AUTHORITIES = {"controller": "controllerca", "switch": "switchca"}
 DAYS = "3650"
@@ -211,11 +211,26 @@ def _sign_request(wanted: str, dns: str, authority: Path) -> tuple[str, Certific
     copy.parent.mkdir(exist_ok=True)
     write(copy, text, is_private=False)
     certificate = read_certificate(copy)
-    end = time.gmtime(certificate.ends)
-    stamp = time.strftime(f"{'%y' if end.tm_year < 2050 else '%Y'}%m%d%H%M%SZ", end)
     with (authority / "index.txt").open("a") as index:
-        index.write(f"V\t{stamp}\t\t{serial}\tunknown\t{subject}\n")
+        index.write(f"V\t{_index_time(certificate.ends)}\t\t{serial}\tunknown\t{subject}\n")
     return text, certificate
+
+
+def _index_time(seconds: float) -> str:
+    when = time.gmtime(seconds)
+    return time.strftime(f"{'%y' if when.tm_year < 2050 else '%Y'}%m%d%H%M%SZ", when)
+
+
+def record_revoked(authority: Path, serials: Collection[str]) -> None:
+    """Mark certificates as revoked in a CA's `index.txt`, from which `openssl ca -gencrl` makes a CRL."""
+    index = authority / "index.txt"
+    if not index.exists():
+        return
+    entries = [line.split("\t") for line in index.read_text().splitlines()]
+    for fields in entries:
+        if len(fields) > 3 and fields[0] == "V" and fields[3] in serials:
+            fields[0], fields[2] = "R", _index_time(time.time())
+    write(index, "".join("\t".join(fields) + "\n" for fields in entries), is_private=False)
 
 
 def requested_name(wanted: str) -> str:
@@ -290,8 +305,16 @@ def self_sign(name: str, *, force: bool) -> None:
 
 
 def verify(name: str, pki: Path, kind: str) -> str:
-    """Check that a certificate comes from an authority."""
-    return openssl("verify", "-CAfile", str(authority_of(pki, kind) / "cacert.pem"), f"{name}-cert.pem")
+    """Check that a certificate comes from an authority, and has not been revoked."""
+    ca_cert, file = authority_of(pki, kind) / "cacert.pem", f"{name}-cert.pem"
+    output = openssl("verify", "-CAfile", str(ca_cert), file)
+    try:
+        revocations = read_revocations(revocation_file(ca_cert))
+    except ValueError as error:
+        raise PkiError(str(error)) from None
+    if is_revoked(certificate := read_certificate(file), revocations):
+        raise PkiError(f"{file}: the certificate of {certificate.name} has been revoked")
+    return output
 
 
 def name_in(certificate: str) -> str:

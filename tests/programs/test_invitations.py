@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from pyovn.programs.services.commands import ServiceError
-from pyovn.programs.services.invitation import Application, Refusal, Token, format_token
+from pyovn.programs.services.invitation import Application, Refusal, Token, format_token, parse_token
 from pyovn.programs.services.join import apply, redeem
 from pyovn.programs.services.open_invitations import UNKNOWN
 from pyovn.runtime import pki
@@ -172,18 +172,27 @@ def test_invitations_are_listed_and_cancelled(central, tmp_path):
         redeem(token, tmp_path)
 
 
-def test_inviting_a_name_in_use_needs_replace_and_revokes_the_earlier_certificate(central, tmp_path):
+def test_inviting_a_name_in_use_warns_and_revokes_earlier_certificates_only_with_replace(central, tmp_path):
     token, spare = central.invite("host1"), central.invite("host1")
     first = redeem(token, tmp_path / "first")
     with pytest.raises(ServiceError, match="has been used"):
         redeem(spare, tmp_path / "spare")
     central.sbctl("chassis-add", "host2", "geneve", "192.0.2.2")
-    assert "host1 has a valid certificate" in central.refusal("invite", "host1")
-    assert "the chassis host2 exists" in central.refusal("invite", "host2")
-    token = central.invite("host1", "--replace")
-    assert central.accepts(first)
-    second = redeem(token, tmp_path / "second")
-    assert central.accepts(second) and not central.accepts(first)
+    assert "the chassis host2 exists" in central.ctl("invite", "host2", *central.options).stderr
+    done = central.ctl("invite", "host1", *central.options)
+    assert done.returncode == 0 and "Warning: the name is in use: host1 has a valid certificate" in done.stderr
+    renewed = redeem(parse_token(done.stdout.strip()), tmp_path / "renewed")
+    done = central.ctl("invite", "host1", "--replace", *central.options)
+    assert "Warning" not in done.stderr and central.accepts(first) and central.accepts(renewed)
+    second = redeem(parse_token(done.stdout.strip()), tmp_path / "second")
+    assert central.accepts(second) and not central.accepts(first) and not central.accepts(renewed)
+
+
+def test_invite_replaces_a_running_server_that_cannot_read_its_invitations(central, tmp_path):
+    central.invite("host1")
+    (file,) = central.invitations.folder.glob("server-*")
+    file.write_text(earlier := json.dumps([*json.loads(file.read_text())[:2], 0]))
+    assert central.accepts(redeem(central.invite("host2"), tmp_path)) and file.read_text() != earlier
 
 
 def test_token_for_a_hostname_yields_a_certificate_for_that_hosts_chassis_name(central, tmp_path):

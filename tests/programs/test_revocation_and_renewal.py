@@ -173,3 +173,64 @@ def test_host_that_uses_only_relays_renews_at_the_node_that_invited_it(tmp_path,
         assert "not an IP address" in host.refusal(*renew, "--db-sb-addr=x")
         host.must(*renew, "--db-sb-addr=127.0.0.1")
         host.must(*renew)
+
+
+@pytest.mark.long
+@pytest.mark.essential
+def test_revoked_host_stays_refused_when_the_revocation_list_disappears(tmp_path):
+    with running_central(tmp_path / "central") as central:
+        staying, leaving = (redeem(central.invite(name), tmp_path / name) for name in ("staying", "leaving"))
+        central.must("remove-host", "leaving")
+        assert not central.accepts(leaving)
+        file, log = Path(central.invitations.authorities.revocation_file), central.folder / "ovsdb-server-sb.log"
+        backup = file.rename(tmp_path / "backup")
+        assert central.accepts(staying) and not central.accepts(leaving)
+        assert log.read_text().count(f"|ERR|{file} is missing") == 1
+        central.must("stop_sb_ovsdb")
+        central.start_server("sb")
+        assert not central.accepts(staying) and not central.accepts(leaving)
+        assert log.read_text().count(f"|ERR|{file} is missing") == 2
+        assert "is missing" in central.refusal("remove-host", "staying")
+        backup.rename(file)
+        assert central.accepts(staying) and not central.accepts(leaving)
+
+
+@pytest.mark.long
+def test_start_protects_the_revocation_list_of_an_earlier_release(tmp_path):
+    with running_central(tmp_path, is_started=False) as central:
+        authorities = central.invitations.authorities
+        (file := Path(authorities.revocation_file)).parent.mkdir(parents=True)
+        file.write_text("host2 100\n")
+        central.start_server("sb")
+        file.unlink()
+        assert Tls(TlsSettings(ca_cert=str(authorities.ca_cert("switch")))).refusal(Certificate("host2", "01", 50, 200))
+
+
+def test_server_needs_a_revocation_list_only_after_it_has_seen_one(tmp_path):
+    settings, file = TlsSettings(ca_cert=f"{tmp_path}/ca.pem"), tmp_path / "ca.pem.revoked"
+    idle, client = Tls(settings), Certificate("host2", "01", 50, 200)
+    assert idle.refusal(client) == "" and list(tmp_path.iterdir()) == []
+    file.write_text("host2 100\n")
+    assert "revoked" in Tls(settings).refusal(client)
+    file.unlink()
+    assert "cannot be read" in Tls(settings).refusal(client) and "cannot be read" in idle.refusal(client)
+    file.touch()
+    assert idle.refusal(client) == ""
+
+
+@pytest.mark.long
+def test_ovs_pki_and_openssl_know_which_certificates_are_revoked(tmp_path):
+    def verify(name):
+        return central.run("ovs-pki", f"--dir={authorities.folder}", "verify", str(tmp_path / name / "host"))
+
+    with running_central(tmp_path / "central") as central:
+        authorities = central.invitations.authorities
+        first = redeem(central.invite("host1"), tmp_path / "first")
+        redeem(central.invite("host1", "--replace"), tmp_path / "second")
+        assert verify("second").returncode == 0
+        assert (refused := verify("first")).returncode == 1 and "has been revoked" in refused.stderr and not refused.stdout
+        script = f"cd {authorities.folder}/switchca && openssl ca -config ca.cnf -gencrl -crldays 1 | openssl crl -noout -text"
+        crl = central.program(["sh", "-c", script]).stdout
+        assert crl.count("Serial Number") == 1 and read_certificate(first.tls_files[1]).serial in crl
+        Path(authorities.revocation_file).unlink()
+        assert (refused := verify("first")).returncode == 1 and "is missing" in refused.stderr

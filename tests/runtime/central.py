@@ -86,9 +86,11 @@ class Central(Place):
 
     def forget_hosts(self):
         """Delete all invitations, issued certificates, revocations and chassis, so that the next test can reuse host names."""
-        for pattern in ("invitations/*.json", "invitations/renewal", "switchca/newcerts/*", "switchca/*.revoked"):
+        for pattern in ("invitations/*.json", "invitations/renewal", "switchca/newcerts/*"):
             for file in (self.folder / "ovn/pki").glob(pattern):
                 file.unlink(missing_ok=True)
+        for file in (self.folder / "ovn/pki").glob("switchca/*.revoked"):
+            file.write_text("")
         self.sbctl("--all", "destroy", "Chassis")
 
 

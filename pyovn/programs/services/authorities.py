@@ -21,6 +21,7 @@ from pyovn.runtime.certificates import (
     read_certificate,
     read_revocations,
     revocation_file,
+    revocation_marker,
 )
 
 HOSTS, CENTRAL = "switch", "controller"
@@ -77,26 +78,32 @@ class Authorities:
         revocations, now = self.revocations(), time.time()
         return {each.name for each in self.issued() if each.ends > now and not is_revoked(each, revocations)}
 
+    def _entry_for_all(self, name: str, revocations: dict[str, Revocation]) -> Revocation:
+        """The entry that revokes all certificates of a host name, even if the clock has been set back since they were issued."""
+        begins = [each.begins for each in self.issued() if each.name == name]
+        return Revocation(max(int(time.time()), revocations.get(name, Revocation(0)).until, *begins))
+
     def revoke(self, name: str) -> None:
-        """Revoke all certificates issued for a host name, even if the clock has been set back since they were issued."""
+        """Revoke all certificates issued for a host name."""
         revocations = self.revocations()
-        until = max([int(time.time()), *(each.begins for each in self.issued() if each.name == name)])
-        self._store(revocations | {name: Revocation(max(until, revocations.get(name, Revocation(0)).until))})
+        self._store(revocations | {name: self._entry_for_all(name, revocations)})
 
     def certify(self, request: str, name: str, *, replaces: bool) -> str:
         """Sign a host's request. If the certificate `replaces` the earlier ones for its name, those are revoked."""
         revocations = self.revocations()
         text, certificate = pki.certify(request, name, self.folder)
         if replaces:
-            self.revoke(name)
-            revocations = self.revocations()
+            revocations[name] = self._entry_for_all(name, revocations)
         if is_revoked(certificate, revocations):
             until, kept = revocations[name]
             self._store(revocations | {name: Revocation(until, (*kept, certificate.serial))})
         return text
 
     def _store(self, revocations: dict[str, Revocation]) -> None:
+        # Write the marker after the list, because a server that finds only the marker refuses all hosts.
         pki.write(Path(self.revocation_file), format_revocations(revocations), is_private=False)
+        pki.write(Path(revocation_marker(self.revocation_file)), "", is_private=False)
+        pki.record_revoked(self.ca_cert(HOSTS).parent, {each.serial for each in self.issued() if is_revoked(each, revocations)})
 
     @contextmanager
     def locked(self) -> Iterator[None]:

@@ -30,11 +30,13 @@ from pyovn.programs.services.commands import ServiceError, warn
 from pyovn.programs.services.invitation import TIMEOUT_S, Application, Refusal, Welcome, decode, encode, receive, send
 from pyovn.programs.services.open_invitations import Invitations
 from pyovn.runtime import pki
-from pyovn.runtime.certificates import certificate_of
+from pyovn.runtime.certificates import certificate_of, mark_revocations
 
 MAX_CLIENTS = 64
 LOOK_S = 1.0
 IP_FREEBIND = 15
+VERSION = 2
+"""Raise this when a running server of an earlier release could not read new invitations."""
 
 log = logging.getLogger("invitations")
 
@@ -44,8 +46,8 @@ class Record(NamedTuple):
 
     key: str
     certificate: str
-    pid: int = 0
-    """Not used, but part of the stored format."""
+    version: int = VERSION
+    """The version of the server that runs. Earlier releases stored 0 or a process id here."""
 
 
 def listen(address: str, port: int, *, may_be_absent: bool = False) -> socket.socket:
@@ -113,14 +115,13 @@ def start(invitations: Invitations, end: tuple[str, int], record: Record, logs: 
     invitations.folder.mkdir(mode=0o700, exist_ok=True)
     file = _file_of(invitations, end)
     if _is_served(file):
-        if file.stat().st_size:
+        if (running_server := decode(file.read_bytes(), Record)) and running_server.version == VERSION:
             return
-        # An empty file means a server of an earlier release, which neither records nor revokes certificates, so replace it.
         _end_server(file)
     _context(invitations, record)
     with listen(*end, may_be_absent=is_resumed) as listener, file.open("wb", buffering=0) as running:
         fcntl.flock(running, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        running.write(encode(record))
+        running.write(encode(record._replace(version=VERSION)))
         if child := os.fork():
             os.waitpid(child, 0)
             return
@@ -136,10 +137,11 @@ def start(invitations: Invitations, end: tuple[str, int], record: Record, logs: 
 
 
 def resume(folders: Folders) -> None:
-    """Restart the invitation servers if any invitations are pending. A failure is only a warning, so that it does not keep the
-    southbound database from starting.
+    """Restart the invitation servers if any invitations are pending, and mark the revocation list of an earlier release. A failure is
+    only a warning, so that it does not keep the southbound database from starting.
     """
     invitations = Invitations(Authorities.of(folders))
+    mark_revocations(invitations.authorities.revocation_file)
     if not (ends := known_ends(invitations)):
         return
     with _as_warning(), invitations.authorities.locked():

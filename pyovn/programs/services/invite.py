@@ -52,7 +52,8 @@ def invite(settings: Settings, folders: Folders) -> None:
     with authorities.locked():
         if authorities.ca_cert(HOSTS).exists():
             authorities.need_keys()
-        names = _names(host, hostnames, authorities, may_replace=settings.is_on("replace"))
+        names = _names(host, hostnames)
+        use = _use_of(names, hostnames, authorities)
         listeners, members = southbound.tls_listeners(ROLE), hosts_in(",".join(southbound.members), "tcp", "ssl")
         address = given or address_for_hosts(listeners, hosts_in(settings["invite-remote"], "ssl") or members)
         listening_port = southbound.listening_port(listeners, address)
@@ -69,7 +70,7 @@ def invite(settings: Settings, folders: Folders) -> None:
         invitation_server.start(invitations, (address, port), Record(key, certificate), folders.logs)
         servers = sorted(members) if address in members else [address]
         remote = settings["invite-remote"] or ",".join(f"ssl:{bracketed(server)}:{sb_port}" for server in servers)
-        secret = invitations.add(Invitation(" ".join(names), remote, time.time() + seconds))
+        secret = invitations.add(Invitation(" ".join(names), remote, time.time() + seconds, settings.is_on("replace")))
         fingerprint = fingerprint_of(ssl.PEM_cert_to_DER_cert(pki.openssl("x509", "-in", certificate)))
     for target in southbound.tls_listeners(""):
         warn(f"Warning: {target} has no RBAC role, so a host that connects there can write every row.")
@@ -88,25 +89,28 @@ def invite(settings: Settings, folders: Folders) -> None:
         warn(line)
     if replaces_ca:
         warn("Warning: the hosts' CA was missing, so a new one was created. It refuses earlier certificates, so invite all hosts again.")
+    if use and not settings.is_on("replace"):
+        warn(f"Warning: the name is in use: {use}. Its certificates stay valid. To revoke them, invite it with --replace instead.")
     if settings.is_on("replace") and (gap := southbound.revocation_gap(authorities)):
         warn(f"Warning: earlier certificates of {host} remain valid: {gap}.")
     warn(f"Within {seconds} s, run `ovn-ctl join TOKEN` on {host}. It connects to port {port} of {address}, and then to {remote}.")
     say(format_token(Token(host, address, port, fingerprint, secret)))
 
 
-def _names(host: str, hostnames: dict[str, str], authorities: Authorities, *, may_replace: bool) -> list[str]:
+def _names(host: str, hostnames: dict[str, str]) -> list[str]:
     """The names for which the token's holder may get a certificate. These are `host` and, if exactly one chassis has `host` as its
-    hostname, that chassis's name, because an existing host keeps its chassis name. Raises `ServiceError` if a name is in use, unless
-    `may_replace`.
+    hostname, that chassis's name, because an existing host keeps its chassis name.
     """
     named = [] if host in hostnames else [name for name, hostname in hostnames.items() if hostname == host and HOST_NAME.match(name)]
-    names, certified = [host, *named[: len(named) == 1]], authorities.certified_names()
-    uses = [f"{name} has a valid certificate" for name in names if name in certified]
+    return [host, *named[: len(named) == 1]]
+
+
+def _use_of(names: list[str], hostnames: dict[str, str], authorities: Authorities) -> str:
+    """How one of an invitation's names is already in use; empty if none is."""
+    host, certified = names[0], authorities.certified_names()
     if host in hostnames:
-        uses.insert(0, f"the chassis {host} exists, with the hostname {hostnames[host] or '(none)'}")
-    if uses and not may_replace:
-        raise ServiceError(f"the name is in use: {uses[0]}. Choose another name, or add --replace to revoke its earlier certificates")
-    return names
+        return f"the chassis {host} exists, with the hostname {hostnames[host] or '(none)'}"
+    return next((f"{name} has a valid certificate" for name in names if name in certified), "")
 
 
 def given_address(settings: Settings) -> str:

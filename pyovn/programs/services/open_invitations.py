@@ -29,11 +29,21 @@ class Invitation(NamedTuple):
     """The host name in the token. If that is the hostname of an existing chassis, a space and the chassis name follow."""
     remote: str
     expires: float
+    replaces: bool = False
+    """Whether using the invitation revokes the earlier certificates for the name."""
 
     @property
     def names(self) -> list[str]:
         """The names that the host may request its certificate for."""
         return self.host.split()
+
+
+class _EarlierInvitation(NamedTuple):
+    """The format of earlier releases. Their invitations always replace, because those for a name in use needed --replace."""
+
+    host: str
+    remote: str
+    expires: float
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,8 +110,8 @@ class Invitations:
             raise ServiceError(UNKNOWN)
         if (name := pki.requested_name(application.request)) not in invitation.names:
             raise ServiceError(f"the request is not for {' or '.join(invitation.names)}")
-        certificate = self.authorities.certify(application.request, name, replaces=True)
-        # Cancel all tokens for this name, because using another one would revoke the new certificate.
+        certificate = self.authorities.certify(application.request, name, replaces=invitation.replaces)
+        # Cancel all tokens for this name, because using another one could revoke the new certificate.
         self.cancel(name)
         return self._welcome(certificate, invitation.remote)
 
@@ -125,7 +135,9 @@ class Invitations:
 
 def _read(file: Path) -> Invitation | None:
     try:
-        invitation = decode(file.read_bytes(), Invitation)
+        data = file.read_bytes()
     except FileNotFoundError:
         return None
+    earlier = decode(data, _EarlierInvitation)
+    invitation = Invitation(*earlier, replaces=True) if earlier else decode(data, Invitation)
     return invitation if invitation and time.time() < invitation.expires else None

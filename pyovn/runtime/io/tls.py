@@ -15,7 +15,16 @@ from pathlib import Path
 from typing import Any
 
 from pyovn.core.tls_settings import Identity, TlsSettings
-from pyovn.runtime.certificates import Certificate, Revocation, is_revoked, read_certificate, read_revocations, revocation_file
+from pyovn.runtime.certificates import (
+    Certificate,
+    Revocation,
+    is_revoked,
+    mark_revocations,
+    read_certificate,
+    read_revocations,
+    revocation_file,
+    revocation_marker,
+)
 from pyovn.runtime.process.descriptors import memfd_create
 
 log = logging.getLogger("stream_ssl")
@@ -42,27 +51,37 @@ class Tls(Identity):
         self._expiry_times: dict[str, int] = {}
         self._revocations: dict[str, Revocation] | None = None
         self._revocations_of: object = None
+        self._last_read_file = ""
+        self._marker_at_last_read: object = None
 
     @property
     def revocation_file(self) -> str:
         return "" if self.settings.authority in ("", "none") else revocation_file(self.settings.authority)
 
     def refusal(self, client: Certificate) -> str:
-        """The reason to refuse a verified client; "" if it may be served. While the revocation list is unreadable, its last contents stay
-        in use. If it has never been read, all clients are refused.
+        """The reason to refuse a verified client; "" if it may be served. While the revocation list is unreadable or missing, its last
+        contents stay in use. If it has never been read, or has been written since, all clients are refused.
         """
         file = self.revocation_file
-        # If the CA's directory has been moved away, the loaded CA certificate stays in use. Keep the loaded revocations too.
-        is_moved = self._revocations and not os.path.exists(self.settings.authority)
-        if not is_moved and (stamp := (file, _stamp(file))) != self._revocations_of:
-            try:
-                self._revocations = read_revocations(file)
-            except (OSError, ValueError) as error:
-                log.error("%s", error)
-            self._revocations_of = stamp
+        if file and (file, _stamp(file), _stamp(revocation_marker(file))) != self._revocations_of:
+            self._read_revocations(file)
         if self._revocations is None:
             return f"{file} cannot be read"
         return f"the certificate of {client.name} has been revoked" if is_revoked(client, self._revocations) else ""
+
+    def _read_revocations(self, file: str) -> None:
+        mark_revocations(file)
+        marker = _stamp(revocation_marker(file))
+        self._revocations_of = (file, _stamp(file), marker)
+        is_known = bool(self._revocations) and file == self._last_read_file
+        try:
+            self._revocations = read_revocations(file, is_required=is_known)
+        except (OSError, ValueError) as error:
+            if file != self._last_read_file or marker not in (None, self._marker_at_last_read):
+                self._revocations = None
+            log.error("%s (%s)", error, "refusing all TLS clients" if self._revocations is None else "its last contents stay in use")
+        else:
+            self._last_read_file, self._marker_at_last_read = file, marker
 
     def expiry_times(self) -> dict[str, int]:
         self._current()
