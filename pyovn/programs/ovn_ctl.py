@@ -16,7 +16,7 @@ from pyovn.cli.services.settings import Folders, Settings, ovn_defaults, ovs_def
 from pyovn.core.number import whole_number
 from pyovn.core.remote import bracketed
 from pyovn.programs.services import commands, invitation_server, invite, keys, renewal, service, systemd
-from pyovn.programs.services.command_line import check_restart, check_start, folders, own_files, run_command, start, stop
+from pyovn.programs.services.command_line import check_restart, check_start, folders, own_files, run_command, start, stop, unknown_command
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.database_files import check_backup, replace_file
 from pyovn.programs.services.exclusive import exclusive, uninterrupted
@@ -154,7 +154,7 @@ class Control:
             return [ovn.controller(self.settings, self.ovn)]
         if what == "controller_vtep":
             return [ovn.controller_vtep(self.settings, self.ovn)]
-        raise ServiceError(f'unknown command "{self.settings.words[0]}" (use --help for help)')
+        raise unknown_command(self.settings.words[0], _all_commands())
 
     def _file(self, name: str) -> str:
         path = Path(self.ovn.settings, name)
@@ -424,6 +424,13 @@ ABOUT_HOSTS: dict[str, Callable[[Settings, Folders], None]] = {
 }  # fmt: skip
 
 
+def _all_commands() -> list[str]:
+    services = (*SERVERS, *GROUPS, "northd", "ic", "controller", "controller_vtep")
+    suffixes = dict.fromkeys(("start", "stop", "restart", "includes"), services)
+    suffixes |= {"status": (*services, *ROLES), "run": (*SERVERS,), "restore": (*SERVERS,), "promote": (*ROLES,), "demote": (*ROLES,)}
+    return ["join", "install-units", *ABOUT_HOSTS, *(f"{verb}_{what}" for verb, names in suffixes.items() for what in names)]
+
+
 def _about_hosts(control: Control, words: Sequence[str]) -> int:
     if control.settings.unknown and words[0] != "invite":
         # The unknown option has already been reported, so just fail. Commands that upstream also has continue instead, as upstream's
@@ -457,7 +464,7 @@ def command(control: Control, words: Sequence[str]) -> int:
         "promote": control.promote, "demote": control.demote, "includes": control.includes, "restore": control.restore,
     }  # fmt: skip
     if verb not in verbs or (verb in ("promote", "demote") and what not in ROLES):
-        raise ServiceError(f'unknown command "{words[0]}" (use --help for help)')
+        raise unknown_command(words[0], _all_commands())
     with exclusive(control.daemons(what) if verb in ("start", "stop", "restart", "restore") else (), control.settings):
         return verbs[verb](what)
 

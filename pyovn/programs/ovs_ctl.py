@@ -15,7 +15,7 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
 from pyovn.programs.services import commands, identity, service, systemd
-from pyovn.programs.services.command_line import check_restart, folders, run_command, start, stop
+from pyovn.programs.services.command_line import check_restart, folders, run_command, start, stop, unknown_command
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.exclusive import exclusive, uninterrupted
 from pyovn.programs.services.firewall import enable_protocol
@@ -24,6 +24,10 @@ from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 NAME = "ovs-ctl"
 WAIT, RESTORING = f"other_config:{SwitchSettings.flow_restore_wait}", f"external_ids:{HostIds.ovs_ctl_restores_flows}"
 VSCTL_TIMEOUT_S, MAX_PROBLEMS = 60, 10
+COMMANDS = (
+    "start", "stop", "restart", "status", "version", "includes", "save-flows", "delete-transient-ports", "record-hostname-if-not-set",
+    "enable-protocol", "load-kmod", *(f"{verb}-ovs-ipsec" for verb in ("start", "stop", "restart", "status", "includes")),
+)  # fmt: skip
 
 HELP = """\
 ovs-ctl: starts, stops and watches the switch of a host and its database
@@ -294,8 +298,10 @@ def command(control: Control, words: Sequence[str]) -> int:
             say("No kernel module is needed.")
         case ():
             raise ServiceError("missing command name (use --help for help)")
+        case (word, *_) if word in COMMANDS:
+            raise ServiceError(f"too many arguments for {word} (use --help for help)")
         case _:
-            raise ServiceError(f'unknown command "{words[0]}" (use --help for help)')
+            raise unknown_command(words[0], COMMANDS)
     return 0
 
 

@@ -90,6 +90,8 @@ def test_new_options_replace_the_old_ones_in_a_units_options_file_and_are_quoted
         (with_options("", "ovn-central", ["--rotate=yes", "--ovn-nb-log=-va -vb"]), ["--rotate=yes", "--ovn-nb-log=-va -vb"]),
         ("OVN_CTL_OPTS=--old\n OVN_CTL_OPTS='--a=1 \\\n  --b'\n#OVN_CTL_OPTS=--c\n", ["--a=1", "--b"]),
         ("OVN_CTL_OPTS='--a\n", []),
+        ('OVN_CTL_OPTS = "--a=1\n--b"\n', ["--a=1", "--b"]),
+        ("OVN_CTL_OPTS=--old\nOVN_CTL_OPTS\t= --a --b \n", ["--a", "--b"]),
         ('# it\'s ours\nOVN_CTL_OPTS="\n  --a=1\n  --b\n"\n', ["--a=1", "--b"]),
         ("", []),
     ],

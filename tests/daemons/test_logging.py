@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import logging
 import re
+import socket
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from pyovn.daemons.real import logging as vlog
+from tests.waiting import PATIENCE_S
 
 
 @pytest.fixture
@@ -19,7 +21,8 @@ def log(tmp_path: Path) -> Iterator[vlog.Log]:
     vlog.open_log_file(made, str(tmp_path / "prog.log"))
     yield made
     for destination in tuple(made.handlers):
-        logging.root.removeHandler(made.handlers.pop(destination))
+        logging.root.removeHandler(handler := made.handlers.pop(destination))
+        handler.close()
     logging.root.setLevel(level)
 
 
@@ -93,3 +96,41 @@ def test_reopen_creates_a_new_log_file_after_a_rename(log: vlog.Log) -> None:
     old.rename(old.with_suffix(".1"))
     vlog.reopen(log)
     assert "opened log file" in old.read_text()
+
+
+@pytest.fixture
+def receiver() -> Iterator[socket.socket]:
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as made:
+        made.bind(("127.0.0.1", 0))
+        made.settimeout(PATIENCE_S)
+        yield made
+
+
+def test_syslog_lines_have_upstreams_format_and_priorities(log: vlog.Log, receiver: socket.socket) -> None:
+    vlog.open_syslog(log, f"udp:127.0.0.1:{receiver.getsockname()[1]}")
+    logging.getLogger("acl_log").info("first\nsecond")
+    vlog.set_levels(log, "FACILITY:local1")
+    logging.getLogger("main").critical("third")
+    assert [receiver.recv(999) for _ in range(3)] == [b"<29>ovs|00001|acl_log|INFO|first", b"<29>second", b"<137>ovs|00002|main|EMER|third"]
+
+
+def test_syslog_target_gets_rfc_5424_messages(log: vlog.Log, receiver: socket.socket) -> None:
+    vlog.open_syslog(log, "null", f"127.0.0.1:{receiver.getsockname()[1]}")
+    logging.getLogger("acl_log").info("text")
+    assert re.fullmatch(r"<133>1 [-\d]+T[:.\d]+Z \S+ prog \d+ acl_log - \ufefftext", receiver.recv(999).decode())
+
+
+def test_syslog_socket_may_appear_later_and_never_blocks(log: vlog.Log, tmp_path: Path) -> None:
+    vlog.open_syslog(log, f"unix:{tmp_path}/syslog")
+    logging.getLogger("main").info("lost")
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as receiver:
+        receiver.bind(f"{tmp_path}/syslog")
+        for _ in range(2000):
+            logging.getLogger("main").warning("text")
+        assert receiver.recv(999, socket.MSG_DONTWAIT) == b"<28>ovs|00002|main|WARN|text"
+
+
+@pytest.mark.parametrize("method", ["udp:127.0.0.1:x", "udp:", "file"])
+def test_invalid_syslog_method_is_logged(log: vlog.Log, method: str) -> None:
+    vlog.open_syslog(log, method)
+    assert "|WARN|cannot use syslog" in lines(log)[-1]

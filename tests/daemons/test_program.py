@@ -74,6 +74,17 @@ def test_monitor_restarts_a_daemon_that_crashed(place: Place) -> None:
     assert f"|daemon_unix(monitor)|ERR|1 crashes: pid {pid} died, killed (Segmentation fault), restarting\n" in logged
 
 
+def test_monitor_and_restarted_daemon_write_to_the_new_log_after_a_rotation(place: Place) -> None:
+    place.start("ovsdb-server", "--no-dbs", "--monitor")
+    log = place.folder / "ovsdb-server.log"
+    old = log.rename(log.with_suffix(".1"))
+    place.appctl("vlog/reopen")
+    before = old.read_text()
+    os.kill(int((place.folder / "ovsdb-server.pid").read_text()), signal.SIGSEGV)
+    eventually(lambda: place.appctl("version").startswith("ovsdb-server"))
+    assert "1 crashes" in log.read_text() and old.read_text() == before
+
+
 FAILING = """
 import sys
 from pyovn.daemons.real.program import Program, run_program

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from pyovn.core.machine import Opened
 from pyovn.daemons.ovn_northd import NorthdTask
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.client.replica import MAX_PATIENCE, Replica
@@ -78,3 +79,17 @@ def test_ovn_northd_uses_its_probe_interval_before_it_has_read_the_southbound_da
     wire.run()
     task.turn(0)
     assert southbound.reconnect.probe_interval_s == interval_s
+
+
+def test_missed_probe_and_slow_connection_attempt_are_logged_as_what_they_are(caplog):
+    caplog.set_level("INFO", "reconnect")
+    replica = Replica(nb, ["tcp:a"])
+    replica.tick(0.0)
+    replica.receive(None, Opened("tcp:a"), 0.0)
+    for _ in range(4):
+        replica.tick(replica.due())
+    assert [(record.levelname, record.message) for record in caplog.records[2:]] == [
+        ("WARNING", "tcp:a: no response to inactivity probe after 5 seconds, disconnecting"),
+        ("INFO", "tcp:a: connecting..."),
+        ("INFO", "tcp:a: connection attempt timed out"),
+    ]

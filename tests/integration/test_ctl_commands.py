@@ -87,3 +87,19 @@ def test_version_load_kmod_and_install_units_work_without_daemons(place):
     assert place.must("ovs-ctl", "version").startswith("ovsdb-server ")
     assert place.must("ovs-ctl", "load-kmod") == "No kernel module is needed.\n"
     assert f"Wrote {place.folder}/ovn-host.service." in place.ovn("install-units", str(place.folder))
+
+
+@pytest.mark.parametrize(
+    ("program", "word", "advice"),
+    [
+        ("ovn-ctl", "start-northd", "; did you mean start_northd?"),
+        ("ovn-ctl", "stop_controler", "; did you mean stop_controller?"),
+        ("ovn-ctl", "remove_host", "; did you mean remove-host?"),
+        ("ovs-ctl", "restrat", "; did you mean restart?"),
+        ("ovs-ctl", "start_ovs_ipsec", "; did you mean start-ovs-ipsec?"),
+        ("ovs-ctl", "xyzzy", " (use --help for help)"),
+    ],
+)
+def test_mistyped_command_gets_a_suggestion(place, program, word, advice):
+    done = place.run(program, word)
+    assert (done.returncode, done.stderr) == (1, f'{program}: unknown command "{word}"{advice}\n')

@@ -176,7 +176,7 @@ def has_appended_comment(text: str, unit: str) -> bool:
 
 def _assignment(unit: str) -> re.Pattern[str]:
     """The pattern of a unit's variable. Its groups are the quoted start of the value, which can span lines, and the rest of the line."""
-    return re.compile(rf"""^[ \t]*{GROUPS[unit].variable}=((?:(?:"(?:\\.|[^"\\])*"|'[^']*')[ \t]*)*)(.*)\n?""", re.MULTILINE)
+    return re.compile(rf"""^[ \t]*{GROUPS[unit].variable}[ \t]*=[ \t]*((?:(?:"(?:\\.|[^"\\])*"|'[^']*')[ \t]*)*)(.*)\n?""", re.MULTILINE)
 
 
 def _value(text: str, unit: str) -> tuple[str, str]:

@@ -14,12 +14,14 @@ import re
 import sys
 import time
 from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from io import TextIOWrapper
 
 from pyovn.cli.ctl.vlog import LOCAL0, written
 from pyovn.daemons.real.log_rate import LIMITED_MODULES, LogRate
+from pyovn.daemons.real.syslog import DAEMON_FACILITY, SYSTEM_SOCKET, TARGET_PATTERN, Receiver, Syslog
 from pyovn.daemons.real.vlog_modules import MODULES
 
 LEVELS = {
@@ -61,12 +63,12 @@ class VlogFormatter(logging.Formatter):
         # Count each record only once: a rotating file handler formats it twice, first to learn its length.
         self._count += record is not self._last
         self._last = record
-        text = self._usual(record) if self.pattern is None else self._by_pattern(record, self.pattern)
+        text = self._usual(record) if self.pattern is None else self.by_pattern(record, self.pattern)
         if record.exc_info:
             text += "\n" + self.formatException(record.exc_info)
         return text
 
-    def _by_pattern(self, record: logging.LogRecord, pattern: str) -> str:
+    def by_pattern(self, record: logging.LogRecord, pattern: str) -> str:
         parts = (_module(record.name), WORD_OF_LEVEL.get(record.levelno, record.levelname), record.getMessage())
         return written(
             pattern, self._program, parts, self._count, datetime.fromtimestamp(record.created, UTC), facility=self.facility
@@ -91,8 +93,8 @@ class Log:
     """The modules whose rate limit is enabled."""
     patterns: dict[str, str] = field(default_factory=dict)
     """The patterns that the user has set, by destination."""
-    facility: int = LOCAL0
-    """The syslog facility shown by patterns (`%B`)."""
+    facility: int | None = None
+    """The syslog facility that the user has set. As upstream, the default is `daemon` for syslog, and `local0` in patterns (`%B`)."""
     handlers: dict[str, logging.Handler] = field(default_factory=dict)
     file: str = ""
     rotation: tuple[int, int] = (0, 0)
@@ -154,21 +156,28 @@ def rotation_of(text: str) -> tuple[int, int]:
 
 
 def open_syslog(log: Log, method: str, target: str = "") -> None:
-    """Log to syslog, too: `libc`, `unix:FILE` or `udp:IP:PORT`; does nothing without a syslog daemon."""
-    where: str | tuple[str, int] = "/dev/log"
-    if method.startswith("unix:"):
-        where = method[5:]
-    elif method.startswith("udp:") or target:
-        host, _, port = (target or method[4:]).rpartition(":")
-        where = (host, int(port or 514))
-    if isinstance(where, str) and not os.path.exists(where):
-        return
+    """Log to syslog, too, as `--syslog-method` and `--syslog-target` specify. An unusable value is logged and ignored."""
+
+    def for_target(record: logging.LogRecord) -> str:
+        formatter = VlogFormatter(log.program, milliseconds=False)
+        formatter.facility = LOCAL0 if log.facility is None else log.facility
+        return formatter.by_pattern(record, TARGET_PATTERN)
+
+    handler = Syslog(log.program, WORD_OF_LEVEL, for_target)
+    if method != "null" and (method != "libc" or os.path.exists(SYSTEM_SOCKET)):
+        handler.receiver = _receiver(method)
+    if target:
+        handler.target = _receiver(f"udp:{target}")
+    if handler.receiver or handler.target:
+        _install(log, "syslog", handler, milliseconds=False)
+
+
+def _receiver(method: str) -> Receiver | None:
     try:
-        handler = logging.handlers.SysLogHandler(where, logging.handlers.SysLogHandler.LOG_DAEMON)
-    except OSError:
-        return
-    handler.ident = f"{log.program}: ovs|"
-    _install(log, "syslog", handler, milliseconds=False)
+        return Receiver(method)
+    except (OSError, ValueError) as error:
+        logging.getLogger("vlog").warning("cannot use syslog at %s: %s", method, error)
+        return None
 
 
 def close_console(log: Log) -> None:
@@ -186,6 +195,18 @@ def reopen(log: Log) -> None:
     """Reopen the log file, for example after logrotate has renamed it."""
     if log.file:
         open_log_file(log, log.file)
+
+
+def follow_rotation(log: Log) -> bool:
+    """Reopen the log file if it has been renamed or deleted; returns whether it did."""
+    handler = log.handlers.get("file")
+    if not isinstance(handler, _LogFile) or not handler.stream:
+        return False
+    with suppress(OSError):
+        if not os.path.exists(log.file) or not os.path.samestat(os.stat(log.file), os.fstat(handler.stream.fileno())):
+            reopen(log)
+            return True
+    return False
 
 
 def set_levels(log: Log, specification: str) -> None:
@@ -236,8 +257,14 @@ def _set_facility(log: Log, name: str) -> None:
         raise VlogError("invalid facility")
     log.facility = logging.handlers.SysLogHandler.facility_names[name]
     for handler in log.handlers.values():
-        if isinstance(handler.formatter, VlogFormatter):
-            handler.formatter.facility = log.facility
+        _apply_facility(log, handler)
+
+
+def _apply_facility(log: Log, handler: logging.Handler) -> None:
+    if isinstance(handler.formatter, VlogFormatter):
+        handler.formatter.facility = LOCAL0 if log.facility is None else log.facility
+    if isinstance(handler, Syslog):
+        handler.facility = DAEMON_FACILITY if log.facility is None else log.facility
 
 
 def list_levels(log: Log) -> str:
@@ -298,9 +325,9 @@ def _install(log: Log, destination: str, handler: logging.Handler, *, millisecon
         is_wanted = record.levelno >= log.by_module.get((destination, module), log.levels[destination])
         return is_wanted and (module not in log.limited or rate.admits(record))
 
-    formatter = VlogFormatter(log.program, milliseconds=milliseconds, pattern=log.patterns.get(destination))
-    formatter.facility = log.facility
-    handler.setFormatter(formatter)
+    pattern = log.patterns.get(destination, USUAL_PATTERNS["syslog"][1] if destination == "syslog" else None)
+    handler.setFormatter(VlogFormatter(log.program, milliseconds=milliseconds, pattern=pattern))
+    _apply_facility(log, handler)
     handler.addFilter(allowed)
     log.handlers[destination] = handler
     logging.root.addHandler(handler)

@@ -295,10 +295,19 @@ def _daemonize(program: Program, options: Options, paths: Paths, log: vlog.Log) 
     """Fork and change the user as the options specify. Returns only in the process that will run the daemon."""
     daemon = daemon_of(program.name, options, paths)
     daemon.capabilities = program.capabilities
-    if daemon.user and os.path.isfile(log.file) and not os.path.islink(log.file):
+
+    def hand_over_log() -> None:
         # Give the log file to the user, because the daemon opens it again after a rotation.
-        with suppress(OSError):
-            os.lchown(log.file, *ids_of(daemon.user))
+        if daemon.user and os.path.isfile(log.file) and not os.path.islink(log.file):
+            with suppress(OSError):
+                os.lchown(log.file, *ids_of(daemon.user))
+
+    def reopen_log() -> None:
+        if vlog.follow_rotation(log):
+            hand_over_log()
+
+    hand_over_log()
+    daemon.reopen_log = reopen_log
     daemons.start(daemon)
     if not daemon.monitor:
         vlog.trace_crashes(log)

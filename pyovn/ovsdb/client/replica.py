@@ -251,17 +251,27 @@ class Replica:
 
     def tick(self, now: float) -> None:
         self._now = now
-        action = self.reconnect.run(now)
+        was_connected, action = self.reconnect.connected, self.reconnect.run(now)
         if action is Action.CONNECT:
             connection_log.info("%s: connecting...", self.reconnect.remote)
             self._effects.append(Open(self.reconnect.remote))
         elif action is Action.PROBE:
             self._send(Request("echo", [], "echo"))
         elif action is Action.DISCONNECT:
-            if self._on_monitor in self._replies.values():
-                self.reconnect.patience = min(2 * self.reconnect.patience, MAX_PATIENCE)
-            self._lose("no response to inactivity probe")
-            self._effects.append(Close("no response to inactivity probe"))
+            self._time_out(was_connected=was_connected)
+
+    def _time_out(self, *, was_connected: bool) -> None:
+        """Give up a connection whose server is silent, or an attempt to connect."""
+        reason = "no response to inactivity probe" if was_connected else "connection attempt timed out"
+        if was_connected:
+            seconds = self.reconnect.probe_interval_s * self.reconnect.patience
+            connection_log.warning("%s: %s after %g seconds, disconnecting", self.reconnect.remote, reason, seconds)
+        else:
+            connection_log.info("%s: %s", self.reconnect.remote, reason)
+        if self._on_monitor in self._replies.values():
+            self.reconnect.patience = min(2 * self.reconnect.patience, MAX_PATIENCE)
+        self._fail_requests(reason)
+        self._effects.append(Close(reason))
 
     def due(self) -> float:
         return self.reconnect.due()
@@ -398,10 +408,13 @@ class Replica:
         self._owns_lock = reply.error is None and bool(reply.result.get("locked"))
 
     def _lose(self, reason: str) -> None:
-        """Handle a lost connection: fail the transactions in flight."""
+        """Log a lost connection, and fail the transactions in flight."""
         if reason:
             what = "dropped" if self.reconnect.connected else "attempt failed"
             connection_log.info("%s: connection %s (%s)", self.reconnect.remote, what, reason)
+        self._fail_requests(reason)
+
+    def _fail_requests(self, reason: str) -> None:
         if self._conditions_in_flight:
             self._last_transaction = NO_TRANSACTION
         self._watching = self._owns_lock = self._conditions_in_flight = False

@@ -94,6 +94,14 @@ def own_files(daemon: Daemon, place: Folders) -> None:
         keys.hand_over(daemon, place)
 
 
+def unknown_command(word: str, known: Iterable[str]) -> ServiceError:
+    """The error for a mistyped command, with the nearest of the `known` ones."""
+    from difflib import get_close_matches
+
+    near = get_close_matches(word, list(known), 1, 0.7)
+    return ServiceError(f'unknown command "{word}"' + (f"; did you mean {near[0]}?" if near else " (use --help for help)"))
+
+
 def run_command(
     name: str, help_text: str, arguments: Sequence[str], defaults: Mapping[str, str], carry_out: Callable[[Settings], int]
 ) -> int:

@@ -79,12 +79,7 @@ def invite(settings: Settings, folders: Folders) -> None:
             f"Warning: {host} will use only this member, because the cluster knows the others' addresses only on another network. "
             "For failover, invite it again with all members in --invite-remote."
         )
-    if unserved := southbound.unserved(remote, address):
-        warn(
-            f"Warning: the southbound database does not listen for hosts at {', '.join(unserved)}. Unless relays or proxies do, "
-            f"{host} cannot connect there. The database listens at {', '.join(southbound.tls_listeners(ROLE))}; "
-            'see "Invitations for a cluster" in the guide to TLS.'
-        )
+    _warn_of_unserved(southbound, host, remote, address)
     for line in (*ovn_listener_warnings(settings), *switch_listener_warnings(settings)):
         warn(line)
     if replaces_ca:
@@ -95,6 +90,15 @@ def invite(settings: Settings, folders: Folders) -> None:
         warn(f"Warning: earlier certificates of {host} remain valid: {gap}.")
     warn(f"Within {seconds} s, run `ovn-ctl join TOKEN` on {host}. It connects to port {port} of {address}, and then to {remote}.")
     say(format_token(Token(host, address, port, fingerprint, secret)))
+
+
+def _warn_of_unserved(southbound: Southbound, host: str, remote: str, address: str) -> None:
+    if unserved := southbound.unserved(remote, address):
+        warn(
+            f"Warning: the southbound database does not listen for hosts at {', '.join(unserved)}. Unless relays or proxies do, "
+            f"{host} cannot connect there. The database listens at {', '.join(southbound.tls_listeners(ROLE))}; "
+            'see "Invitations for a cluster" in the guide to TLS.'
+        )
 
 
 def _names(host: str, hostnames: dict[str, str]) -> list[str]:

@@ -10,6 +10,7 @@ import logging
 import os
 import signal
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from pyovn.runtime.process.descriptors import memfd_create
@@ -41,6 +42,8 @@ class Daemon:
     capabilities: tuple[int, ...] = ()
     """The capabilities that the daemon keeps when it changes to `user`."""
     keeps_streams: bool = False
+    reopen_log: Callable[[], None] | None = None
+    """Called by the monitor process before it logs or restarts the daemon, because the log may have been rotated."""
     startup_fd: int = -1
     pidfile_fd: int = -1
 
@@ -116,6 +119,7 @@ def _fork_monitored(daemon: Daemon) -> None:
             daemon.startup_fd = -1
             _close_standard_streams()
         _, status = os.waitpid(pid, 0)
+        _reopen_log(daemon)
         number = os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0
         died = f"pid {pid} died, " + (f"killed ({signal.strsignal(number)})" if number else f"exit status {os.WEXITSTATUS(status)}")
         if number not in RESTARTING_SIGNALS and os.waitstatus_to_exitcode(status) != CRASHED:
@@ -127,6 +131,12 @@ def _fork_monitored(daemon: Daemon) -> None:
         # Wait before the restart, so that a program that always crashes does not use up the CPU.
         time.sleep(max(0.0, started + MIN_LIFE_S - time.monotonic()))
         started = time.monotonic()
+        _reopen_log(daemon)
+
+
+def _reopen_log(daemon: Daemon) -> None:
+    if daemon.reopen_log:
+        daemon.reopen_log()
 
 
 def _log_trace(trace: int, number: int) -> None:
