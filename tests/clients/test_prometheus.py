@@ -35,6 +35,10 @@ CASES = {
     "OvnControllerDisconnected": ({"ovn_controller_connected": "1x10 0x9"}, {"ovn_controller_connected": "1x19 0"}),
     "OvnHostUnusable": tuple({"ovn_controller_ready": ready, "ovn_controller_connected": "1x20"} for ready in ("0x20", "1x18 0 0")),
     "OvnTunnelEndpointUnusable": ({"ovn_tunnel_endpoint_usable": "1x10 0x9"}, {"ovn_tunnel_endpoint_usable": "1x19 0"}),
+    "OvnTunnelDown": ({"ovs_bfd_up": "1x10 0x9"}, {"ovs_bfd_up": "1x19 0"}),
+    "OvnNextHopDown": ({"ovn_route_bfd_up": "1x10 0x9"}, {"ovn_route_bfd_up": "1x19 0"}),
+    "OvnUplinkDown": ({"ovn_uplink_up": "1x10 0x9"}, {"ovn_uplink_up": "1x19 0"}),
+    "OvnUnderlayDown": ({"ovn_underlay_up": "1x10 0x9"}, {"ovn_underlay_up": "1x19 0"}),
     "OvnNorthdLagging": ({NORTH: "1+1x20", SOUTH: "5x20"}, {NORTH: "10+10x20", SOUTH: "9+10x20"}),
     "OvnHostLagging": ({SOUTH: "5x10 6x9", CHASSIS: "5x20"}, {SOUTH: "10+10x20", CHASSIS: "9+10x20"}),
     "OvnRowsRefused": ({"ovn_daemon_refused_rows": "0x10 1x9"}, {"ovn_daemon_refused_rows": "0x18 1 1"}),
@@ -56,6 +60,10 @@ ovn-ctl start_sb_relay_ovsdb --db-sb-relay-remote=unix:/run/OVN/RUN/ovnsb_db.soc
 ovn-ctl join
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=host1 -days 10 -keyout /run/key.pem -out /run/cert.pem
 ovs-vsctl set-ssl /run/key.pem /run/cert.pem /run/cert.pem
+ovs-vsctl add-br br-ex -- set open . external_ids:ovn-bridge-mappings=physnet1:br-ex
+ovs-vsctl add-port br-ex peer -- set interface peer type=geneve options:remote_ip=192.0.2.11 bfd:enable=true
+ovn-nbctl lr-add r -- lrp-add r out 02:00:00:00:09:01 10.9.0.1/24 -- --bfd lr-route-add r 0.0.0.0/0 10.9.0.2 out
+ovn-nbctl --wait=sb set Logical_Router r options:chassis=none
 ovs-appctl dpctl/ct-set-limits zone=7,limit=100
 ovs-ctl start-ovs-ipsec --ovs-monitor-ipsec-options=--root-prefix=/run/strongswan
 {guide}

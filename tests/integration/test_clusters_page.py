@@ -10,12 +10,12 @@ from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb
 from tests.integration.needs import OVSDB_SERVER, need
 from tests.integration.network import network
-from tests.waiting import PATIENCE_S
+from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 PAGE = Path(__file__).parents[2] / "docs/guides/clusters.md"
-MACHINES = {"central1": "192.0.2.1", "central2": "192.0.2.2", "central3": "192.0.2.3", "relay": "192.0.2.4"}
+MACHINES = {"central1": "192.0.2.1", "central2": "192.0.2.2", "central3": "192.0.2.3", "relay": "192.0.2.4", "host1": "192.0.2.11"}
 SLOW_ELECTIONS = "start_ovsdb --db-nb-election-timer=4000 --db-sb-election-timer=4000"
 """A longer RAFT election timer. With the default of one second, a leader that is waiting for a CPU could be replaced in the middle of a
 write.
@@ -45,7 +45,15 @@ def downgrade(folder):
     return "\n".join(("```sh", "# on central1", f"ovsdb-client convert {','.join(members)} {folder}/old.ovsschema", *waits, "```\n"))
 
 
-def test_commands_of_the_clusters_guide_succeed(tmp_path):
+def alarms(net, name):
+    """The faults that `pyovn doctor` reports on a machine, and the metrics that would fire an alert."""
+    lines = net.run(f"on {name} pyovn metrics", f"on {name} pyovn doctor || echo fault: status $?").splitlines()
+    pattern = r"fault: |ovn_\w+_(up|connected|success)\b.* 0$|ovn_\w+_(conflict|refused_rows)\b.* [1-9]"
+    print(found := [line for line in lines if re.match(pattern, line)])
+    return found
+
+
+def test_commands_of_the_clusters_guide_succeed_and_raise_no_alarm(tmp_path):
     need(OVSDB_SERVER)
     text = PAGE.read_text().replace("start_ovsdb", SLOW_ELECTIONS, 1).replace("### Upgrading", f"{downgrade(tmp_path)}### Upgrading")
     text = re.sub(r"--db-nb-cluster-local-addr=", rf"--cluster-server={OVSDB_SERVER} \g<0>", text)
@@ -53,6 +61,8 @@ def test_commands_of_the_clusters_guide_succeed(tmp_path):
     with network(tmp_path) as net:
         net.run("underlay", *(f"node {name} {address}" for name, address in MACHINES.items()))
         printed = {section.partition("\n")[0]: follow(net, section) for section in text.split("\n## ")}
+        for name in MACHINES:
+            eventually(lambda name=name: not alarms(net, name))
     assert "Status: standby" in printed["A standby ovn-northd"]
     assert re.findall("running/.*", printed["A backup server"]) == ["running/backup", "running/active"]
     assert {"vm1", "vm2"} <= set(printed["Relays"].split())

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import calendar
 import math
 import operator
 import re
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from datetime import datetime
+from datetime import UTC, datetime
 from functools import partial
 
 from pyovn.core.tls_settings import EXPIRY_WARNING_S
@@ -261,7 +260,10 @@ def central_daemons(node: Node) -> Iterator[Finding]:
     elif wanted := _missed_number(node, NORTHBOUND, lambda: counter("sb_cfg")):
         evidence = f"NB_Global.sb_cfg is {counter('sb_cfg')}, and nb_cfg is {wanted}"
         yield Finding("ovn-northd has not compiled the latest changes", evidence, "ovn-ctl restart_northd")
-    if node.expects_northd:
+    if node.relies_on_other_northd:
+        evidence = "this machine is a cluster member, and has no pid file of ovn-northd"
+        yield Note("no ovn-northd runs here, so another machine must run one", evidence, "ovn-appctl -t ovn-northd status  # on the others")
+    elif node.expects_northd:
         yield from _northd_connections(node)
         yield from _refused_rows(node, "ovn-northd")
 
@@ -288,6 +290,8 @@ def local_northd(node: Node) -> Finding | None:
     try:
         status = node.system.ask("ovn-northd", "status")
     except CannotCheck as error:
+        if node.relies_on_other_northd:
+            return None
         problem = "ovn-northd does not answer; unless another node runs it, changes of the northbound database have no effect"
         return Finding(problem, str(error), "ovn-ctl restart_northd" if isinstance(error, NoAnswer) else "ovn-ctl start_northd")
     return Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume") if "paused" in status else None
@@ -331,17 +335,11 @@ def _relay_files(node: Node) -> dict[str, str]:
     return files | node.tls_options(RELAY)
 
 
-def certificate_end(node: Node, path: str) -> tuple[str, int]:
-    """A certificate's expiry date, as text and as a Unix time."""
-    end = node.system.run("openssl", "x509", "-noout", "-enddate", "-in", path).strip().partition("=")[2]
-    return end, calendar.timegm(datetime.strptime(end, "%b %d %H:%M:%S %Y GMT").timetuple())
-
-
 def certificates(node: Node) -> Iterator[Finding]:
     """Check that each certificate file has a certificate that does not expire soon."""
     for path, options in _options_by_certificate(node).items():
         try:
-            end, end_s = certificate_end(node, path)
+            end_s = node.system.certificate_end(path)
         except CannotCheck:
             # On other machines the daemon may run in a container, whose files this command cannot see.
             if node.settled_clusters and _failure(partial(node.system.read, path)).endswith("No such file or directory"):
@@ -355,7 +353,8 @@ def certificates(node: Node) -> Iterator[Finding]:
             continue
         days = (end_s - node.system.now()) / DAY_S
         if days * DAY_S < EXPIRY_WARNING_S:
-            state, evidence = f"expires in {int(days)} days" if days > 0 else "has expired", f"it is valid until {end}"
+            state = f"expires in {int(days)} days" if days > 0 else "has expired"
+            evidence = f"it is valid until {datetime.fromtimestamp(end_s, UTC):%b %e %H:%M:%S %Y} GMT"
             if "certificate" not in options and node.system.read(path).count("BEGIN CERTIFICATE") > 1:
                 fix = f"$EDITOR {command(path)}  # remove the first certificate, once no daemon has a certificate from that CA"
                 yield Note(f"the first of the CA certificates in {path} {state}", evidence, fix)

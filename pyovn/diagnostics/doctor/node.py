@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, TypeVar
 
 from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
@@ -30,6 +30,8 @@ UNREGISTERED = "this host has no Chassis row"
 _State = TypeVar("_State")
 TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert"}
 """Maps each TLS command-line option to its column in the SSL table."""
+_CLUSTER_FILE = "OVSDB CLUSTER"
+"""The beginning of a cluster member's database file."""
 _SHORT_TLS_OPTIONS = {"-p": "private-key", "-c": "certificate", "-C": "ca-cert"}
 _SEQUENCE_NUMBERS = {SWITCH: (SWITCH, "next_cfg"), NORTHBOUND: ("NB_Global", "nb_cfg"), SOUTHBOUND: ("SB_Global", "nb_cfg")}
 _BINDING = "logical_port type datapath tunnel_key chassis additional_chassis ha_chassis_group options mac nat_addresses tag up parent_port"
@@ -48,10 +50,14 @@ def _time_of(line: str) -> float:
         return 0
 
 
-def local_node(system: System, env: Mapping[str, str], options: Mapping[str, str]) -> Node:
-    """This machine. A central node ignores the variables that name servers on the network, such as all members of its cluster."""
+def local_node(system: System, env: Mapping[str, str], options: Mapping[str, str], prepare: Callable[[Node], None] | None = None) -> Node:
+    """This machine. A central node ignores the variables that name servers on the network, such as all members of its cluster.
+    `prepare` is called before any daemon is asked.
+    """
     local = {name: value for name, value in env.items() if name not in ("OVN_NB_DB", "OVN_SB_DB") or value.startswith("unix:")}
     node = Node(system, local, options)
+    if prepare:
+        prepare(node)
     return node if local == env or node.has_northbound_server else Node(system, env, options)
 
 
@@ -124,6 +130,19 @@ class Node:
         # Ignore a leading /var, because /var/run is a link to /run.
         is_in_run_directory = directory.removeprefix("/var") == self._ovn_rundir.removeprefix("/var")
         return self.has_northbound_server and is_in_run_directory and not self.is_backup
+
+    @cached_property
+    def relies_on_other_northd(self) -> bool:
+        """Whether this is a cluster member on which `ovn-northd` neither runs nor has crashed. A cluster needs it on only some members."""
+        if NORTHBOUND not in self.servers or self.system.exists(f"{self._ovn_rundir}/ovn-northd.pid"):
+            return False
+        if NORTHBOUND in self.clusters():
+            return True
+        # The server may be a member that does not answer.
+        file = self.database_file(NORTHBOUND)
+        with suppress(CannotCheck):
+            return self.system.exists(file) and self.system.run("head", "-c", str(len(_CLUSTER_FILE)), file) == _CLUSTER_FILE
+        return False
 
     @property
     def has_southbound_server(self) -> bool:
@@ -252,6 +271,14 @@ class Node:
     def rows(self, database: str, table: str, columns: str, column: str = "", values: Iterable[Any] = ()) -> list[Row]:
         """All rows of a table, or those that have one of the values in `column`."""
         return self._rows_at(self.remote(database), database, table, columns, _conditions(column, values))
+
+    def first_requests(self) -> list[Callable[[], object]]:
+        """One request to each socket that a daemon of this machine can have, and to each database that an option names."""
+        daemons = ("ovsdb-server", "ovs-vswitchd", "ovs-monitor-ipsec", "ovn-controller", "ovn-northd", *SERVERS.values(), RELAY)
+        requests: list[Callable[[], object]] = [partial(self.system.ask, daemon, "version") for daemon in daemons]
+        requests += [partial(self.rows, SWITCH, SWITCH, ""), partial(self.rows, NORTHBOUND, "NB_Global", "")]
+        requests.append(partial(self.try_southbound, self._options.get("sb") or self._default_southbound))
+        return [*requests, partial(self.relay_rows, "_Server", "Database", "")]
 
     def try_southbound(self, remote: str) -> None:
         """Raise `CannotCheck` if the southbound database does not answer at `remote`."""

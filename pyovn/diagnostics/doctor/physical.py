@@ -133,6 +133,13 @@ def _may_need(node: Node, network: str, bridge: str) -> bool:
         return True
 
 
+def has_live_uplink(node: Node, bridge: str) -> bool:
+    """Whether a provider bridge exists, and has an uplink that is up. Without uplinks, an address from which the host routes is enough."""
+    if bridge not in node.bridges:
+        return False
+    return not any(_down_uplinks(node, bridge)) if uplinks_of(node, bridge) else _has_address(node, bridge)
+
+
 def _down_uplinks(node: Node, bridge: str) -> Iterator[Finding]:
     links = uplinks_of(node, bridge)
     if links and all(only(row["error"]) or only(row["link_state"]) == "down" for row in links):

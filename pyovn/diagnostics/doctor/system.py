@@ -19,6 +19,10 @@ class NoAnswer(CannotCheck):
     """A daemon has not answered in time."""
 
 
+class OutOfTime(Exception):
+    """The time limit for all calls together has passed. Unlike `NoAnswer`, this says nothing about the daemon that was asked."""
+
+
 class Finding(NamedTuple):
     problem: str
     evidence: str
@@ -77,6 +81,9 @@ class System(Protocol):
 
     def exists(self, path: str) -> bool:
         """Whether there is such a file or socket."""
+
+    def certificate_end(self, path: str) -> int:
+        """The Unix time at which the first certificate of a PEM file expires."""
 
     def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
         """Send an ARP probe or a neighbor solicitation from a device; returns the MAC address that answers, or an empty string."""

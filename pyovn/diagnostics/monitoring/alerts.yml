@@ -88,6 +88,35 @@ groups:
         annotations:
           summary: "The tunnel endpoint of {{ $labels.instance }} is not one of its addresses, so other hosts cannot reach its VMs."
 
+      # All peers of a failed host report it, so one alert combines their views.
+      - alert: OvnTunnelDown
+        expr: count by (job, peer) (ovs_bfd_up == 0)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "BFD to the tunnel endpoint {{ $labels.peer }} is down on {{ $value }} interfaces."
+
+      - alert: OvnNextHopDown
+        expr: min by (job, port, peer) (ovn_route_bfd_up) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "BFD from the router port {{ $labels.port }} to {{ $labels.peer }} is down, so its routes are not used."
+
+      - alert: OvnUplinkDown
+        expr: ovn_uplink_up == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The bridge {{ $labels.bridge }} on {{ $labels.instance }} has no working uplink to the physical network {{ $labels.network }}."
+
+      - alert: OvnUnderlayDown
+        expr: ovn_underlay_up == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The link of the tunnel endpoint of {{ $labels.instance }} is down, so other hosts cannot reach its VMs."
+
       # A busy network always has a change in progress, so both rules compare with the number of two minutes ago.
       # A restore lowers the numbers, so they also compare with the lowest number since then.
       - alert: OvnNorthdLagging

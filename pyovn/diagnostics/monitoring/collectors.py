@@ -7,13 +7,15 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, IPSEC_PROBLEMS, LEFT_OUT
-from pyovn.diagnostics.doctor.daemons import certificate_end, certificate_files, free_bytes
+from pyovn.diagnostics.doctor.daemons import certificate_files, free_bytes
 from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SOUTHBOUND, SWITCH, Node
+from pyovn.diagnostics.doctor.physical import down_underlay, has_live_uplink, mapped_bridges
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster, copies
-from pyovn.diagnostics.doctor.system import CannotCheck
-from pyovn.diagnostics.doctor.tunnels import wrong_endpoints
+from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime
+from pyovn.diagnostics.doctor.tunnels import remote_of, wrong_endpoints
 from pyovn.diagnostics.map.metrics import Metric, Samples, configuration_numbers, connections, exposition, host_progress, traffic
+from pyovn.diagnostics.reach.rows import only
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import SwitchSettings
 
@@ -29,12 +31,13 @@ _OF_A_DATAPATH = (
 
 
 def _local_daemons(node: Node) -> list[str]:
+    has_northd = bool(node.arguments("ovn-northd")) if node.is_backup else node.has_northbound_server and not node.relies_on_other_northd
     return (
         ["ovsdb-server", "ovs-vswitchd"] * node.has_switch
         + ["ovs-monitor-ipsec"] * node.has_ipsec_monitor
         + ["ovn-controller"] * node.is_host
         + [*node.expected_servers.values()]
-        + ["ovn-northd"] * (bool(node.arguments("ovn-northd")) if node.is_backup else node.has_northbound_server)
+        + ["ovn-northd"] * has_northd
         + [RELAY] * node.has_relay
     )
 
@@ -104,7 +107,7 @@ def replication(node: Node) -> Iterator[Metric]:
 
 def certificates(node: Node) -> Iterator[Metric]:
     """The expiry time of each certificate."""
-    samples = [({"file": path}, certificate_end(node, path)[1]) for path in sorted({*certificate_files(node), *_ipsec_files(node)})]
+    samples = [({"file": path}, node.system.certificate_end(path)) for path in sorted({*certificate_files(node), *_ipsec_files(node)})]
     yield Metric("ovn_certificate_expiry_timestamp_seconds", "gauge", "When the certificate expires.", samples)
 
 
@@ -137,6 +140,31 @@ def tunnel_endpoint(node: Node) -> Iterator[Metric]:
     """Whether the host still has the addresses of its tunnel endpoints."""
     samples: Samples = [({}, not any(wrong_endpoints(node)))]
     yield Metric("ovn_tunnel_endpoint_usable", "gauge", "Whether each tunnel endpoint is an address of this host.", samples)
+
+
+def tunnel_bfd(node: Node) -> Iterator[Metric]:
+    """The state of the switch's BFD sessions, which OVN runs on the tunnels to and from gateways that have a standby."""
+    # Raise `CannotCheck` unless ovs-vswitchd answers, because `bfd_status` is up to date only while it runs.
+    _ = node.switch_version
+    sessions = [row for interfaces in node.bridges.values() for row in interfaces if "state" in row["bfd_status"]]
+    samples = [({"interface": row["name"], "peer": remote_of(row)}, row["bfd_status"]["state"] == "up") for row in sessions]
+    yield Metric("ovs_bfd_up", "gauge", "Whether the BFD session of an interface is up.", samples)
+
+
+def route_bfd(node: Node) -> Iterator[Metric]:
+    """The state of the logical routers' BFD sessions with their next hops. Sessions that no route uses are omitted."""
+    sessions = [row for row in node.rows(SOUTHBOUND, "BFD", "logical_port dst_ip status") if only(row["status"]) != "admin_down"]
+    samples = [({"port": row["logical_port"], "peer": row["dst_ip"]}, only(row["status"]) == "up") for row in sessions]
+    yield Metric("ovn_route_bfd_up", "gauge", "Whether the BFD session of a logical router with a next hop is up.", samples)
+
+
+def uplinks(node: Node) -> Iterator[Metric]:
+    """Whether the host's links to its physical networks and to the other hosts are up."""
+    # Raise `CannotCheck` unless ovs-vswitchd answers, because `link_state` is up to date only while it runs.
+    _ = node.switch_version
+    samples = [({"bridge": bridge, "network": name}, has_live_uplink(node, bridge)) for name, bridge in mapped_bridges(node).items()]
+    yield Metric("ovn_uplink_up", "gauge", "Whether the bridge of a physical network has an uplink that is up.", samples)
+    yield Metric("ovn_underlay_up", "gauge", "Whether the links of the tunnel endpoints are up.", [({}, not any(down_underlay(node)))])
 
 
 def datapath(node: Node) -> Iterator[Metric]:
@@ -186,10 +214,10 @@ def progress(node: Node) -> Iterator[Metric]:
 def _collectors(node: Node) -> Iterator[Collector]:
     yield from (daemons, databases, disk_space, certificates)
     yield from (clusters, replication) if node.servers or node.has_relay else ()
-    yield from (datapath, conntrack, interfaces) if node.has_switch else ()
+    yield from (datapath, conntrack, interfaces, tunnel_bfd) if node.has_switch else ()
     yield from (ipsec,) if node.has_ipsec_monitor else ()
-    yield from (controller, tunnel_endpoint, conntrack_zones) if node.is_host else ()
-    yield from (progress,) if node.is_central else ()
+    yield from (controller, tunnel_endpoint, uplinks, conntrack_zones) if node.is_host else ()
+    yield from (progress, route_bfd) if node.is_central else ()
 
 
 def collect(node: Node) -> str:
@@ -199,11 +227,13 @@ def collect(node: Node) -> str:
     if not (node.has_switch or node.is_central or node.servers or node.has_relay):
         raise CannotCheck("found neither a switch nor a northbound database; are the daemons started?")
     texts, outcomes = [], []
-    for collector in _collectors(node):
+    for collector in list(_collectors(node)):
         try:
             text, has_succeeded = exposition(collector(node)), True
         except CannotCheck as error:
             text, has_succeeded = f"# The collector {collector.__name__} failed: {' '.join(str(error).split())}\n", False
+        except OutOfTime:
+            text, has_succeeded = f"# The collector {collector.__name__} failed: the scrape ran out of time\n", False
         texts.append(text)
         outcomes.append(({"collector": collector.__name__}, has_succeeded))
     return "".join(texts) + exposition([Metric("ovn_collector_success", "gauge", "Whether a group of metrics could be read.", outcomes)])

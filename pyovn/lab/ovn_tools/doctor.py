@@ -58,6 +58,9 @@ class NodeSystem:
     def exists(self, path: str) -> bool:
         return path.endswith("/db.sock") or (path.endswith("/ovnnb_db.sock") and self._node.central is not None)
 
+    def certificate_end(self, path: str) -> int:
+        raise CannotCheck("a simulated host has no certificates")
+
     def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
         raise CannotCheck("a simulated host cannot send ARP probes")
 

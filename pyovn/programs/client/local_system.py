@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import re
 import socket
@@ -18,7 +19,7 @@ from typing import TypeVar
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.why.servers import fetch_through
 from pyovn.core.paths import paths_of
-from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Device, Exit, NoAnswer
+from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Device, Exit, NoAnswer, OutOfTime
 from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.packet import arp, ethernet, icmp6, ipv6
 from pyovn.packet.address import format_mac, link_local
@@ -36,11 +37,18 @@ ARP_TRIES, ARP_WAIT_S = 3, 0.3
 
 
 class LocalSystem:
-    """The `System` that `pyovn doctor` uses on a real machine."""
+    """The `System` that `pyovn doctor` uses on a real machine. From `limit_s` after its creation, calls that wait raise `OutOfTime`."""
 
-    def __init__(self, timeout_s: int) -> None:
+    def __init__(self, timeout_s: int, limit_s: float = math.inf) -> None:
         self._timeout_s = timeout_s
+        self._deadline = time.monotonic() + limit_s
         self._silent: dict[str, CannotCheck] = {}
+
+    def _wait_s(self) -> float:
+        """How long the next call may wait."""
+        if (left_s := self._deadline - time.monotonic()) <= 0:
+            raise OutOfTime
+        return min(left_s, self._timeout_s)
 
     def _bounded(self, peer: str, *calls: Callable[[], _Result]) -> _Result:
         """Run `calls` in threads, and return the outcome of the first to finish. A peer that times out is not asked again. Threads that
@@ -48,6 +56,7 @@ class LocalSystem:
         """
         if peer in self._silent:
             raise self._silent[peer]
+        wait_s = self._wait_s()
         outcomes: SimpleQueue[_Result | Exception] = SimpleQueue()
 
         def work(call: Callable[[], _Result]) -> None:
@@ -59,10 +68,12 @@ class LocalSystem:
         for call in calls:
             threading.Thread(target=work, args=(call,), daemon=True).start()
         try:
-            if isinstance(outcome := outcomes.get(timeout=self._timeout_s), Exception):
+            if isinstance(outcome := outcomes.get(timeout=wait_s), Exception):
                 raise outcome
             return outcome
         except (Empty, TimeoutError):
+            if wait_s < self._timeout_s:
+                raise OutOfTime from None
             self._silent[peer] = NoAnswer(f"{peer} gave no answer within {self._timeout_s} s")
             raise self._silent[peer] from None
         except (blocking.CallError, ServerError) as error:
@@ -120,11 +131,14 @@ class LocalSystem:
         import subprocess
 
         path = os.pathsep.join((*os.get_exec_path(), "/usr/sbin", "/sbin", os.path.dirname(sys.executable)))
+        wait_s = self._wait_s()
         try:
             done = subprocess.run(
-                words, env=os.environ | {"PATH": path, "LC_ALL": "C"}, capture_output=True, text=True, timeout=self._timeout_s, check=False
+                words, env=os.environ | {"PATH": path, "LC_ALL": "C"}, capture_output=True, text=True, timeout=wait_s, check=False
             )
         except (OSError, subprocess.TimeoutExpired) as error:
+            if isinstance(error, subprocess.TimeoutExpired) and wait_s < self._timeout_s:
+                raise OutOfTime from None
             raise CannotCheck(f"{words[0]}: {getattr(error, 'strerror', 'it took too long')}") from None
         return Exit(done.returncode, done.stderr.strip().partition("\n")[0]), done.stdout
 
@@ -137,6 +151,17 @@ class LocalSystem:
 
     def exists(self, path: str) -> bool:
         return os.path.exists(path)
+
+    def certificate_end(self, path: str) -> int:
+        # Imported here, because the module `ssl` loads slowly.
+        from pyovn.runtime.certificates import read_certificate
+
+        # `read_certificate` does not tell why a file cannot be opened.
+        self.read(path)
+        try:
+            return read_certificate(path).ends
+        except OSError as error:
+            raise CannotCheck(str(error)) from None
 
     def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
         """See `System`."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from importlib.resources import files
 from ipaddress import ip_address
@@ -18,8 +19,8 @@ from pyovn.core.printable import printable
 from pyovn.core.remote import RemoteError, format_address
 from pyovn.core.tls_settings import TlsSettings
 from pyovn.daemons.link import Service, listen_on
-from pyovn.diagnostics.doctor.node import local_node
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.doctor.node import Node, local_node
+from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime
 from pyovn.diagnostics.monitoring.collectors import collect
 from pyovn.diagnostics.monitoring.exporter import Exporter
 from pyovn.programs.client.local_system import LocalSystem
@@ -28,8 +29,8 @@ from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.tls import Tls
 from pyovn.runtime.process.forked import Forked
 
-TIMEOUT_S = 2
-"""The time-out for each daemon. It is short because Prometheus allows only 10 seconds for a whole scrape."""
+TIMEOUT_S, LIMIT_S = 2, 4
+"""The time-outs for each daemon and for a whole scrape, for which Prometheus allows only 10 seconds."""
 
 
 def main(words: Sequence[str]) -> int:
@@ -56,7 +57,20 @@ def main(words: Sequence[str]) -> int:
 
 def _collect(options: Options) -> str:
     given = {name: options.last(name, "") for name in OF_THE_NODE if name in options}
-    return collect(local_node(LocalSystem(TIMEOUT_S), os.environ, given))
+    try:
+        return collect(local_node(LocalSystem(TIMEOUT_S, LIMIT_S), os.environ, given, _find_hung_daemons))
+    except OutOfTime:
+        raise CannotCheck(f"the daemons took more than {LIMIT_S} s to answer") from None
+
+
+def _find_hung_daemons(node: Node) -> None:
+    """Ask all daemons at once, so that their time-outs overlap. The outcomes do not matter here: `LocalSystem` remembers which peers are
+    silent, and does not wait for them again.
+    """
+    requests = node.first_requests()
+    with ThreadPoolExecutor(len(requests)) as threads:
+        for request in requests:
+            threads.submit(request)
 
 
 def _collect_in_fork(loop: Loop, options: Options) -> Later:

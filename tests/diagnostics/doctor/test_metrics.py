@@ -1,14 +1,24 @@
 """Tests `pyovn metrics`: its values on the second host of a lab, its HTTP server, and its command line."""
 
+import json
+import socket
+import subprocess
+from contextlib import ExitStack
+from pathlib import Path
+
 import pytest
 
 from pyovn.core.machine import Closed
 from pyovn.core.management import Later
 from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime
 from pyovn.diagnostics.monitoring.collectors import collect
 from pyovn.diagnostics.monitoring.exporter import Exporter
+from pyovn.programs.client import local_system
+from pyovn.programs.client.local_system import LocalSystem
+from pyovn.programs.subcommands import metrics
 from pyovn.programs.subcommands.metrics import main
+from pyovn.runtime.certificates import read_certificate
 from tests.diagnostics.doctor.test_report import NEW_YEAR, LabSystem
 from tests.diagnostics.map.test_site import Browser
 from tests.diagnostics.why.small_network import in_lab
@@ -43,7 +53,7 @@ def test_healthy_host_exports_its_local_metrics_but_no_central_per_chassis_metri
 def test_metrics_match_the_replies_of_the_daemons(system):
     system.arguments = ["ovn-controller", "--certificate=/host.pem"]
     system.replies |= {
-        "openssl x509 -noout -enddate -in /host.pem": "notAfter=Jan  2 00:00:00 2027 GMT\n",
+        "end of /host.pem": "Jan  2 00:00:00 2027 GMT",
         "dpctl/show": "system@ovs-system:\n  lookups: hit:5 missed:9 lost:7\n  flows: 3\n",
         "coverage/read-counter long_poll_interval": "4\n",
         "debug/left-out": "OVNSB refuses a\nOVNSB refuses b\n",
@@ -69,7 +79,7 @@ def test_host_with_ipsec_exports_the_state_of_its_monitor_and_the_expiry_of_its_
     system.files += ["/var/run/openvswitch/ovs-monitor-ipsec.pid", "/own.pem", "/ca.pem"]
     assert values(system)['ovn_daemon_up{daemon="ovs-monitor-ipsec"}'] == 0
     system.replies["tunnels/problems"] = "tunnels may be unencrypted until strongSwan accepts the configuration\n"
-    system.replies |= {f"openssl x509 -noout -enddate -in /{name}.pem": "notAfter=Jan  2 00:00:00 2027 GMT\n" for name in ("own", "ca")}
+    system.replies |= {f"end of /{name}.pem": "Jan  2 00:00:00 2027 GMT" for name in ("own", "ca")}
     lab.must("node2", "ovs-vsctl set Open_vSwitch . other_config:certificate=/own.pem other_config:ca_cert=/ca.pem")
     try:
         found = values(system)
@@ -153,9 +163,9 @@ def test_port_in_the_listen_address_gets_an_error_that_suggests_the_port_option(
 )
 def test_controller_ready_metric_follows_the_chassis_status_reply(system, reply, value):
     system.replies["chassis-status"] = reply
-    metrics = values(system)
-    assert metrics.get("ovn_controller_ready") == value
-    assert metrics["ovn_controller_connected"] == metrics['ovn_collector_success{collector="controller"}'] == 1
+    found = values(system)
+    assert found.get("ovn_controller_ready") == value
+    assert found["ovn_controller_connected"] == found['ovn_collector_success{collector="controller"}'] == 1
 
 
 @pytest.mark.parametrize(
@@ -169,3 +179,69 @@ def test_controller_ready_metric_follows_the_chassis_status_reply(system, reply,
 def test_invalid_address_or_port_gets_an_error_that_names_the_option(option, reason, capsys):
     assert main([option]) == 1
     assert capsys.readouterr().err == f"pyovn metrics: {reason}\n"
+
+
+def test_uplink_metric_follows_the_links_of_each_mapped_bridge():
+    lab = in_lab()
+    lab.must("node2", "ip link add up0 type veth peer name up1; ip link set up0 up; ip link set up1 up")
+    lab.must("node2", "ovs-vsctl add-br br-a -- add-port br-a up0 -- set open . external_ids:ovn-bridge-mappings=a:br-a,b:br-typo")
+    name, before = 'ovn_uplink_up{bridge="br-a",network="a"}', values(LabSystem(lab))
+    lab.must("node2", "ip link set up0 down; sleep 2")
+    assert (before[name], values(LabSystem(lab))[name], before['ovn_uplink_up{bridge="br-typo",network="b"}']) == (1, 0, 0)
+
+
+def test_underlay_metric_follows_the_link_of_the_tunnel_endpoint(system):
+    assert values(system)["ovn_underlay_up"] == 1
+    system.replies["ip -j address"] = system.replies["ip -j address"].replace('["UP"]', '["UP", "NO-CARRIER"]')
+    assert values(system)["ovn_underlay_up"] == 0
+
+
+def test_bfd_metrics_report_a_lost_gateway_and_a_silent_next_hop():
+    lab = in_lab()
+    lab.must("node1", "ovn-nbctl lr-add edge -- lrp-add edge out 02:00:00:00:09:01 10.9.0.1/24 -- ls-add beyond")
+    lab.must("node1", "ovn-nbctl lsp-add-router-port beyond to-edge out -- --bfd lr-route-add edge 0.0.0.0/0 10.9.0.2 out")
+    lab.must("node1", "ovn-nbctl lrp-set-gateway-chassis out node1 2 -- lrp-set-gateway-chassis out node2 1; sleep 10")
+
+    def states(**options):
+        return {name: value for name, value in values(LabSystem(lab), **options).items() if "_bfd_up" in name}
+
+    ((name, value),) = states().items()
+    assert value == 1 and name.startswith("ovs_bfd_up{") and 'peer="192.168.0.1"' in name
+    lab.nodes["node1"].stop("ovs-vswitchd")
+    lab.wait(10)
+    assert states(nb="unix:nb") == {name: 0, 'ovn_route_bfd_up{port="out",peer="10.9.0.2"}': 0}
+
+
+@pytest.mark.long
+def test_scrape_waits_for_all_hung_daemons_at_once(tmp_path, monkeypatch, capsys):
+    for name in ("OVS_RUNDIR", "OVN_RUNDIR", "OVS_DBDIR", "OVN_DBDIR"):
+        monkeypatch.setenv(name, str(tmp_path))
+    monkeypatch.setattr(local_system, "socket_of", lambda _, target, env: str(tmp_path / f"{Path(target).stem}.ctl"))
+    daemons = ("ovsdb-server", "ovs-vswitchd", "ovn-controller", "ovn-northd", "ovnnb_db", "ovnsb_db", "ovnsb_relay_db")
+    with ExitStack() as stack:
+        for name in (*(f"{daemon}.ctl" for daemon in daemons), "db.sock", "ovnnb_db.sock", "ovnsb_db.sock", "ovnsb_relay_db.sock"):
+            hung = stack.enter_context(socket.socket(socket.AF_UNIX))
+            hung.bind(str(tmp_path / name))
+            hung.listen()
+        # Waiting for each of the eleven sockets in turn would pass this limit.
+        monkeypatch.setattr(metrics, "LIMIT_S", 12)
+        assert main([]) == 0
+    text = capsys.readouterr().out
+    assert all(f'ovn_daemon_up{{daemon="{name}"}} 0\n' in text for name in daemons) and "ran out of time" not in text
+
+
+def test_collector_that_runs_out_of_time_fails_instead_of_reporting_daemons_as_down(system):
+    with pytest.raises(OutOfTime):
+        LocalSystem(30, limit_s=0.01).run("sleep", "20")
+    system.replies["version"] = OutOfTime()
+    found = values(system)
+    assert found['ovn_collector_success{collector="daemons"}'] == 0 and not any("ovn_daemon_up" in name for name in found)
+
+
+def test_certificates_are_read_without_a_program(tmp_path, monkeypatch):
+    sample = json.loads((Path(__file__).parents[2] / "api/data/invitations.json").read_text())
+    (file := tmp_path / "cert.pem").write_text(sample["files"]["central-cert.pem"])
+    monkeypatch.delattr(subprocess, "Popen")
+    assert LocalSystem(30).certificate_end(str(file)) == read_certificate(file).ends
+    with pytest.raises(CannotCheck, match="No such file"):
+        LocalSystem(30).certificate_end(str(tmp_path / "missing"))

@@ -1,6 +1,7 @@
 """Tests the output and exit status of `pyovn doctor`, and the checks that need no real host. They run against a simulated network."""
 
 import json
+import ssl
 from io import StringIO
 from types import SimpleNamespace
 
@@ -73,6 +74,9 @@ class LabSystem:
         end = self.run("peer of", device)
         return end if isinstance(end, Device) else Device(int(end), 0, frozenset())
 
+    def certificate_end(self, path):
+        return ssl.cert_time_to_seconds(self.run("end of", path))
+
     def now(self):
         return NEW_YEAR
 
@@ -111,7 +115,7 @@ def test_doctor_check_without_its_input_is_reported_as_not_checked(system):
 @pytest.mark.parametrize(("end", "fault"), [("Dec 31", "has expired"), ("Jan 21", "expires in 20 days"), ("Mar  1", None)])
 def test_certificate_is_reported_30_days_before_it_expires(system, end, fault):
     system.arguments = ["ovn-controller", "--certificate=/host.pem"]
-    system.replies["openssl x509 -noout -enddate -in /host.pem"] = f"notAfter={end} 00:00:00 {2026 if 'Dec' in end else 2027} GMT\n"
+    system.replies["end of /host.pem"] = f"{end} 00:00:00 {2026 if 'Dec' in end else 2027} GMT"
     status, text = run(system)
     assert (status, f"fault: the certificate /host.pem {fault}" in text) == (int(bool(fault)), bool(fault))
 
@@ -119,7 +123,7 @@ def test_certificate_is_reported_30_days_before_it_expires(system, end, fault):
 @pytest.mark.parametrize(("option", "count", "status"), [("ca-cert", 1, 1), ("ca-cert", 2, 0), ("certificate", 2, 1)])
 def test_expired_ca_is_only_a_note_if_its_file_has_other_certificates(system, option, count, status):
     system.arguments = ["ovn-controller", f"--{option}=/some.pem"]
-    system.replies["openssl x509 -noout -enddate -in /some.pem"] = "notAfter=Dec 31 00:00:00 2026 GMT\n"
+    system.replies["end of /some.pem"] = "Dec 31 00:00:00 2026 GMT"
     system.replies["text of /some.pem"] = "-----BEGIN CERTIFICATE-----\n-----END CERTIFICATE-----\n" * count
     found, text = run(system)
     assert found == status and "/some.pem has expired" in text and ("cp NEW_CERTIFICATE" in text) == bool(status), text
@@ -220,10 +224,10 @@ def test_doctor_reports_exactly_the_injected_fault_and_its_suggested_fix_works(s
 @pytest.mark.parametrize(("text", "is_fault"), [("", True), ("-----BEGIN CERTIFICATE-----\nMII", True), (CannotCheck("denied"), False)])
 def test_empty_or_truncated_certificate_file_is_a_fault(system, text, is_fault):
     system.arguments = ["ovn-controller", "--certificate=/host.pem"]
-    system.replies |= {"openssl x509 -noout -enddate -in /host.pem": CannotCheck("openssl: it failed"), "text of /host.pem": text}
+    system.replies |= {"end of /host.pem": CannotCheck("no certificate can be read"), "text of /host.pem": text}
     status, printed = run(system)
     assert (status, "fault: /host.pem contains no certificate" in printed) == (1 if is_fault else 2, is_fault)
-    assert ("not checked: certificates: openssl: it failed" in printed) != is_fault
+    assert ("not checked: certificates: no certificate can be read" in printed) != is_fault
 
 
 @pytest.mark.parametrize(("later", "count"), [("connected\n", 0), ("not connected\n", 1)])
@@ -356,7 +360,7 @@ def test_renewal_commands_are_suggested_only_for_certificates_from_invitations(s
     system.command_line = lambda name: [f"--certificate={own}", f"--ca-cert={authority}"] * (name == daemon)
     system.files = ["/etc/ovn/host-cacert.pem", "/var/run/ovn/ovnnb_db.sock"]
     for path, date in ((own, end), (authority, "Mar  1 2027")):
-        system.replies[f"openssl x509 -noout -enddate -in {path}"] = f"notAfter={date[:6]} 00:00:00 {date[7:]} GMT\n"
+        system.replies[f"end of {path}"] = f"{date[:6]} 00:00:00 {date[7:]} GMT"
     (finding,) = certificates(Node(system, {}, {"sb": "tcp:192.168.0.1:6642"}))
     assert finding.fix.partition("  #")[0] == fix
 
@@ -388,7 +392,7 @@ def test_uplink_must_carry_the_vlan_of_each_local_vm(system, lab, vlan, settings
 
 def test_certificate_of_northd_is_checked(system):
     system.command_line = lambda name: ["--private-key=/key.pem", "--certificate=/northd.pem"] * (name == "ovn-northd")
-    system.replies["openssl x509 -noout -enddate -in /northd.pem"] = "notAfter=Jan 11 00:00:00 2027 GMT\n"
+    system.replies["end of /northd.pem"] = "Jan 11 00:00:00 2027 GMT"
     (finding,) = certificates(Node(system, {}, {}))
     assert finding.problem.startswith("the certificate /northd.pem expires in")
 

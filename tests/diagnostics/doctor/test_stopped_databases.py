@@ -1,8 +1,10 @@
 """A central node whose northbound server has been stopped, and has removed its socket, is still checked as a central node."""
 
+from unittest.mock import Mock
+
 import pytest
 
-from pyovn.diagnostics.doctor.daemons import central_daemons
+from pyovn.diagnostics.doctor.daemons import central_daemons, local_northd
 from pyovn.diagnostics.doctor.node import Node, local_node
 from pyovn.diagnostics.doctor.system import CannotCheck
 from pyovn.diagnostics.monitoring import collectors
@@ -51,7 +53,7 @@ def test_former_central_node_and_relay_need_no_northbound_server(files, remote):
 def test_metrics_cover_the_local_servers_although_the_environment_lists_a_cluster(monkeypatch, capsys, files, is_up):
     system = Stopped(files, REMOTE)
     system.state |= {"version": ""} if is_up else {}
-    monkeypatch.setattr(metrics, "LocalSystem", lambda timeout_s: system)
+    monkeypatch.setattr(metrics, "LocalSystem", lambda timeout_s, limit_s: system)
     monkeypatch.setattr(collectors, "_collectors", lambda node: [daemons])
     for name, value in (ENV | CLUSTER).items():
         monkeypatch.setenv(name, value)
@@ -63,3 +65,14 @@ def test_metrics_cover_the_local_servers_although_the_environment_lists_a_cluste
 def test_environment_applies_if_no_local_northbound_server_is_checked(files, options):
     node = local_node(Stopped(files, REMOTE), ENV | CLUSTER, options)
     assert (node.remote("OVN_Northbound"), node.remote("OVN_Southbound")) == tuple(CLUSTER.values())
+
+
+@pytest.mark.parametrize(
+    ("header", "pidfile", "is_expected"),
+    [("OVSDB CLUSTER", "", False), ("OVSDB CLUSTER", "ovn-northd.pid", True), ("OVSDB JSON 99", "", True)],
+)
+def test_cluster_member_needs_no_northd_unless_one_has_crashed(header, pidfile, is_expected):
+    system = Stopped(f"ovnnb_db.sock ovnnb_db.ctl ovnnb_db.db {pidfile}", "")
+    system.run, system.ask = Mock(return_value=header), Mock(side_effect=CannotCheck("no answer"))
+    node = Node(system, ENV, {})
+    assert (({"daemon": "ovn-northd"}, 0) in next(daemons(node)).samples) == bool(local_northd(node)) == is_expected
