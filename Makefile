@@ -17,7 +17,7 @@ LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo quick test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools image check check-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
+.PHONY: demo quick test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools image check release-check check-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -99,6 +99,10 @@ image:
 
 check: lint test
 
+# All suites that .ci/run leaves out, one after the other. Each is a target of its own.
+release-check:
+	$(MAKE) -k -j 1 test-long test-kernels test-uplinks test-purge test-clients
+
 # Compiles the modules that setup.py lists with mypyc, in place. Python imports them instead of the sources until `make pure`.
 compiled: $(VENV)/.developing
 	PYOVN_COMPILED=1 $(BIN)/python setup.py -q build_ext --inplace
@@ -107,10 +111,12 @@ pure:
 	rm -rf build
 	find pyovn -name '*.so' -delete
 
-check-compiled: $(VENV)/.developing
+# The short tests of the compiled modules, and the long tests that are marked `essential`.
+check-compiled: $(VENV)/.developing system
 	@command -v $(CC) >/dev/null || { echo "there is no C compiler here: the compiled modules are not tried"; exit 0; }; \
 	$(MAKE) compiled || exit 1; \
-	$(PYTEST) tests/test_tidy.py::test_compiled_extensions_are_not_older_than_their_sources $(COMPILED_TESTS); status=$$?; $(MAKE) pure; exit $$status
+	$(PYTEST) tests/test_tidy.py::test_compiled_extensions_are_not_older_than_their_sources $(COMPILED_TESTS) -m 'not long' && \
+	$(PYTEST) tests -m essential; status=$$?; $(MAKE) pure; exit $$status
 
 lint: $(VENV)/.developing
 	$(BIN)/ruff check pyovn tests bench setup.py tools/setup.py

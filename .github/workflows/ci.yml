@@ -1,4 +1,4 @@
-# Runs .ci/run on Debian 12. The tests make network namespaces, load eBPF programs and boot systemd, so the container is privileged.
+# Runs .ci/run on Debian 12. The tests make network namespaces and load eBPF programs, so the container is privileged.
 name: CI
 
 on:
@@ -16,13 +16,10 @@ concurrency:
 jobs:
   check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 60
     container:
       image: debian:12
-      # The tests put overlays on these directories, which must not be on the container's own overlay.
-      options: --privileged --init --volume /tmp --volume /var/cache/tests
-    env:
-      XDG_CACHE_HOME: /var/cache/tests
+      options: --privileged --init
     steps:
       - run: apt-get update -q && apt-get install -q -y --no-install-recommends ca-certificates git make python3 python3-venv
       - uses: actions/checkout@v4

@@ -18,7 +18,7 @@ from pyovn.schemas import nb, vswitch
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 NB = "OVN_Northbound"
 

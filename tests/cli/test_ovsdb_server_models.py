@@ -20,7 +20,7 @@ from tests.leftovers import Processes
 from tests.runtime.processes import Place
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 NB = "OVN_Northbound"
 INSERT = json.dumps([NB, {"op": "insert", "table": "Logical_Switch", "row": {"name": "a"}}])

@@ -24,7 +24,7 @@ from tests.integration.needs import DEBIAN, OVSDB_SERVER
 from tests.runtime.processes import Place, command
 from tests.waiting import PATIENCE_S
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
 SCRIPT = Path(__file__).with_name("cluster.sh")
 TOOL = f"{DEBIAN}/bin/ovsdb-tool"

@@ -18,7 +18,7 @@ from tests.conntrack_oracle.trackers import EbpfDatapath, Module, PythonDatapath
 from tests.integration.needs import need
 from tests.integration.test_system_ports import Veths
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
 SEEDS = range(*map(int, os.environ.get("PYOVN_CONNTRACK_SEEDS", "0:500").split(":")))
 KNOWN_DIFFERENCES = {2839: "Python chooses the same SNAT port again", 4027: "the source of an ICMP error about a ping that collided"}

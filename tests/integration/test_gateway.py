@@ -9,7 +9,7 @@ import pytest
 from tests.integration.needs import need
 from tests.integration.test_two_hosts import HERE, mixed, run_script
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
 
 def check_routed(printed: str) -> None:

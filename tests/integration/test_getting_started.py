@@ -11,7 +11,7 @@ from tests.integration import needs
 from tests.integration.readers import follow, follow_tutorial, machines, run
 from tests.waiting import PATIENCE_S
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
 FIRST, SECOND = "host1", "host2"
 

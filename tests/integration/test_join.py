@@ -6,7 +6,7 @@ from tests.integration.test_getting_started import FIRST, SECOND, run
 from tests.integration.test_getting_started import hosts as hosts
 from tests.runtime.processes import Place
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
 REMOTE = "tcp:192.0.2.1:6642"
 ENDPOINTS = "ovn-sbctl --bare --columns=ip list Encap"

@@ -12,7 +12,7 @@ from tests.integration.needs import OPEN_VSWITCH, need
 from tests.integration.network import network
 from tests.integration.traffic import connections
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
 NETWORK = (
     "underlay; central 192.168.209.110; host hv1 192.168.209.111",

@@ -17,7 +17,7 @@ from tests.integration.test_system_ports import veths as veths
 from tests.integration.two_switches import FRAME, appctl, exchange, ip, need_fast_path, passes, silent_port, start_with, stop_switch
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
 
 @pytest.fixture

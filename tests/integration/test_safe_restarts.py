@@ -16,7 +16,7 @@ from tests.integration.test_saved_flows import DUMMY, Host
 from tests.runtime.processes import command
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.long, pytest.mark.integration]
+pytestmark = [pytest.mark.long, pytest.mark.essential, pytest.mark.integration]
 
 RESTART = ["restart", "--no-monitor", "--ovs-vswitchd-priority=0", f"--ovs-vswitchd-options={' '.join(DUMMY)}"]
 

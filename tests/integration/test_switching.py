@@ -17,7 +17,7 @@ from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
 from tests.waiting import PATIENCE_S, eventually
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
 LAST = "zz"
 SENT_ALL = "yy"

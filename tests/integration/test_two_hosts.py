@@ -18,7 +18,7 @@ OURS = Path(sys.executable).parent
 LIMIT_S = 1800
 """The time limit. The script takes about 40 s, so reaching this means that it hangs."""
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.essential]
 
 
 def run_script(directory: Path, programs: Path = OURS, **settings: str) -> str:

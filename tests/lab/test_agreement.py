@@ -24,7 +24,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields, parse_flow
 from tests.lab.networks import NODES, Machine, Plan, bring_up, frame_of, plan_network
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 PACKETS = 25
 NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "12"))

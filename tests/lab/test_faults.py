@@ -9,7 +9,7 @@ from pyovn.lab.guest import Guest
 from tests.lab.provider import provider_network
 from tests.lab.routed import routed
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 THERE = "10.0.2.1"
 Ends = tuple[Network, Guest, Guest]

@@ -8,7 +8,7 @@ from pyovn.lab.guest import Guest
 from pyovn.lab.network import Network
 from tests.lab.provider import add_gateway_host, provider_network, settle
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 FLOATING = "lr-nat-add r1 dnat_and_snat 192.0.2.22 10.0.0.2 p2 02:00:00:00:00:22"
 

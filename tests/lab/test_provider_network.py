@@ -10,7 +10,7 @@ from pyovn.lab.lan import physical_mac
 from pyovn.packet.ethernet import TYPE_ARP
 from tests.lab.provider import add_gateway_host, answers, listen, provider_network, settle
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 UDP4 = bytes.fromhex("08004500001c00010000401100000a000001c63364011111222200080000")
 UDP6 = bytes.fromhex("86dd6000000000081140fd00000000000000000000000000000120010db80009000000000000000000011111222200080001")

@@ -10,6 +10,7 @@ from pyovn.lab.__main__ import PAGES, main
 
 
 @pytest.mark.long
+@pytest.mark.essential
 def test_every_bundled_tutorial_runs_as_written(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(PAGES) == 0, capsys.readouterr().out
 

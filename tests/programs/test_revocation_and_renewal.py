@@ -15,7 +15,7 @@ from pyovn.runtime.certificates import Certificate, read_certificate
 from pyovn.runtime.io.tls import Tls
 from tests.runtime.central import Central, is_served, running_central
 
-pytestmark = [pytest.mark.long, pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl")]
+pytestmark = [pytest.mark.long, pytest.mark.essential, pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl")]
 
 DAY_S = 86400
 

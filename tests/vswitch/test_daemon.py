@@ -14,7 +14,7 @@ from pyovn.schemas.__main__ import write
 from tests.integration.needs import need
 from tests.waiting import PATIENCE_S
 
-pytestmark = [pytest.mark.integration, pytest.mark.long]
+pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
 PINGS = str(Path(__file__).parents[1] / "integration" / "pings.sh")
 HOSTS = ("a", "b")

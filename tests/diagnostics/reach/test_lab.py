@@ -25,7 +25,7 @@ from tests.diagnostics.reach.networks import plan_gateways, plan_routed, read
 from tests.diagnostics.reach.wires import Packet, Wires
 from tests.lab.networks import NODES, Plan, bring_up
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "4"))
 TRAFFIC = parse_traffic(["icmp", "tcp", "udp", "ip/47"])

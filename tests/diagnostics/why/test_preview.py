@@ -71,6 +71,7 @@ def test_preview_reports_changed_load_balancer_backends(net, ordinary_only):
 
 
 @pytest.mark.sampled
+@pytest.mark.essential
 @pytest.mark.parametrize(
     ("before", "commands", "change", "sender", "target", "how"),
     [
@@ -201,6 +202,7 @@ EXPECTED = "must web db tcp/5432\\nmust vm1 internet\\nnever internet any\\nneve
 
 
 @pytest.mark.sampled
+@pytest.mark.essential
 @pytest.mark.parametrize(
     ("commands", "said"),
     [
@@ -232,6 +234,7 @@ GROUP = (
 
 
 @pytest.mark.sampled
+@pytest.mark.essential
 @pytest.mark.parametrize(
     ("setup", "line", "commands", "said"),
     [

@@ -5,7 +5,7 @@ import pytest
 from pyovn.lab import load
 from pyovn.vswitch.datapath.python.exact_match import ExactMatchCache
 
-pytestmark = pytest.mark.long
+pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 NETWORK = """
 switch:
