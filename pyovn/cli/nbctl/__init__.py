@@ -59,7 +59,7 @@ FAMILIES = {
 OPTIONS = (
     "may-exist stateless portrange add-route gateway-port= priority= match= if-exists route-table= bfd? chain= output-port= is-exempted "
     "log type= name= severity= meter= label= apply-after-lb tier= sample-new= sample-est= ecmp ecmp-symmetric-reply policy= "
-    "add-duplicate bootstrap all id= fair inactivity-probe= liveness reject event template columns= fail-on-error"
+    "add-duplicate bootstrap all id= fair inactivity-probe= liveness reject event template columns= json fail-on-error"
 )
 """The commands' options; `=` means that a value follows, `?` that one may."""
 
