@@ -233,6 +233,15 @@ ovn-nbctl ls-add apart -- lsp-add apart vm9
 ovn-nbctl set nb_global . options:install_ls_lb_from_router=true
 """
 
+ROUTED_ADDRESSES = """
+ovn-nbctl lr-add r -- ls-add uplink -- lsp-add-localnet-port uplink wire physnet1
+ovn-nbctl lrp-add r out 02:00:00:00:02:01 192.0.2.10/24 2001:db8::10/64 -- lsp-add-router-port uplink side out
+ovn-nbctl lrp-set-gateway-chassis out hv1
+ovn-nbctl lsp-set-options side router-port=out 'arp_proxy=10.0.0.0/24 fd00::/64'
+ovn-nbctl --stateless lr-nat-add r dnat_and_snat 10.0.0.2 10.0.0.2 -- --stateless lr-nat-add r dnat_and_snat fd00::2 fd00::2
+ovn-nbctl lb-add dns 192.0.2.30:53 10.0.0.3:53 udp -- lb-add dns '[2001:db8::30]:53' '[fd00::3]:53' udp -- lr-lb-add r dns
+"""
+
 GATEWAY_NETWORKS: dict[str, str] = {
     "nat at a gateway router": AT_A_GATEWAY_ROUTER + KINDS,
     "nat with conditions": AT_A_GATEWAY_ROUTER + CONDITIONS,
@@ -249,4 +258,5 @@ GATEWAY_NETWORKS: dict[str, str] = {
     "policies": AT_A_GATEWAY_PORT + POLICIES,
     "transit": TRANSIT,
     "lent balancers": AT_A_GATEWAY_ROUTER + LENT,
+    "routed addresses": ROUTED_ADDRESSES,
 }
