@@ -82,7 +82,6 @@ TABLE = (
     NoEffect(("ovs-ctl",), ("--ovsdb-server-wrapper=ARG", "--ovs-vswitchd-wrapper=ARG"), NO_WRAPPER),
     NoEffect(("ovs-ctl",), ("--mlockall",), NO_MLOCK),
     NoEffect(("ovs-ctl",), ("--restart-ike-daemon",), "strongSwan is never started or restarted"),
-    NoEffect(("ovs-ctl",), ("--self-confinement",), "ovs-vswitchd always keeps the sockets of controllers in its run directory"),
     NoEffect(
         ("ovs-ctl",),
         ("--force-corefiles", "--ulimit-core=ARG", "--dump-hugepages", "--daemon-cwd=ARG"),

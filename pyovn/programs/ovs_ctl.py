@@ -53,6 +53,7 @@ Options:
   --no-ovsdb-server          do not start or stop ovsdb-server
   --no-ovs-vswitchd          do not start or stop ovs-vswitchd
   --no-monitor               do not restart a daemon that crashes
+  --no-self-confinement      allow controllers' Unix sockets outside the run directory
   --supervised=DAEMON        for systemd units: only this daemon, without a monitor process
   --rotate[=SIZE[,FILES]]    begin a new log at this size, and keep this many old ones (default: 10M,5)
   --db-file=FILE, --db-sock=SOCKET, --ovs-user=USER[:GROUP], --ovsdb-server-options=..., --ovs-vswitchd-options=...

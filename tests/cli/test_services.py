@@ -65,6 +65,7 @@ def test_northd_and_controller_get_their_database_remotes():
     assert {"--ovnnb-db=tcp:10.0.0.1:6641", "--ovnsb-db=unix:/run/x/ovnsb_db.sock"} <= set(ovn.northd(settings, PLACE).command)
     assert "--ovnnb-db=ssl:a:1" in ovn.northd(settings, PLACE, "--ovnnb-db=ssl:a:1 --ovnsb-db=ssl:a:2\n").command
     assert ovn.controller(settings, PLACE).command[:4] == ("ovn-controller", "unix:/run/x/db.sock", "-n", "h1")
+    assert "--no-self-confinement" in ovs.switch(parse(("--no-self-confinement",), ovs_defaults(PLACE)), PLACE).command
     assert ovs.switch(parse((), ovs_defaults(PLACE)), PLACE).command[:2] == ("ovs-vswitchd", "unix:/run/x/db.sock")
 
 

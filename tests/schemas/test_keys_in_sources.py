@@ -16,8 +16,8 @@ DHCP, LEASES = ROOT / "northd/switch/dhcp.py", ROOT / "diagnostics/reach/leases.
 """Exempt: their keys are DHCP options, which `northd/southbound/constants.py` declares with their codes."""
 DUMMY = ROOT / "vswitch/host/dummy/devices.py"
 """Exempt: its keys are options of test devices, which the manual does not list."""
-TASK = ROOT / "vswitch/host/task.py"
-"""Exempt: its `options` are command-line options."""
+TASK, SESSIONS = ROOT / "vswitch/host/task.py", ROOT / "vswitch/host/bridge_sessions.py"
+"""Exempt: their `options` are command-line options."""
 MAPS = {"options", "other_config", "external_ids", "ipv6_ra_configs", "ids", "config"}
 
 
@@ -63,7 +63,7 @@ def spelled_keys(tree):
 
 @pytest.mark.parametrize("package", DAEMONS)
 def test_sources_use_declared_settings_instead_of_key_strings(package):
-    files = sorted(set((ROOT / package).rglob("*.py")) - {DHCP, LEASES, DUMMY, TASK})
+    files = sorted(set((ROOT / package).rglob("*.py")) - {DHCP, LEASES, DUMMY, TASK, SESSIONS})
     assert files
     found = [f"{file.relative_to(ROOT)}:{key.lineno} {key.value}" for file in files for key in spelled_keys(ast.parse(file.read_text()))]
     assert not found, "declare these in pyovn/schemas/*_settings.py, and use the declarations"

@@ -37,4 +37,5 @@ def ipsec_monitor(settings: Settings, folders: Folders) -> Daemon:
 
 
 def switch(settings: Settings, folders: Folders) -> Daemon:
-    return _daemon("ovs-vswitchd", settings, folders, f"unix:{settings['db-sock']}")
+    unconfined = () if settings.is_on("self-confinement") else ("--no-self-confinement",)
+    return _daemon("ovs-vswitchd", settings, folders, f"unix:{settings['db-sock']}", *unconfined)

@@ -130,7 +130,7 @@ def ovs_defaults(ovs: Folders) -> dict[str, str]:
         ("system-id", "system-type", "system-version", "external-id", "ovs-user", "ovsdb-server-options", "ovs-vswitchd-options",
          "ovsdb-server-umask", "ovs-vswitchd-umask", "oom-score", "extra-dbs", "ovs-monitor-ipsec-options"), "",
     )  # fmt: skip
-    defaults |= dict.fromkeys(("full-hostname", "record-hostname", "monitor"), "yes")
+    defaults |= dict.fromkeys(("full-hostname", "record-hostname", "monitor", "self-confinement"), "yes")
     defaults |= {"ovsdb-server": "yes", "ovs-vswitchd": "yes", "rotate": "no", "supervised": "", "ike-daemon": "strongswan"}
     defaults |= {"delete-bridges": "no", "delete-transient-ports": "no", "protocol": "gre", "sport": "", "dport": ""}
     defaults |= {"ovsdb-server-priority": "-10", "ovs-vswitchd-priority": "-10"}
