@@ -22,6 +22,8 @@ OWN_FLOWS = frozenset(
     for priority, stages in (
         (BEFORE_NAT, (Stage.LR_IN_UNSNAT, Stage.LR_IN_DNAT, Stage.LR_IN_ARP_RESOLVE)),
         (210, (Stage.LR_IN_GW_REDIRECT, Stage.LR_OUT_POST_UNDNAT, Stage.LR_IN_ARP_REQUEST)),
+        (119, (Stage.LR_OUT_UNDNAT,)),
+        (31, (Stage.LS_IN_ARP_RSP,)),
     )
     for stage in stages
 )
