@@ -5,6 +5,7 @@ socket. `loop.py` and `transport.py` define its environment: an event loop with 
 `runtime/io/` implements both on the operating system, and the lab in simulated time.
 
 - `value.py`: immutable values. `plain_value.py` and `json_values.py` are replacements for commands that must start quickly.
+- `budget.py`: long work pauses when it has used its share of an event loop iteration.
 - `failure.py`: an exception skips one row or packet, instead of ending the daemon.
 - `management.py`: the commands of `ovs-appctl`. `coverage.py` has the event counters, and `stopwatch.py` the stopwatches.
 - `timer_queue.py`, `fair_queue.py`: queues of deadlines, and of items from many senders.

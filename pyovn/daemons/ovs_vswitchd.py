@@ -9,7 +9,6 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from itertools import islice
 
 from pyovn.core.failure import log_skipped
 from pyovn.core.loop import Task
@@ -29,9 +28,6 @@ PATIENCE_S = 30.0
 """The maximum time that `--detach` waits for the bridges to be configured. Upstream waits without a limit if the database is
 unreachable.
 """
-
-PARTS_A_TURN = 3
-"""The number of output chunks of a long-running unixctl command that are produced in one loop iteration."""
 
 log = logging.getLogger("bridge")
 
@@ -80,9 +76,7 @@ class Starting:
 
 
 class Answers:
-    """A task that runs the unixctl commands of ovs-vswitchd. Long output is produced a few chunks per loop iteration, so that the loop
-    is not blocked.
-    """
+    """A task that runs the unixctl commands of ovs-vswitchd. Long commands take turns, one in each loop iteration."""
 
     def __init__(self, process: DaemonProcess, switch: Switch) -> None:
         self._process, self._switch = process, switch
@@ -94,10 +88,10 @@ class Answers:
             output = command.answer(self._switch, words, self._process.loop.now())
             if isinstance(output, str):
                 return output
-            parts = list(islice(output, PARTS_A_TURN))
-        if len(parts) < PARTS_A_TURN:
-            return "".join(parts)
-        self._running.append((command, output, later := Later(parts=deque(parts))))
+            text, has_ended = self._read(output)
+        if has_ended:
+            return text
+        self._running.append((command, output, later := Later(parts=deque([text]))))
         return later
 
     def turn(self, now: float) -> bool:
@@ -109,16 +103,23 @@ class Answers:
         command, output, later = self._running.popleft()
         try:
             with self._errors_of(command):
-                parts = list(islice(output, PARTS_A_TURN))
+                text, has_ended = self._read(output)
         except CommandError as error:
             later.finish(str(error))
             return True
-        later.parts += () if later.is_abandoned else filter(None, parts)
-        if len(parts) < PARTS_A_TURN:
+        if text and not later.is_abandoned:
+            later.parts.append(text)
+        if has_ended:
             later.finish()
         else:
             self._running.append((command, output, later))
         return True
+
+    def _read(self, output: Iterator[str]) -> tuple[str, bool]:
+        """The output of one share of time, and whether the command has ended."""
+        parts: list[str] = []
+        has_ended = self._switch.ofproto.budget.run(map(parts.append, output))
+        return "".join(parts), has_ended
 
     def due(self) -> float:
         return 0.0 if self._running else NEVER

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
+from pyovn.core.budget import finish
 from pyovn.core.failure import log_skipped
 from pyovn.core.machine import NEVER
 from pyovn.openflow.channel import Channel, LocalChannel, channel_pair
@@ -48,7 +49,7 @@ from pyovn.vswitch.model import bonds, liveness, mac_learning
 from pyovn.vswitch.model.bonds import Bond
 from pyovn.vswitch.model.bridge import mac_of, ports_of
 from pyovn.vswitch.model.changes import BOND_CHANGED, MAC_LEARNED, invalidate
-from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.model.ofproto import Ofproto, has_few_megaflows
 from pyovn.vswitch.sessions import dispatch as agents
 from pyovn.vswitch.sessions.notices import follow_listeners, send_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Session
@@ -174,7 +175,7 @@ class Switch:
             self._run_protocols(now)
         if agents.serve(self.agent, now):
             self._news = self.has_output = True
-        revalidator.advance(self.ofproto, now)
+        revalidator.advance(self.ofproto)
         self.userspace.tick(now)
         if self.ofproto.packet_ins:
             send_packet_ins(self.agent)
@@ -224,7 +225,7 @@ class Switch:
         connections are not.
         """
         ofproto = self.ofproto
-        revalidator.forget_points(ofproto)
+        finish(revalidator.forget_points(ofproto))
         revalidator.revalidate(ofproto)
         ofproto.rounds.steps = ofproto.rounds.new_megaflows = None
         interfaces.move_ports(self.applied, datapath)
@@ -302,11 +303,11 @@ class Switch:
     def _expire_rules(self, now: float) -> None:
         """Expire flows. Timeouts depend on the datapath's counters, so with many megaflows, flows expire after the next round."""
         ofproto = self.ofproto
-        if rounds.has_few_megaflows(ofproto):
+        if has_few_megaflows(ofproto):
             rounds.refresh(ofproto, now)
-            expire_rules(ofproto, now)
+            self.agent.start(expire_rules(ofproto, now))
         elif ofproto.rounds.counted_at >= ofproto.rules_at:
-            expire_rules(ofproto, ofproto.rounds.counted_at)
+            self.agent.start(expire_rules(ofproto, ofproto.rounds.counted_at))
         elif ofproto.rounds.counted >= self._expiry_round:
             self._expiry_round = rounds.request(ofproto, now, pause_s=EXPIRY_PAUSE_S)
 

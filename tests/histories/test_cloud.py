@@ -10,8 +10,7 @@ from random import Random
 import pytest
 
 from pyovn.controller import controller
-from pyovn.vswitch.config import bridges
-from pyovn.vswitch.sessions import dispatch
+from pyovn.core import budget
 from tests.histories.cloud import HISTORIES, draw, play, start
 from tests.histories.cloud_plan import port_returns_while_disconnected
 from tests.histories.seeds import seeds
@@ -52,8 +51,7 @@ def test_cloud_histories_that_once_failed_now_keep_the_invariants(name):
 def test_invariants_hold_when_daemons_work_in_tiny_batches(monkeypatch):
     start()
     monkeypatch.setattr(controller, "CHANGES_A_TURN", 3)
-    monkeypatch.setattr(dispatch, "MAX_STEPS", 7)
-    monkeypatch.setattr(bridges, "MAX_COST", 1)
+    monkeypatch.setattr(budget, "SHARE_NS", 3 * budget.READING_NS)
     play(1, draw(Random(1), 60))
 
 

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from ipaddress import ip_address
 from struct import pack
 
+from pyovn.core.budget import READING_NS
 from pyovn.openflow.channel import LocalChannel
 from pyovn.openflow.message import BarrierReply, BarrierRequest, FlowMod, Message
 from pyovn.openflow.text.action_text import parse_actions
@@ -74,6 +75,10 @@ class Board:
                 else:
                     wanted.append(effect)
         return wanted
+
+    def steps_per_share(self, steps: int) -> None:
+        """Let each long job make this many steps in one iteration."""
+        self.switch.ofproto.budget.share_ns = steps * READING_NS
 
     def transact(self, *operations: Operation) -> None:
         """Commit a transaction, and run the switch until it has applied the change."""

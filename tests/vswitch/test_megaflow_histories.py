@@ -17,7 +17,6 @@ import pytest
 from pyovn.core.value import replace
 from pyovn.openflow.message import FlowCommand, FlowMod
 from pyovn.packet import slot
-from pyovn.vswitch.datapath import revalidator
 from pyovn.vswitch.datapath.rounds import refresh
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.xlate import pipeline
@@ -135,7 +134,7 @@ def test_cached_megaflows_agree_with_the_tables(seed, monkeypatch):
     board = two_bridges(random)
     monkeypatch.setattr(pipeline, "classifier", ScannedClassifier())
     monkeypatch.setattr(classifier, "BUSY_SEARCHES", random.choice((1, 1, 20)))
-    monkeypatch.setattr(revalidator, "SLICE", random.choice((10, 100, 3000)))
+    board.steps_per_share(random.choice((1, 10, 400)))
     added: list[tuple[str, FlowMod]] = []
     for step in range(60):
         for _ in range(10 if not step else random.choice((1, 1, 3))):
@@ -148,6 +147,8 @@ def test_cached_megaflows_agree_with_the_tables(seed, monkeypatch):
             # Send packets and further changes while the revalidator is still running.
             board.channel(bridge).send(flow)
             board.switch.tick(board.now)
+            while board.switch.agent.is_behind:
+                board.switch.tick(board.now)
             frame, port = random_frame(random), random.choice(PORTS)
             sent = board.send(port, frame)
             if random.random() < 0.3:

@@ -4,21 +4,24 @@ from __future__ import annotations
 
 from collections import Counter
 from itertools import pairwise
+from random import Random
 
 import pytest
 
 from pyovn.openflow import message as of
 from pyovn.openflow.action import Output
+from pyovn.openflow.match import Match
 from pyovn.openflow.text.match_text import parse_match
 from pyovn.ovsdb.operation import EVERY, Insert, Mutate, Mutation, Named, Update
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.commands.flows import purge
-from pyovn.vswitch.datapath import rounds
+from pyovn.vswitch.datapath import overlap, rounds
 from pyovn.vswitch.datapath.overlap import may_affect
-from pyovn.vswitch.datapath.revalidator import MAX_RULES, MAX_SWEEP_S, MODIFIED, REMOVED
-from pyovn.vswitch.datapath.rounds import FEW_MEGAFLOWS, MAX_ROUND_S, MIN_LIMIT, refresh
+from pyovn.vswitch.datapath.revalidator import MAX_RULES, MODIFIED, REMOVED
+from pyovn.vswitch.datapath.rounds import MAX_ROUND_S, MIN_LIMIT, refresh
 from pyovn.vswitch.effects import DeviceChanged, OpenDevice
 from pyovn.vswitch.model.changes import FlowChanges
+from pyovn.vswitch.model.ofproto import FEW_MEGAFLOWS
 from pyovn.vswitch.xlate.hash_prefixes import choose
 from pyovn.vswitch.xlate.translate import TRANSLATIONS
 from tests.vswitch.board import make_board, parse_rule, udp
@@ -139,6 +142,7 @@ def board_with_megaflows(count):
     for port in range(count):
         board.send("p1", udp("10.0.0.1", "10.0.0.2", port, 2))
     assert len(megaflows(board)) == count
+    board.steps_per_share(100)
     return board
 
 
@@ -196,13 +200,14 @@ def test_bundle_commit_reply_waits_for_revalidation():
     assert not any(megaflow.actions for megaflow in megaflows(board))
 
 
-def test_revalidation_that_takes_too_long_deletes_the_remaining_affected_megaflows():
+def test_revalidation_that_takes_long_keeps_all_megaflows():
     board = board_with_megaflows(500)
     board.channel().send(parse_rule("table=1,priority=40000,metadata=7 actions=3"))
     board.switch.tick(board.now)
-    board.now += MAX_SWEEP_S
+    board.switch.ofproto.rounds.max_idle_s = 100
+    board.now += 60
     board.settle()
-    assert 0 < len(megaflows(board)) < 250
+    assert len(megaflows(board)) == 500
     assert {megaflow.actions[0].port.name for megaflow in megaflows(board)} == {"p3"}
 
 
@@ -267,7 +272,7 @@ def test_a_port_that_fills_the_table_does_not_shorten_the_idle_time_of_others():
 def test_megaflow_limit_falls_after_slow_revalidator_rounds_and_rises_after_fast_ones(monkeypatch):
     board = board_with_megaflows(3)
     ofproto = board.switch.ofproto
-    monkeypatch.setattr(ofproto.datapath, "dump", lambda now: iter((None,)))
+    monkeypatch.setattr(ofproto.datapath, "dump", lambda now: iter((None,) * 150))
 
     def limit_after_a_round(seconds):
         board.now = rounds.request(ofproto, board.now) and ofproto.rounds.at
@@ -311,6 +316,68 @@ def test_flow_counters_are_exact_with_many_megaflows():
     assert [flow.packets for flow in reply.flows] == [2 * FEW_MEGAFLOWS + 5]
 
 
+def changes_in(table, matches):
+    changed = FlowChanges()
+    for match in matches:
+        changed.add((table, None), match)
+    return changed
+
+
+def is_affected_once_indexed(changed, megaflow):
+    while overlap.prepare(changed, megaflow):
+        pass
+    return may_affect(changed, megaflow)
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_index_of_changed_flows_agrees_with_checking_each_flow(seed):
+    random, board = Random(seed), make_board("p1", "p2")
+    board.add("udp actions=load:1->reg14,move:udp_src[0..1]->reg0[0..1],move:ip_dst->reg1,resubmit(,1)", "table=1 actions=2")
+    board.send("p1", FRAME)
+    (megaflow,) = megaflows(board)
+    table, outcomes = megaflow.partitions[-1].table, set()
+    choices = (
+        ("reg14=1", "reg14=2", "reg14=3"),
+        ("udp_src=1", "udp_src=2", "udp_src=5"),
+        ("ip_dst=10.0.0.2", "ip_dst=10.0.0.3", "ip_dst=11.0.0.0/8"),
+    )
+
+    def random_match() -> Match:
+        return parse_match(",".join(["udp", *(random.choice(each) for each in choices if random.random() < 0.8)]))
+
+    for _ in range(100):
+        matches = [random_match() for _ in range(random.randint(2, 6))]
+        expected = any(may_affect(changes_in(table, [match]), megaflow) for match in matches)
+        assert may_affect(changes_in(table, matches), megaflow) == expected
+        outcomes.add(expected)
+    assert outcomes == {False, True}
+
+
+def board_with_routes(count):
+    """A switch with `count` megaflows that all pass table 0, and then each another partition of table 2."""
+    board = make_board("p1", "p2")
+    board.add("priority=0 actions=resubmit(,1)")
+    for port in range(1, count + 1):
+        board.add(f"table=1,udp,udp_dst={port} actions=load:{port}->metadata,resubmit(,2)", f"table=2,metadata={port} actions=2")
+    for port in range(1, count + 1):
+        board.send("p1", udp("10.0.0.1", "10.0.0.2", 9, port))
+    return board
+
+
+def commit_filters(board, count):
+    rules = (parse_rule(f"udp,nw_dst=198.18.{number >> 8}.{number & 255},udp_dst=60000 actions=drop") for number in range(count))
+    board.ask(*(of.BundleAdd(1, rule) for rule in rules), of.BundleControl(1, of.BundleKind.COMMIT_REQUEST))
+
+
+def test_changed_flows_are_indexed_once_for_all_routes(monkeypatch):
+    board, indexed, by_selectivity = board_with_routes(50), [], overlap._by_selectivity
+    monkeypatch.setattr(overlap, "_by_selectivity", lambda match: indexed.append(match) or by_selectivity(match))
+    before, translations = megaflows(board), TRANSLATIONS.count
+    commit_filters(board, 500)
+    assert len(indexed) == 500 and set(megaflows(board)) == set(before)
+    assert TRANSLATIONS.count == translations
+
+
 def test_cost_of_checking_a_megaflow_does_not_grow_with_the_flows_learned_on_one_port():
     def work(flows):
         board = make_board("p1", "p2")
@@ -320,12 +387,12 @@ def test_cost_of_checking_a_megaflow_does_not_grow_with_the_flows_learned_on_one
         board.send("p1", FRAME)
         (megaflow,) = megaflows(board)
         learned = [parse_match(f"reg14=1,dl_src=02:01:00:00:00:{at:02x}") for at in range(flows)]
-        changed = FlowChanges({megaflow.partitions[-1].table: {None: learned}})
-        assert not may_affect(changed, megaflow)
-        assert may_affect(FlowChanges({megaflow.partitions[-1].table: {None: [*learned, parse_match("reg14=1")]}}), megaflow)
+        changed = changes_in(megaflow.partitions[-1].table, learned)
+        assert not is_affected_once_indexed(changed, megaflow)
+        assert is_affected_once_indexed(changes_in(megaflow.partitions[-1].table, [*learned, parse_match("reg14=1")]), megaflow)
         return lines_run(lambda: may_affect(changed, megaflow))
 
-    assert work(200) == work(2)
+    assert work(200) <= work(2)
 
 
 def test_table_miss_and_lookup_counters_are_updated_together():

@@ -16,7 +16,6 @@ from pyovn.schemas import vswitch as db
 from pyovn.vswitch.datapath.revalidator import purge
 from pyovn.vswitch.effects import CloseDevice, DeviceOpened, OpenBridge, OpenDevice, Transmit
 from pyovn.vswitch.model import classifier
-from pyovn.vswitch.sessions import dispatch
 from tests.vswitch.board import bridge_operations, make_board, parse_rule, udp
 
 DELETE_ALL = FlowMod(command=FlowCommand.DELETE, table=of.ALL_TABLES)
@@ -24,11 +23,11 @@ PORTS = range(1, 31)
 
 
 @pytest.fixture
-def board(monkeypatch):
+def board():
     """A switch with thirty flows from a to b, limited to ten steps per iteration."""
     made = make_board("a", "b", "c")
     made.add(*flows("output:2"))
-    monkeypatch.setattr(dispatch, "MAX_STEPS", 10)
+    made.steps_per_share(10)
     return made
 
 

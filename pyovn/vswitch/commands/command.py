@@ -11,7 +11,7 @@ from pyovn.vswitch.switch import Switch
 
 Answer: TypeAlias = Callable[[Switch, list[str], float], str | Iterator[str]]
 """Takes the switch, the arguments and the time; returns the output or raises `CommandRefused`. A long command returns its output in parts,
-each after at most a few milliseconds of work; the daemon does other work between them."""
+which may be empty. Each part is a step in the sense of `core/budget.py`."""
 
 
 class CommandRefused(ValueError):

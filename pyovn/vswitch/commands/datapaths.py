@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterator, Sequence
 
 from pyovn.core.number import whole_number
 from pyovn.schemas.vswitch_settings import InterfaceOptions
@@ -129,18 +129,22 @@ def list_bridges(switch: Switch, words: list[str], now: float) -> str:
     return "".join(sorted(f"{bridge.datapath_type}@{name}\n" for name, bridge in switch.ofproto.bridges.items()))
 
 
-def megaflows_by_datapath(ofproto: Ofproto, now: float) -> Counter[str]:
-    """The number of megaflows in each datapath."""
-    held = Counter[str]()
-    for bridge, count in Counter([each.point.state.bridge for each in in_effect(ofproto, now)]).items():
-        held[datapath_of(ofproto.bridges[bridge])] += count
+def megaflows_by_datapath(ofproto: Ofproto, now: float) -> Generator[str, None, Counter[str]]:
+    """Count the megaflows of each datapath, in steps."""
+    by_bridge, held = Counter[str](), Counter[str]()
+    for each in in_effect(ofproto, now):
+        if each is not None:
+            by_bridge[each.point.state.bridge] += 1
+        yield ""
+    for name, bridge in ofproto.bridges.items():
+        held[datapath_of(bridge)] += by_bridge[name]
     return held
 
 
-def show_datapath(switch: Switch, words: list[str], now: float) -> str:
+def show_datapath(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/show [-s] [DATAPATH]…`: print the datapath's counters and ports."""
     ofproto, lines = switch.ofproto, []
-    held = megaflows_by_datapath(ofproto, now)
+    held = yield from megaflows_by_datapath(ofproto, now)
     ofproto.datapath.count_ports()
     for name in [asked_datapath(switch, [word]) for word in words if not word.startswith("-")] or datapaths(switch):
         lines += [f"{name}:", f"  lookups: hit:{ofproto.hits} missed:{ofproto.misses} lost:{ofproto.lost}", f"  flows: {held[name]}"]
@@ -153,7 +157,7 @@ def show_datapath(switch: Switch, words: list[str], now: float) -> str:
             kind = "" if ports[0].kind is Kind.SYSTEM else f" ({_type(ofproto, ports[0])})"
             lines.append(f"  port {number}: {datapath_name(ports[0])}{kind}")
             lines += _counters(ports) if {"-s", "--statistics"} & set(words) else ()
-    return "".join(f"{line}\n" for line in lines)
+    yield "".join(f"{line}\n" for line in lines)
 
 
 def _counters(ports: Sequence[BridgePort]) -> Iterator[str]:

@@ -3,85 +3,90 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain, islice
+from collections import deque
+from collections.abc import Callable, Generator, Iterator, Sequence
 
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
+from pyovn.openflow.match import Match
+from pyovn.openflow.message import ALL_TABLES
 from pyovn.openflow.text.action_text import format_actions
 from pyovn.openflow.text.match_text import format_match, parse_match
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
 from pyovn.vswitch.commands.datapaths import asked_datapath, datapath_command, datapath_of
 from pyovn.vswitch.datapath import revalidator
 from pyovn.vswitch.datapath.megaflow import Megaflow
-from pyovn.vswitch.datapath.rounds import in_effect, refresh_in_slices
-from pyovn.vswitch.model.bridge import every_rule
+from pyovn.vswitch.datapath.rounds import in_effect, refresh_in_steps
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.model.rule import Rule
+from pyovn.vswitch.sessions.statistics import sort_rules
 from pyovn.vswitch.switch import Switch
+from pyovn.vswitch.tables.flow_mods import select
 from pyovn.vswitch.text.datapath_actions import Words
 from pyovn.vswitch.text.megaflows import match_text, megaflow_text, ufid
 
 FLUSHED, FETCHED = counter("dpif_flow_flush"), counter("dpif_flow_get")
 
-LINES_PER_TURN = 100
-
 
 def dump_rules(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`bridge/dump-flows BRIDGE`: print the OpenFlow flows of a bridge."""
-    bridge = bridge_of(switch, words[-1], "Unknown bridge")
-
-    def lines() -> Iterator[str]:
-        rules = sorted(every_rule(bridge), key=lambda rule: (rule.table, -rule.priority))
-        for rule in rules:
-            head = [f"table_id={rule.table}"] if rule.table else []
-            head += [f"cookie={rule.cookie:#x}"] if rule.cookie else []
-            head += [f"duration={int(now - rule.created)}s", f"n_packets={rule.packets}", f"n_bytes={rule.bytes}"]
-            match = format_match(rule.match, rule.priority)
-            yield ", ".join([*head, *([match] if match else [])]) + f",actions={format_actions(rule.actions)}\n"
-        yield "" if rules else "\n"
-
-    return _in_slices(switch.ofproto, lines(), now)
+    bridge, rules = bridge_of(switch, words[-1], "Unknown bridge"), deque[Rule]()
+    yield from _silently(refresh_in_steps(switch.ofproto, now))
+    yield from _silently(switch.agent.run_alone(sort_rules(select(bridge, Match(), ALL_TABLES), rules)))
+    yield "" if rules else "\n"
+    while rules:
+        rule = rules.popleft()
+        head = [f"table_id={rule.table}"] if rule.table else []
+        head += [f"cookie={rule.cookie:#x}"] if rule.cookie else []
+        head += [f"duration={max(0, int(now - rule.created))}s", f"n_packets={rule.packets}", f"n_bytes={rule.bytes}"]
+        match = format_match(rule.match, rule.priority)
+        yield ", ".join([*head, *([match] if match else [])]) + f",actions={format_actions(rule.actions)}\n"
 
 
-def _in_slices(ofproto: Ofproto, lines: Iterator[str], now: float) -> Iterator[str]:
-    """Update the flow statistics, and then generate the lines in batches."""
-    yield from ("" for _ in refresh_in_slices(ofproto, now))
-    while some := list(islice(lines, LINES_PER_TURN)):
-        yield "".join(some)
+def _silently(steps: Steps) -> Iterator[str]:
+    return ("" for _ in steps)
 
 
 def dump_bridge_cache(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpif/dump-flows [-m] [--names | --no-names] BRIDGE`: print the megaflows of a bridge."""
-    ofproto, name = switch.ofproto, bridge_of(switch, words[-1]).name
-    found = [each for each in in_effect(ofproto, now) if each.point.state.bridge == name]
-    return _in_slices(ofproto, _lines(switch, found, words, now, " "), now)
+    name, line = bridge_of(switch, words[-1]).name, _printer(switch, words, now, " ")
+    yield from _silently(refresh_in_steps(switch.ofproto, now))
+    for each in in_effect(switch.ofproto, now):
+        yield line(each) if each is not None and each.point.state.bridge == name else ""
 
 
 def dump_cache(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/dump-flows [-m] [--names | --no-names] [DATAPATH] [filter=MATCH] [type=TYPE,…]`: print the megaflows."""
     ofproto, name = switch.ofproto, asked_datapath(switch, [word for word in words if not word.startswith("-") and "=" not in word])
     bridges = {bridge.name for bridge in ofproto.bridges.values() if datapath_of(bridge) == name}
-    megaflows = [each for each in in_effect(ofproto, now) if each.point.state.bridge in bridges]
+    filters = []
     for key, _, value in (word.partition("=") for word in words if "=" in word):
         if key == "filter":
-            megaflows = _filtered(ofproto, megaflows, value)
+            filters.append(_filter(ofproto, value))
         elif key == "type" and set(value.split(",")) <= _OWN_TYPES | _OFFLOADED_TYPES:
-            megaflows = megaflows if set(value.split(",")) & _OWN_TYPES else []
+            bridges = bridges if set(value.split(",")) & _OWN_TYPES else set()
         elif key != "pmd":
             raise CommandRefused(f"Failed to parse {key} ({value}) (Invalid argument)")
-    heading = "flow-dump from the main thread:\n" if megaflows and not name.startswith("system@") else ""
-    return _in_slices(ofproto, chain((heading,), _lines(switch, megaflows, words, now, ", ")), now)
+    heading, line = "" if name.startswith("system@") else "flow-dump from the main thread:\n", _printer(switch, words, now, ", ")
+    yield from _silently(refresh_in_steps(ofproto, now))
+    for each in in_effect(ofproto, now):
+        if each is not None and each.point.state.bridge in bridges and all(passes(each) for passes in filters):
+            yield heading + line(each)
+            heading = ""
+        else:
+            yield ""
 
 
 _OWN_TYPES = {"ovs", "non-offloaded", "all"}
 _OFFLOADED_TYPES = {"tc", "dpdk", "offloaded", "partially-offloaded"}
 
 
-def _filtered(ofproto: Ofproto, megaflows: Iterable[Megaflow], text: str) -> list[Megaflow]:
-    """The megaflows that match a filter in OpenFlow syntax, judged by the packet that created each megaflow. The filter uses the
-    datapath's port numbers.
+def _filter(ofproto: Ofproto, text: str) -> Callable[[Megaflow], bool]:
+    """A test of whether a megaflow matches a filter in OpenFlow syntax, judged by the packet that created the megaflow. The filter uses
+    the datapath's port numbers.
     """
     try:
         match = parse_match(re.sub(r"\((.*?)\)", r"=\1", text), {number: name for name, number in ofproto.dp_ports.numbers.items()})
@@ -91,47 +96,53 @@ def _filtered(ofproto: Ofproto, megaflows: Iterable[Megaflow], text: str) -> lis
     def place(port: BridgePort | None) -> int:
         return ofproto.dp_ports.numbers.get(datapath_name(port), 0) if port else 0
 
-    return [each for each in megaflows if match.matches([place(each.point.origin), *each.key[1:]])]
+    return lambda each: match.matches([place(each.point.origin), *each.key[1:]])
 
 
-def _lines(switch: Switch, megaflows: Iterable[Megaflow], options: Sequence[str], now: float, separator: str) -> Iterator[str]:
-    """The lines of a megaflow dump, with `separator` after the UFID. Megaflows that are removed during a long dump are left out."""
+def _printer(switch: Switch, options: Sequence[str], now: float, separator: str) -> Callable[[Megaflow], str]:
+    """A function that returns a megaflow's line in a dump, with `separator` after the UFID."""
     more = bool({"-m", "--more"} & set(options))
     words = Words(switch.ofproto, "--names" in options or (more and "--no-names" not in options))
-    for each in filter(switch.ofproto.changes.every.__contains__, megaflows):
-        yield f"{f'ufid:{ufid(each)}{separator}' if more else ''}{megaflow_text(each, words, max(now, each.used), whole=more)}\n"
+
+    def line(each: Megaflow) -> str:
+        return f"{f'ufid:{ufid(each)}{separator}' if more else ''}{megaflow_text(each, words, max(now, each.used), whole=more)}\n"
+
+    return line
 
 
-def _named(switch: Switch, words: Sequence[str], now: float) -> Megaflow:
-    """The megaflow that the arguments name, by UFID or by its match as a dump prints it."""
+def _named(switch: Switch, words: Sequence[str], now: float) -> Generator[str, None, Megaflow]:
+    """Search in steps for the megaflow that the arguments name, by UFID or by its match as a dump prints it."""
     asked = next((word for word in reversed(words) if not word.startswith(("-", "pmd="))), "").split(", packets:")[0]
-    spellings = [Words(switch.ofproto, names) for names in (False, True)]
+    spellings = [Words(switch.ofproto, names) for names in (False, True) if "(" in asked]
     for each in in_effect(switch.ofproto, now):
-        if str(ufid(each)) in asked or ("(" in asked and asked in (match_text(each, spelling) for spelling in spellings)):
+        if each is not None and (str(ufid(each)) in asked or asked in (match_text(each, spelling) for spelling in spellings)):
             return each
+        yield ""
     raise CommandRefused(f"no megaflow {asked} (No such file or directory)")
 
 
-def show_megaflow(switch: Switch, words: list[str], now: float) -> str:
+def show_megaflow(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/get-flow [-m] [DATAPATH] ufid:UFID`: print one megaflow."""
     FETCHED.count += 1
-    return "".join(_lines(switch, [_named(switch, words, now)], words, now, ", "))
+    megaflow = yield from _named(switch, words, now)
+    yield _printer(switch, words, now, ", ")(megaflow)
 
 
-def delete_megaflow(switch: Switch, words: list[str], now: float) -> str:
+def delete_megaflow(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/del-flow [DATAPATH] ufid:UFID | MATCH`: delete one megaflow."""
-    revalidator.remove(switch.ofproto, [_named(switch, words, now)])
-    return ""
+    megaflow = yield from _named(switch, words, now)
+    revalidator.remove(switch.ofproto, [megaflow])
 
 
-def detrace(switch: Switch, words: list[str], now: float) -> str:
+def detrace(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`ofproto/detrace UFID`: the OpenFlow flows that a megaflow was translated from."""
+    megaflow = yield from _named(switch, words, now)
     lines = []
-    for rule in _named(switch, words, now).rules:
+    for rule in megaflow.rules:
         head = f"cookie={rule.cookie:#x}, duration={int(now - rule.created)}s, table={rule.table}, n_packets={rule.packets}"
         match = format_match(rule.match, rule.priority)
         lines.append(f"{head}, n_bytes={rule.bytes}, {match and f'{match} '}actions={format_actions(rule.actions)}")
-    return "".join(f"{line}\n" for line in lines)
+    yield "".join(f"{line}\n" for line in lines)
 
 
 def purge(switch: Switch, words: list[str], now: float) -> Iterator[str]:

@@ -9,21 +9,27 @@ from pyovn.vswitch.commands.command import Command, bridge_of
 from pyovn.vswitch.commands.datapaths import datapaths, megaflows_by_datapath
 from pyovn.vswitch.commands.flows import purge
 from pyovn.vswitch.config.addresses import reconnect_controllers
-from pyovn.vswitch.datapath.rounds import refresh
+from pyovn.vswitch.datapath import revalidator
+from pyovn.vswitch.datapath.rounds import refresh_in_steps
 from pyovn.vswitch.effects import DisconnectClients
 from pyovn.vswitch.switch import Switch
 
 
-def revalidate(switch: Switch, words: list[str], now: float) -> str:
+def revalidate(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`revalidator/wait`: brings all megaflows up to date now."""
-    refresh(switch.ofproto, now)
-    return ""
+    ofproto = switch.ofproto
+    yield from ("" for _ in refresh_in_steps(ofproto, now))
+    version = ofproto.changes.version
+    while ofproto.changes.revalidated < version:
+        revalidator.advance(ofproto)
+        yield ""
 
 
-def show_upcalls(switch: Switch, words: list[str], now: float) -> str:
+def show_upcalls(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`upcall/show`: print the megaflow count of each datapath, and the revalidator statistics, which all datapaths share."""
-    held, rounds = megaflows_by_datapath(switch.ofproto, now), switch.ofproto.rounds
-    return "".join(
+    held = yield from megaflows_by_datapath(switch.ofproto, now)
+    rounds = switch.ofproto.rounds
+    yield "".join(
         f"{name}:\n  flows         : (current {held[name]}) (avg {rounds.average}) (max {max(rounds.most, held[name])})"
         f" (limit {rounds.limit})\n  dump duration : {round(1000 * rounds.duration_s)}ms\n  ufid enabled : true\n\n"
         for name in datapaths(switch)

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TypeVar
+from typing import TypeAlias, TypeVar
 
 from pyovn.core.machine import NEVER
 from pyovn.openflow import ports as of
@@ -22,6 +22,9 @@ from pyovn.vswitch.sessions.session import Agent
 from pyovn.vswitch.spanning_tree.tree import SpanningTree
 
 V = TypeVar("V")
+
+ConfigSteps: TypeAlias = Iterator[bool | None]
+"""The steps of a reconfiguration. A step that yields True is the last one in its event loop iteration."""
 
 
 @dataclass(slots=True, eq=False)
@@ -125,8 +128,8 @@ class AppliedConfig:
     """Whether the configuration must be applied again."""
     outdated_ports: set[str] = field(default_factory=set)
     """The `Port` rows that the next reconfiguration must read again."""
-    steps: Iterator[int] | None = None
-    """The remaining steps of the current reconfiguration. Each step yields its cost, which counts against `bridges.MAX_COST`."""
+    steps: ConfigSteps | None = None
+    """The remaining steps of the current reconfiguration."""
     cfg: int | None = None
     """The latest `next_cfg` that has been applied."""
     unreported: dict[str, None] = field(default_factory=dict)

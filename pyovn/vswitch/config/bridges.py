@@ -6,9 +6,10 @@ Only the ports whose rows have changed are read. A large change is spread over s
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Iterator, Mapping
-from itertools import accumulate, groupby
+from collections.abc import Iterable, Mapping
+from itertools import groupby
 
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.openflow import ports as of
 from pyovn.openflow.action import Output
@@ -17,7 +18,7 @@ from pyovn.ovsdb.store import Store
 from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import BridgeConfig, SwitchSettings
 from pyovn.vswitch.config.addresses import reconnect_controllers
-from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, note, note_links
+from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, ConfigSteps, PortState, note, note_links
 from pyovn.vswitch.config.interfaces import close, configure_bonds, open_missing, renumber, update
 from pyovn.vswitch.config.report import CAPABILITIES, CONFIGURATION
 from pyovn.vswitch.config.wanted import WantedBridge, WantedPort, wanted_bridges, wanted_interfaces
@@ -29,18 +30,13 @@ from pyovn.vswitch.model.bridge import Bridge, Mirror
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.flow_table import NO_SETTINGS
 from pyovn.vswitch.model.ofproto import Ofproto
-from pyovn.vswitch.tables.flow_mods import change_flows, configure_table
+from pyovn.vswitch.tables.flow_mods import change_flows, configure_table, flow_mod
 from pyovn.vswitch.tables.group_mods import group_mod, meter_mod
-from pyovn.vswitch.tables.transaction import Transaction, finish
+from pyovn.vswitch.tables.transaction import Transaction
 
 log = logging.getLogger("bridge")
 
 RECONFIGURED, FLUSHED = counter("bridge_reconfigure"), counter("ofproto_flush")
-
-MAX_COST = 200
-"""The work budget of one event loop iteration. Reading a row costs 1."""
-PORT_COST, DEVICE_COST = 3, 70
-"""The costs of opening, changing or closing a port. A device costs more, because attaching or detaching it blocks for milliseconds."""
 
 
 def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
@@ -83,16 +79,20 @@ def begin(applied: AppliedConfig, store: Store, *, leads: bool) -> None:
 
 
 def go_on(applied: AppliedConfig) -> None:
-    """Continue the reconfiguration until `MAX_COST` is used up. Requests to open devices and sockets are queued in `Ofproto.effects`."""
-    if not any(cost >= MAX_COST for cost in accumulate(applied.steps or ())):
-        applied.steps = None
+    """Continue the reconfiguration for one share of time. Requests to open devices and sockets are queued in `Ofproto.effects`."""
+    budget = applied.ofproto.budget
+    deadline = budget.deadline()
+    for ends_share in applied.steps or ():
+        if ends_share or budget.has_passed(deadline):
+            return
+    applied.steps = None
 
 
-def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBridge], outdated: set[str]) -> Iterator[int]:
+def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBridge], outdated: set[str]) -> ConfigSteps:
     cfg = next((top.next_cfg for top in store.rows(db.OpenvSwitch).values()), None)
     for state in [state for name, state in applied.bridges.items() if name not in wanted]:
         yield from _close_all(applied, state, list(state.ports))
-        _remove_bridge(applied, state)
+        yield from _remove_bridge(applied, state)
     ports: dict[str, dict[str, WantedPort]] = {name: {} for name in wanted}
     # Remove the old ports of all bridges before adding any, because a port may move from one bridge to another.
     for name, bridge in wanted.items():
@@ -101,6 +101,11 @@ def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBri
         yield from _read_ports(applied, store, bridge.row, outdated, ports[name])
     for name, bridge in wanted.items():
         state = applied.bridges[name]
+        if _loses_flows(state.wanted, bridge):
+            FLUSHED.count += 1
+            applied.agent.start(_flush(applied.ofproto, state.bridge, applied.now))
+            # The reconfiguration continues only after a long request has ended.
+            yield applied.agent.request is not None
         _configure_bridge(applied, state, bridge, applied.now)
         yield from _configure_ports(applied, state, ports[name].values())
     # Connect to controllers last, so that they see all ports from the start.
@@ -110,10 +115,10 @@ def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBri
     applied.cfg = cfg
 
 
-def _await_obsolete(ofproto: Ofproto) -> Iterator[int]:
+def _await_obsolete(ofproto: Ofproto) -> ConfigSteps:
     """Pause the reconfiguration until no megaflow refers to a deleted port, so that the port's number can be reused."""
     while remove_obsolete(ofproto):
-        yield MAX_COST
+        yield True
 
 
 def _add_bridge(applied: AppliedConfig, wanted: WantedBridge, now: float) -> None:
@@ -135,7 +140,7 @@ def _default_flow(applied: AppliedConfig, bridge: Bridge, wanted: WantedBridge, 
         change_flows(applied.ofproto, bridge, FlowMod(command=command, priority=0, actions=(Output(of.NORMAL),)), now)
 
 
-def _remove_bridge(applied: AppliedConfig, state: BridgeState) -> None:
+def _remove_bridge(applied: AppliedConfig, state: BridgeState) -> ConfigSteps:
     for target in state.controllers:
         applied.ofproto.effects.append(Disconnect(state.bridge.name, target))
     applied.ofproto.effects.append(CloseBridge(state.bridge.name))
@@ -143,19 +148,24 @@ def _remove_bridge(applied: AppliedConfig, state: BridgeState) -> None:
     del applied.bridges[state.bridge.name]
     for sessions in (applied.agent.sessions, applied.agent.ended):
         sessions[:] = [session for session in sessions if session.bridge != state.bridge.name]
-    forget_points(applied.ofproto, state.bridge.name)
+    yield from forget_points(applied.ofproto, state.bridge.name)
+    yield from _await_obsolete(applied.ofproto)
+    # Delete the flows one by one, because freeing them all would be a long step.
+    state.bridge.is_monitored = False
+    yield from _flush(applied.ofproto, state.bridge, applied.now)
     applied.ofproto.segments.clear()
     for table in state.bridge.tables.values():
         classifier.clear(table)
 
 
-def _cost(port: WantedPort) -> int:
-    return DEVICE_COST if port.kind.is_device and not port.error else PORT_COST
+def _is_slow(port: WantedPort) -> bool:
+    """Whether opening or closing the port takes milliseconds. The budget cannot measure that, because the host does it later."""
+    return port.kind.is_device and not port.error
 
 
 def _read_ports(
     applied: AppliedConfig, store: Store, row: db.Bridge, outdated: set[str], wanted_ports: dict[str, WantedPort]
-) -> Iterator[int]:
+) -> ConfigSteps:
     """Read a bridge's new and changed ports into `wanted_ports`. Close the ports that were removed or whose type has changed."""
     state, members, before = applied.bridges[row.name], set[str](row.ports), list[str]()
     for uuid in sorted(members.symmetric_difference(state.names) | members & outdated):
@@ -164,7 +174,7 @@ def _read_ports(
             interfaces = wanted_interfaces(store, row, uuid)
             state.names[uuid] = [port.name for port in interfaces]
             wanted_ports.update(zip(state.names[uuid], interfaces))
-        yield 1
+        yield None
     gone = [
         name
         for name in sorted({*before, *wanted_ports})
@@ -180,13 +190,13 @@ def _is_same(old: WantedPort, new: WantedPort | None) -> bool:
     return new is not None and (new.kind, new.error, new.row.uuid) == (old.kind, old.error, old.row.uuid)
 
 
-def _close_all(applied: AppliedConfig, state: BridgeState, names: list[str]) -> Iterator[int]:
+def _close_all(applied: AppliedConfig, state: BridgeState, names: list[str]) -> ConfigSteps:
     for entry in map(state.ports.__getitem__, names):
         close(applied, state, entry)
-        yield _cost(entry.wanted)
+        yield _is_slow(entry.wanted)
 
 
-def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable[WantedPort]) -> Iterator[int]:
+def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable[WantedPort]) -> ConfigSteps:
     fresh = set()
     for port in sorted(ports, key=lambda port: port.owner.name):
         entry = state.ports.get(port.name)
@@ -201,7 +211,7 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
         else:
             fresh |= {port.row.ofport_request} - {entry.wanted.row.ofport_request}
             update(applied, state, port, applied.now)
-        yield 1 if entry is None else PORT_COST
+        yield None
     renumber(applied, state, fresh)
     # Open the bridge's internal device before other devices, because the host may need it to reach the controllers.
     missing = sorted(state.missing.values(), key=lambda entry: (entry.wanted.kind.is_device, entry.wanted.name != state.bridge.name))
@@ -211,14 +221,12 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
         entries = [entry for entry in members if not entry.opening and not entry.refused]
         for entry in entries:
             open_missing(applied, state, entry, applied.now)
-        yield sum(_cost(entry.wanted) for entry in entries)
+        yield any(_is_slow(entry.wanted) for entry in entries)
     configure_bonds(applied, state)
 
 
 def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: WantedBridge, now: float) -> None:
     bridge = state.bridge
-    if wanted.is_controlled != state.wanted.is_controlled or (wanted.secure != state.wanted.secure and not wanted.is_controlled):
-        _flush(applied.ofproto, bridge, now)
     if (wanted.secure, wanted.is_controlled) != (state.wanted.secure, state.wanted.is_controlled):
         bridge.secure = wanted.secure
         _default_flow(applied, bridge, wanted, now)
@@ -236,17 +244,19 @@ def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: Wanted
     _configure_mirrors(applied, bridge, wanted.mirrors)
 
 
-def _flush(ofproto: Ofproto, bridge: Bridge, now: float) -> None:
-    """Delete all flows, groups and meters of a bridge.
-
-    This happens when a bridge gets its first primary controller or loses its last, and when the fail mode of a bridge without a
-    primary controller changes (ovs-vswitchd.conf.db(5), Bridge controller and fail_mode).
+def _loses_flows(old: WantedBridge, new: WantedBridge) -> bool:
+    """Whether a bridge is flushed: when it gets its first primary controller or loses its last, and when the fail mode of a bridge
+    without a primary controller changes (ovs-vswitchd.conf.db(5), Bridge controller and fail_mode).
     """
-    FLUSHED.count += 1
-    change_flows(ofproto, bridge, FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), now)
+    return new.is_controlled != old.is_controlled or (new.secure != old.secure and not new.is_controlled)
+
+
+def _flush(ofproto: Ofproto, bridge: Bridge, now: float) -> Steps:
+    """Delete all flows, groups and meters of a bridge."""
     transaction = Transaction(ofproto, bridge, now)
-    finish(group_mod(transaction, GroupMod(GroupCommand.DELETE, ALL_GROUPS)))
-    finish(transaction.run(meter_mod(transaction, MeterMod(MeterCommand.DELETE, ALL_METERS))))
+    yield from flow_mod(transaction, FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES))
+    yield from group_mod(transaction, GroupMod(GroupCommand.DELETE, ALL_GROUPS))
+    yield from transaction.run(meter_mod(transaction, MeterMod(MeterCommand.DELETE, ALL_METERS)))
 
 
 def _log_refusals(state: BridgeState) -> None:

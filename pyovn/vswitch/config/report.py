@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from itertools import islice
 from operator import attrgetter
 from typing import Any
 
@@ -31,9 +30,6 @@ CAPABILITIES = {
 
 ROLES = {Role.EQUAL: "other", Role.MASTER: "master", Role.SLAVE: "slave", Role.NOCHANGE: "other"}
 
-MAX_INTERFACES = 100
-"""The maximum number of interfaces that one transaction reports."""
-
 _OF_DEVICE = ("mac_in_use", "admin_state", "link_state", "mtu", "ifindex", "link_resets", "link_speed", "duplex")
 _REPORTED = {*_OF_DEVICE, "ofport", "error", "statistics", "status", "bfd_status", "lacp_current", "rstp_status", "rstp_statistics"}
 CONFIGURATION: dict[type[Table], attrgetter[Any]] = {
@@ -56,11 +52,12 @@ def recount(applied: AppliedConfig, now: float) -> None:
 
 
 def report(applied: AppliedConfig, store: Store, *, counters: bool) -> list[Operation]:
-    """The operations that update the database, for at most `MAX_INTERFACES` interfaces. Mirror statistics are included only with
-    `counters`."""
+    """The operations that update the database, for as many interfaces as one share of time allows. Mirror statistics are included only
+    with `counters`.
+    """
     operations: list[Operation] = []
     ports = {bond.config.uuid: bond.active for bond in applied.ofproto.bonds.every.values()}
-    for name in list(islice(applied.unreported, MAX_INTERFACES)):
+    for name in applied.ofproto.budget.some(list(applied.unreported)):
         del applied.unreported[name]
         for state, entry in applied.entries(name):
             operations += _differences(store, db.Interface, entry.wanted.row.uuid, _of_interface(applied, state, entry))

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.core.failure import LeftOut
 from pyovn.packet import slot
@@ -24,11 +25,7 @@ from pyovn.vswitch.datapath.revalidator import find, install
 from pyovn.vswitch.datapath.upcalls import ingress_of, write_tunnel
 from pyovn.vswitch.model.frozen_state import is_tunnel
 from pyovn.vswitch.model.ofproto import Ofproto
-from pyovn.vswitch.tables.transaction import Steps
 from pyovn.vswitch.xlate.translate import translate
-
-READ_AT_ONCE = 30
-"""Reading this many inherited flows takes about as long as one translation."""
 
 KEPT = counter("megaflow_inherited")
 
@@ -47,13 +44,12 @@ class InheritedFlow(NamedTuple):
 
 
 def inherit(ofproto: Ofproto, flows: Iterable[InheritedFlow], now: float) -> Steps:
-    """Make megaflows for the flows that are in use, the most recently used first. Each step is about one translation."""
+    """Make megaflows for the flows that are in use, the most recently used first."""
     by_id: dict[int, list[InheritedFlow]] = {}
-    for count, flow in enumerate(flows, 1):
+    for flow in flows:
         if flow.used >= now - ofproto.rounds.max_idle_s:
             by_id.setdefault(flow.recirc_id, []).append(flow)
-        if not count % READ_AT_ONCE:
-            yield
+        yield
     first = sorted(by_id.pop(0, ()), key=lambda flow: flow.used)
     waiting: list[tuple[RecircPoint | None, InheritedFlow]] = [(None, flow) for flow in first]
     while waiting:

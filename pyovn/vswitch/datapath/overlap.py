@@ -4,40 +4,144 @@ A flow affects a megaflow only if some packet of the megaflow matches the flow w
 between lookups, so the test uses all values that a field has had: its initial value, the values in `Megaflow.writes`, and 0, in case
 it was cleared. If none of these values satisfies the flow's match on that field, no packet matches the flow. The test errs only
 towards "affected", which costs a translation.
+
+The changed flows of each table and `metadata` value are indexed once, a few at a time, by the checks that need them. So one check never
+takes much longer than a translation, and flows that no megaflow can reach are not indexed at all.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
 from typing import TypeAlias
 
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
 from pyovn.vswitch.datapath.megaflow import RECORDED_SLOTS, Megaflow
 from pyovn.vswitch.model.bits import PIPELINE_END, is_pipeline
-from pyovn.vswitch.model.changes import FlowChanges
+from pyovn.vswitch.model.changes import MAX_MATCHES, ChangedMatches, FlowChanges
 
 _Term: TypeAlias = tuple[int, int, int]
-Candidates: TypeAlias = dict[tuple[int, int], dict[int, "list[Match] | Candidates"]]
-"""An index of changed matches: by the field and mask of their most selective term, and then by its value.
+_Terms: TypeAlias = tuple[_Term, ...]
+_Index: TypeAlias = "_Terms | dict[tuple[int, int], _Branch]"
+"""One changed match, or several by the field and mask of their most selective term.
 
 Matches that share this term, such as the learned addresses of one port, are indexed again by their next term.
 """
 
+MAX_INDEXED, MAX_COMPARED = 100, 300
+"""A megaflow counts as affected if its check would have to index, or to compare, more matches than this."""
+
 _PIPELINE = frozenset(filter(is_pipeline, range(slot.SLOTS)))
-_ANY: _Term = (slot.IN_PORT, 0, 0)
 _PORT_BITS = 15
 """A register term with at least this many bits is assumed to hold a logical port number."""
 
 
+class _Branch:
+    """The changed matches whose next term has the same field and mask."""
+
+    def __init__(self, shared: _Terms) -> None:
+        self.shared = shared
+        """The bits on which all these matches agree."""
+        self.by_value: dict[int, _Index] = {}
+
+
+class _OnRoute:
+    """The changed flows in the tables that the megaflows of one route have searched."""
+
+    def __init__(self, flows: FlowChanges, megaflow: Megaflow) -> None:
+        self.partitions = megaflow.partitions
+        """Keeps the tuple alive, because its id is the key in `FlowChanges.by_route`."""
+        self.changed: list[ChangedMatches] = []
+        self.by_metadata: list[dict[int | None, ChangedMatches]] = []
+        """For each lookup in a common partition, whose value of `metadata` the route does not tell: all changed flows of the table."""
+        for partition in dict.fromkeys(megaflow.partitions):
+            by_metadata = flows.matches.get(partition.table)
+            if by_metadata is None:
+                continue
+            self.changed += [by_metadata[each] for each in dict.fromkeys((None, partition.metadata)) if each in by_metadata]
+            if partition.metadata is None and by_metadata.keys() != {None}:
+                self.by_metadata.append(by_metadata)
+
+
 def may_affect(flows: FlowChanges, megaflow: Megaflow) -> bool:
     """Whether the changed flows might affect the megaflow. If False, a new translation would match the same flows."""
-    # Key the cache by the id of the partitions tuple. The cache entry keeps the tuple alive, so the id is not reused.
-    known = flows.by_route.get(id(megaflow.partitions))
-    if known is None:
-        known = flows.by_route[id(megaflow.partitions)] = _candidates(_on_route(flows, megaflow)), megaflow.partitions
-    candidates: Candidates = known[0]
-    return bool(candidates) and _History(megaflow).may_match_any(candidates)
+    reachable = _reachable(flows, megaflow)
+    if reachable is None:
+        return True
+    return bool(reachable) and (not _index_more(reachable) or _History(megaflow).may_match_indexed(reachable))
+
+
+def prepare(flows: FlowChanges, megaflow: Megaflow) -> bool:
+    """Index more changed flows, if `may_affect` needs that for an exact answer. Returns whether it may need even more."""
+    reachable = _reachable(flows, megaflow)
+    if not reachable or not any(changed.unindexed for changed in reachable):
+        return False
+    return not (_History(megaflow).may_match_indexed(reachable) or _index_more(reachable))
+
+
+def _reachable(flows: FlowChanges, megaflow: Megaflow) -> list[ChangedMatches] | None:
+    """The changed flows that the megaflow's lookups could find; None if they are not all known."""
+    on_route: _OnRoute | None = flows.by_route.get(id(megaflow.partitions))
+    if on_route is None:
+        on_route = flows.by_route[id(megaflow.partitions)] = _OnRoute(flows, megaflow)
+    reachable = on_route.changed
+    if on_route.by_metadata:
+        values = _History(megaflow).values(slot.METADATA)
+        if values is None:
+            return None
+        reachable = reachable + [table[value] for table in on_route.by_metadata for value in values if value in table]
+    for changed in reachable:
+        if changed.count > MAX_MATCHES:
+            return None
+    return reachable
+
+
+def _index_more(reachable: list[ChangedMatches]) -> bool:
+    """Index up to `MAX_INDEXED` more matches. Returns whether the indexes are now complete."""
+    left = MAX_INDEXED
+    for changed in reachable:
+        while changed.unindexed:
+            if not left:
+                return False
+            changed.index = _insert(changed.index, _by_selectivity(changed.unindexed.pop()), 0)
+            left -= 1
+    return True
+
+
+def _insert(index: _Index, terms: _Terms, depth: int) -> _Index:
+    """Add a match to an index whose matches all begin with the same `depth` terms as this one. Returns the new index."""
+    if len(terms) == depth or index == terms:
+        # A match without further terms covers all others here.
+        return terms
+    if isinstance(index, tuple):
+        return index if len(index) == depth else _insert(_insert({}, index, depth), terms, depth)
+    at, value, mask = terms[depth]
+    branch = index.get((at, mask))
+    if branch is None:
+        branch = index[at, mask] = _Branch(terms)
+    else:
+        branch.shared = _shared_bits(branch.shared, terms)
+    below = branch.by_value.get(value)
+    branch.by_value[value] = terms if below is None else _insert(below, terms, depth + 1)
+    return index
+
+
+def _shared_bits(one: _Terms, other: _Terms) -> _Terms:
+    shared = []
+    for at, value, mask in one:
+        for other_at, other_value, other_mask in other:
+            if at == other_at and (bits := mask & other_mask & ~(value ^ other_value)):
+                shared.append((at, value & bits, bits))
+    return tuple(shared)
+
+
+def _by_selectivity(match: Match) -> _Terms:
+    """The terms that a check can use, the most selective first."""
+    return tuple(sorted([term for term in match.terms if term[0] in RECORDED_SLOTS], key=_selectivity, reverse=True))
+
+
+def _selectivity(term: _Term) -> tuple[bool, bool, int]:
+    at, bits = term[0], term[2].bit_count()
+    return at != slot.METADATA, at in _PIPELINE and bits >= _PORT_BITS, bits
 
 
 class _History:
@@ -46,11 +150,16 @@ class _History:
     def __init__(self, megaflow: Megaflow) -> None:
         self._megaflow = megaflow
         self._slots = megaflow.writes[::2]
+        self._values: dict[int, list[int] | None] = {}
+        self._compared = 0
 
     def values(self, at: int) -> list[int] | None:
         """All values that field `at` may have had during translation; None if they are unknown."""
-        if at not in RECORDED_SLOTS:
-            return None
+        if at not in self._values:
+            self._values[at] = self._read_values(at)
+        return self._values[at]
+
+    def _read_values(self, at: int) -> list[int] | None:
         megaflow, state = self._megaflow, self._megaflow.point.state
         first = megaflow.key[at] if at not in _PIPELINE else state.head[at] if at < PIPELINE_END else state.registers[at - slot.REG0]
         if at not in self._slots:
@@ -67,48 +176,29 @@ class _History:
                 return mask
         return 0
 
-    def may_match_any(self, candidates: list[Match] | Candidates) -> bool:
-        if isinstance(candidates, list):
-            return any(map(self.may_match, candidates))
-        for (at, mask), by_value in candidates.items():
-            values = self.values(at)
-            is_certain = values is not None and self.certain(at) & mask == mask
-            parts = [by_value.get(value & mask, []) for value in values or ()] if is_certain else by_value.values()
-            if any(map(self.may_match_any, parts)):
+    def may_match_indexed(self, reachable: list[ChangedMatches]) -> bool:
+        return any(self.may_match_any(changed.index) for changed in reachable)
+
+    def may_match_any(self, index: _Index) -> bool:
+        if isinstance(index, tuple):
+            return self.may_match(index)
+        for (at, mask), branch in index.items():
+            if not self.may_match(branch.shared):
+                continue
+            values, by_value = self.values(at), branch.by_value
+            if values is not None and self.certain(at) & mask == mask:
+                if any(self.may_match_any(by_value[value & mask]) for value in values if value & mask in by_value):
+                    return True
+            elif len(by_value) > MAX_COMPARED or any(map(self.may_match_any, by_value.values())):
                 return True
         return False
 
-    def may_match(self, match: Match) -> bool:
-        for at, wanted, mask in match.terms:
+    def may_match(self, terms: _Terms) -> bool:
+        self._compared += 1
+        if self._compared > MAX_COMPARED:
+            return True
+        for at, wanted, mask in terms:
             values, bits = self.values(at), mask & self.certain(at)
             if values is not None and all((value ^ wanted) & bits for value in values):
                 return False
         return True
-
-
-def _candidates(matches: Iterable[tuple[_Term, Match]], used: frozenset[_Term] = frozenset()) -> Candidates:
-    by_term: dict[_Term, list[Match]] = {}
-    for term, match in matches:
-        by_term.setdefault(term, []).append(match)
-    candidates: Candidates = {}
-    for term, some in by_term.items():
-        at, value, mask = term
-        known = used | {term}
-        further = ((_most_selective(other for other in match.terms if other not in known), match) for match in some)
-        candidates.setdefault((at, mask), {})[value] = some if len(some) == 1 or term == _ANY else _candidates(further, known)
-    return candidates
-
-
-def _on_route(flows: FlowChanges, megaflow: Megaflow) -> Iterator[tuple[_Term, Match]]:
-    """The changed matches in the table partitions that a megaflow's translation searched, each with its most selective term."""
-    for partition in dict.fromkeys(megaflow.partitions):
-        for metadata, matches in flows.matches.get(partition.table, {}).items():
-            if metadata in (None, partition.metadata):
-                yield from ((_most_selective(match.terms), match) for match in matches)
-            elif partition.metadata is None:
-                yield from ((next(term for term in match.terms if term[0] == slot.METADATA), match) for match in matches)
-
-
-def _most_selective(terms: Iterable[_Term]) -> _Term:
-    usable = (term for term in terms if term[0] in RECORDED_SLOTS and term[0] != slot.METADATA)
-    return max(usable, key=lambda term: (term[0] in _PIPELINE and term[2].bit_count() >= _PORT_BITS, term[2].bit_count()), default=_ANY)

@@ -1,31 +1,26 @@
 """The revalidator's rounds: they read the datapath's statistics, which feed counters and learning, and remove idle megaflows.
 
-A round begins about once a second, less often with many megaflows, and does one slice of work in each event loop iteration. Code that
+A round begins about once a second, less often with many megaflows, and works for one share of each event loop iteration. Code that
 needs current counters asks for a round with `request`, and waits for it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from itertools import islice
 
+from pyovn.core.budget import Steps, finish
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.vswitch.datapath.actions import ids_in
 from pyovn.vswitch.datapath.counters import credit_all, credit_flows, settle
 from pyovn.vswitch.datapath.megaflow import Megaflow
-from pyovn.vswitch.datapath.revalidator import credit, remove, revalidate
-from pyovn.vswitch.model.ofproto import Ofproto, forget_id
-from pyovn.vswitch.tables.transaction import Steps, finish
+from pyovn.vswitch.datapath.revalidator import BATCH, credit, remove, revalidate
+from pyovn.vswitch.model.classifier import taken
+from pyovn.vswitch.model.ofproto import Ofproto, forget_id, has_few_megaflows
 
 ROUND_S, MEGAFLOWS_PER_S = 1.0, 5000
 """The interval between rounds is `ROUND_S`, plus one second for every `MEGAFLOWS_PER_S` megaflows."""
-PER_TURN = 1000
-"""The number of megaflows whose statistics one event loop iteration reads. It checks ten times as many for idleness."""
-FLOWS_PER_TURN = 200
-"""The number of megaflows that one event loop iteration deletes, or credits to their OpenFlow flows."""
-FEW_MEGAFLOWS = 256
-"""With at most this many megaflows, counters are refreshed immediately on demand instead of by a round."""
 MAX_ROUND_S, MIN_LIMIT = 5.0, 10_000
 """If a round takes longer than `MAX_ROUND_S`, the megaflow limit is lowered, but not below `MIN_LIMIT`. It rises again after shorter
 rounds."""
@@ -39,7 +34,7 @@ LIMIT_GREW, LIMIT_SCALED = counter("upcall_flow_limit_grew"), counter("upcall_fl
 
 
 def tick(ofproto: Ofproto, now: float) -> None:
-    """Do the next slice of a round, if one is due."""
+    """Continue a round, if one is due."""
     if now >= ofproto.rounds.at:
         _advance(ofproto, now)
 
@@ -49,7 +44,7 @@ def _advance(ofproto: Ofproto, now: float) -> None:
     if rounds.steps is None:
         rounds.number += 1
         rounds.steps, rounds.began = _round(ofproto, now), now
-    if next(rounds.steps, True):
+    if ofproto.budget.run(rounds.steps):
         _end_round(ofproto, now)
 
 
@@ -63,11 +58,6 @@ def request(ofproto: Ofproto, now: float, *, pause_s: float = 0.0) -> int:
     rounds.requested = rounds.number + 1
     rounds.schedule(max(now, rounds.ended + max(pause_s, rounds.duration_s)))
     return rounds.requested
-
-
-def has_few_megaflows(ofproto: Ofproto) -> bool:
-    """Whether there are so few megaflows that `refresh` is cheap."""
-    return len(ofproto.changes.every) <= FEW_MEGAFLOWS
 
 
 def refresh(ofproto: Ofproto, now: float) -> None:
@@ -85,8 +75,8 @@ def refresh_if_cheap(ofproto: Ofproto, now: float) -> None:
         refresh(ofproto, now)
 
 
-def refresh_in_slices(ofproto: Ofproto, now: float) -> Steps:
-    """Like `refresh`, but as a generator that lets the caller pause between slices."""
+def refresh_in_steps(ofproto: Ofproto, now: float) -> Steps:
+    """Bring all counters up to date. With few megaflows, this is `refresh`."""
     refresh_if_cheap(ofproto, now)
     number = 0 if has_few_megaflows(ofproto) else request(ofproto, now)
     while ofproto.rounds.counted < number:
@@ -94,51 +84,59 @@ def refresh_in_slices(ofproto: Ofproto, now: float) -> Steps:
         yield
 
 
-def in_effect(ofproto: Ofproto, now: float) -> list[Megaflow]:
-    """The datapath's megaflows. If there are few, their counters are updated first, and expired megaflows are omitted."""
+def in_effect(ofproto: Ofproto, now: float) -> Iterator[Megaflow | None]:
+    """The datapath's megaflows, with a None for each that is omitted, so that the caller can pause after every item.
+
+    If there are few, their counters are updated first, and expired megaflows are omitted.
+    """
     refresh_if_cheap(ofproto, now)
-    oldest = now - ofproto.rounds.max_idle_s if has_few_megaflows(ofproto) else -NEVER
-    return [megaflow for megaflow in ofproto.changes.every if megaflow.used >= oldest and not megaflow.point.is_packet_out]
+    every, oldest = ofproto.changes.every, now - ofproto.rounds.max_idle_s if has_few_megaflows(ofproto) else -NEVER
+    for megaflow in taken(list(every)):
+        yield megaflow if megaflow in every and megaflow.used >= oldest and not megaflow.point.is_packet_out else None
 
 
 def _round(ofproto: Ofproto, now: float) -> Steps:
-    rounds, every = ofproto.rounds, ofproto.changes.every
+    rounds = ofproto.rounds
     yield from _count(ofproto, now)
     if rounds.requested >= rounds.number:
-        uncredited = list(ofproto.uncredited)
-        for start in range(0, len(uncredited), FLOWS_PER_TURN):
-            credit_flows(ofproto, uncredited[start : start + FLOWS_PER_TURN])
-            yield
+        yield from _credit_flows(ofproto)
         rounds.counted, rounds.counted_at = rounds.number, now
+    yield from _remove_idle(ofproto, now)
+    yield from _forget_ids(ofproto)
+
+
+def _count(ofproto: Ofproto, now: float) -> Steps:
+    for usage in ofproto.datapath.dump(now):
+        if usage is not None:
+            credit(ofproto, (usage,))
+        if len(ofproto.unsettled) >= BATCH:
+            settle(ofproto)
+        yield
+    settle(ofproto)
+
+
+def _credit_flows(ofproto: Ofproto) -> Steps:
+    uncredited = list(ofproto.uncredited)
+    while uncredited:
+        credit_flows(ofproto, uncredited[-BATCH:])
+        del uncredited[-BATCH:]
+        yield
+
+
+def _remove_idle(ofproto: Ofproto, now: float) -> Steps:
+    rounds, every = ofproto.rounds, ofproto.changes.every
     # When the megaflow table is nearly full, expire idle megaflows sooner on the ports that hold at least an average share of it.
     is_full = 4 * len(every) >= 3 * rounds.limit
     crowding = {port for port, count in rounds.by_port.items() if is_full and count * len(rounds.by_port) >= len(every)}
     oldest, oldest_crowding = now - rounds.max_idle_s, now - min(rounds.max_idle_s, ROUND_S)
     left = list(every)
     while left:
-        idle, checked = list[Megaflow](), 0
-        while left and len(idle) < FLOWS_PER_TURN and checked < 10 * PER_TURN:
-            megaflow, checked = left.pop(), checked + 1
-            if megaflow.used < (oldest_crowding if megaflow.origin in crowding else oldest) and megaflow in every:
-                idle.append(megaflow)
-        EXPIRED.count += len(idle)
-        remove(ofproto, idle)
-        if left:
-            yield
-    yield from _forget_ids(ofproto)
-
-
-def _count(ofproto: Ofproto, now: float) -> Steps:
-    counted = 0
-    for usage in ofproto.datapath.dump(now):
-        if usage is not None:
-            credit(ofproto, (usage,))
-            counted += 1
-        if usage is None or counted == PER_TURN:
-            settle(ofproto)
-            counted = 0
-            yield
-    settle(ofproto)
+        idle = [each for each in left[-BATCH:] if each.used < (oldest_crowding if each.origin in crowding else oldest) and each in every]
+        del left[-BATCH:]
+        if idle:
+            EXPIRED.count += len(idle)
+            remove(ofproto, idle)
+        yield
 
 
 def _end_round(ofproto: Ofproto, now: float) -> None:
@@ -168,17 +166,17 @@ def _forget_ids(ofproto: Ofproto) -> Steps:
         return
     old, megaflows, used = list(islice(by_id, len(by_id) - SPARE_IDS)), list(every), set[int]()
     new = ofproto.rounds.new_megaflows = []
-    for start in range(0, len(megaflows), PER_TURN):
-        used.update(_ids_of(megaflows[start : start + PER_TURN]))
+    for megaflow in taken(megaflows):
+        used.update(_ids_of(megaflow))
         yield
-    for start in range(0, len(old), PER_TURN):
-        used.update(_ids_of(new))
-        new.clear()
-        for number in old[start : start + PER_TURN]:
-            if number not in used and number in by_id:
-                forget_id(ofproto, number)
+    for number in old:
+        while new:
+            used.update(_ids_of(new.pop()))
+            yield
+        if number not in used and number in by_id:
+            forget_id(ofproto, number)
         yield
 
 
-def _ids_of(megaflows: Iterable[Megaflow]) -> Iterator[int]:
-    return (number for megaflow in megaflows for number in (megaflow.point.recirc_id, *ids_in(megaflow.actions)))
+def _ids_of(megaflow: Megaflow) -> tuple[int, ...]:
+    return megaflow.point.recirc_id, *ids_in(megaflow.actions)

@@ -9,16 +9,15 @@ are translated (`vswitch/datapath/inheritance.py`) for a limited time, during wh
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from itertools import islice
 
+from pyovn.core.budget import Steps
 from pyovn.vswitch.datapath.inheritance import InheritedFlow, inherit
 from pyovn.vswitch.model.bridge import has_rules
 from pyovn.vswitch.model.ofproto import Ofproto
-from pyovn.vswitch.tables.transaction import Steps
 
 MAX_WAIT_S = 15.0
-MAX_RENEWAL_S, STEPS = 2.0, 20
-"""The time limit for translating replacement megaflows, and the number translated per event loop iteration."""
+MAX_RENEWAL_S = 2.0
+"""The time limit for translating replacement megaflows."""
 
 
 class Takeover:
@@ -48,7 +47,7 @@ class Takeover:
             return False
         if self._steps is None:
             self._steps, self._renews_until = inherit(self._ofproto, self._flows(), now), now + MAX_RENEWAL_S
-        if now < self._renews_until and len(list(islice(self._steps, STEPS))) == STEPS:
+        if now < self._renews_until and not self._ofproto.budget.run(self._steps):
             return False
         self.close()
         return True

@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import logging
 import os
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -71,6 +72,9 @@ class SwitchTask:
     def __init__(self, process: Process, switch: Switch, dummies: Dummies | None = None) -> None:
         """The switch uses the kernel's devices, or the dummy devices in `dummies` if given."""
         self.switch = switch
+        # A replay must divide the work as its recording did, so both keep the budget's deterministic clock.
+        if process.loop.recorder is None and process.loop.player is None:
+            switch.ofproto.budget.clock = time.monotonic_ns
         self._dummies = dummies
         self._now = process.loop.now
         self._intake = Intake(process.loop, switch, self._carry_out)

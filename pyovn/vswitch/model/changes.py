@@ -4,19 +4,19 @@ There are two kinds of dependency. Ports, groups, meters and learned addresses h
 that depend on the key (its `followers`). OpenFlow flows are too many for that. Instead, a megaflow depends on its *route*: the table
 partitions (see `classifier.py`) that its translation searched. Many megaflows share a route. A change of flows records their
 matches, so that the revalidator can skip the megaflows whose packets cannot match the changed flows (`datapath/overlap.py`).
+
+Recording a change visits no megaflow. The change gets a version, and concerns only the megaflows with a lower `Megaflow.version`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterable
-from dataclasses import dataclass, field
-from typing import Any, Generic, TypeAlias, TypeVar
+from collections.abc import Hashable, Iterable, Iterator
+from typing import Any, Final, Generic, TypeAlias, TypeVar
 
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import Counter, counter
 from pyovn.openflow.match import Match
-from pyovn.packet import slot
-from pyovn.vswitch.model.bits import WIDTHS
-from pyovn.vswitch.model.classifier import Classifier, Partition
+from pyovn.vswitch.model.classifier import Classifier, Partition, taken
 
 RECONFIGURED, FLOWS_CHANGED, PORT_TOGGLED = counter("rev_reconfigure"), counter("rev_flow_table"), counter("rev_port_toggled")
 MAC_LEARNED, BOND_CHANGED = counter("rev_mac_learning"), counter("rev_bond")
@@ -30,107 +30,187 @@ Dependency: TypeAlias = Hashable
 Place: TypeAlias = tuple[Classifier, int | None]
 """A table and a value of `metadata`. For a flow that does not match one exact value, the latter is None."""
 
-MAX_MATCHES = 256
+EVERYTHING: Final = ("", "everything")
+"""The dependency key that stands for all megaflows."""
+
+MAX_MATCHES: Final = 10_000
 """If more flows than this change for one table and `metadata` value, every megaflow whose translation searched there counts as
 affected.
 """
+FEW_FLOWS: Final = 100
+"""A change of at most this many flows joins the latest batch of changes. A larger one becomes a batch itself."""
 
 
-@dataclass(slots=True, eq=False)
 class Route(Generic[Follower]):
     """A sequence of table partitions, with the megaflows whose translation searched exactly these partitions in this order."""
 
-    partitions: tuple[Partition, ...]
-    followers: dict[Follower, None] = field(default_factory=dict)
+    def __init__(self, partitions: tuple[Partition, ...]) -> None:
+        self.partitions = partitions
+        self.followers: dict[Follower, None] = {}
 
 
-@dataclass(slots=True, eq=False)
+class ChangedMatches:
+    """The matches of the changed flows of one table and `metadata` value."""
+
+    def __init__(self) -> None:
+        self.count = 0
+        self.unindexed: list[Match] = []
+        self.index: Any = {}
+        """The matches that `datapath/overlap.py` has taken from `unindexed`."""
+
+
 class FlowChanges:
     """The matches of flows that were added or removed."""
 
-    matches: dict[Classifier, dict[int | None, list[Match]]] = field(default_factory=dict)
-    """The matches, keyed by table and then by `metadata`."""
-    version: int = 0
-    """`Changes.version` after the last of these changes."""
-    by_route: dict[Any, Any] = field(default_factory=dict)
-    """A cache for `datapath/overlap.py`."""
+    def __init__(self) -> None:
+        self.matches: dict[Classifier, dict[int | None, ChangedMatches]] = {}
+        """The matches, keyed by table and then by `metadata`."""
+        self.count = 0
+        self.version = 0
+        """`Changes.version` after the last of these changes."""
+        self.by_route: dict[int, Any] = {}
+        """A cache for `datapath/overlap.py`."""
 
     def add(self, place: Place, match: Match) -> None:
-        """Record a changed flow's match. Beyond `MAX_MATCHES`, record a match that covers all packets with this `metadata` instead."""
+        """Record a changed flow's match. Beyond `MAX_MATCHES`, only count it."""
         table, metadata = place
-        matches = self.matches.setdefault(table, {}).setdefault(metadata, [])
-        if len(matches) < MAX_MATCHES:
-            matches.append(match)
-        else:
-            matches[0] = Match(() if metadata is None else ((slot.METADATA, metadata, WIDTHS[slot.METADATA]),))
+        by_metadata = _inner(self.matches, table)
+        changed: ChangedMatches | None = by_metadata.get(metadata)
+        if changed is None:
+            changed = by_metadata[metadata] = ChangedMatches()
+            self.by_route.clear()
+        self.count += 1
+        changed.count += 1
+        if changed.count <= MAX_MATCHES:
+            changed.unindexed.append(match)
+
+    def extend(self, other: FlowChanges) -> None:
+        """Record the matches of `other`, which has not been indexed."""
+        for table, by_metadata in other.matches.items():
+            for metadata, changed in by_metadata.items():
+                for match in changed.unindexed:
+                    self.add((table, metadata), match)
+
+    def release(self) -> Steps:
+        """Free the matches. Freeing many at once would be a long step."""
+        if self.count > FEW_FLOWS or len(self.by_route) > FEW_FLOWS:
+            indexes: list[dict[Any, Any]] = [self.by_route, *self.matches.values()]
+            for index in indexes:
+                while index:
+                    index.popitem()
+                    yield
 
 
-@dataclass(slots=True, eq=False)
 class Changes(Generic[Follower]):
     """All megaflows with their dependencies. Dictionaries are used as ordered sets."""
 
-    every: dict[Follower, None] = field(default_factory=dict)
-    followers: dict[Dependency, dict[Follower, None]] = field(default_factory=dict)
-    routes: dict[tuple[Partition, ...], Route[Follower]] = field(default_factory=dict)
-    routes_by_table: dict[Classifier, dict[int | None, dict[Route[Follower], None]]] = field(default_factory=dict)
-    """The routes, keyed by the table and `metadata` of each of their partitions."""
-    invalidated: dict[Follower, None] = field(default_factory=dict)
-    """The megaflows that must be translated again."""
-    obsolete: dict[Follower, None] = field(default_factory=dict)
-    """The megaflows that must be deleted, because their key or a port number in them may now have a different meaning."""
-    flows: list[FlowChanges] = field(default_factory=lambda: [FlowChanges()])
-    """Batches of flow changes. The last batch collects new changes; the revalidator works on the preceding batch, if any."""
-    version: int = 0
-    """Incremented for each change that may affect a megaflow."""
-    revalidated: int = 0
-    """All megaflows are correct for the changes up to this version."""
-    causes: set[Counter] = field(default_factory=set)
-    """The counters to increment when the next sweep starts, one for each cause."""
+    def __init__(self) -> None:
+        self.every: dict[Follower, None] = {}
+        self.followers: dict[Dependency, dict[Follower, None]] = {}
+        self.routes: dict[tuple[Partition, ...], Route[Follower]] = {}
+        self.routes_by_table: dict[Classifier, dict[int | None, dict[Route[Follower], None]]] = {}
+        """The routes, keyed by the table and `metadata` of each of their partitions."""
+        self.invalidated: dict[Dependency, int] = {}
+        """The dependencies whose megaflows must be translated again, each with the version of its last change."""
+        self.obsolete: dict[Dependency, int] = {}
+        """Likewise for the megaflows that must be deleted, because their key or a port number in them may now have another meaning."""
+        self.flows = [FlowChanges()]
+        """Batches of flow changes. The last batch collects new changes; the revalidator works on preceding batches, if any."""
+        self.version = 0
+        """Incremented for each change that may affect a megaflow."""
+        self.revalidated = 0
+        """All megaflows are correct for the changes up to this version."""
+        self.causes: set[Counter] = set()
+        """The counters to increment when the next sweep starts, one for each cause."""
 
 
 def invalidate(changes: Changes[Follower], what: Dependency, cause: Counter = RECONFIGURED, *, removes: bool = False) -> None:
     """Record a change of one dependency. With `removes`, its megaflows are deleted instead of translated again."""
-    # Keep the megaflows in `followers`, so that a later change can still make them obsolete.
-    if followers := changes.followers.get(what):
-        (changes.obsolete if removes else changes.invalidated).update(followers)
+    if _followers_of(changes, what):
         changes.causes.add(cause)
         changes.version += 1
+        (changes.obsolete if removes else changes.invalidated)[what] = changes.version
 
 
 def invalidate_all(changes: Changes[Follower], *, removes: bool = False) -> None:
     """Record a change that any megaflow may depend on. With `removes`, all are deleted instead of translated again."""
-    if changes.every:
-        (changes.obsolete if removes else changes.invalidated).update(changes.every)
-        changes.causes.add(RECONFIGURED)
-        changes.version += 1
+    invalidate(changes, EVERYTHING, removes=removes)
+
+
+def _followers_of(changes: Changes[Follower], what: Dependency) -> dict[Follower, None] | None:
+    return changes.every if what is EVERYTHING else changes.followers.get(what)
+
+
+def has_changed(changed: dict[Dependency, int], dependencies: tuple[Dependency, ...], since: int) -> bool:
+    """Whether `changed`, which is `Changes.invalidated` or `Changes.obsolete`, has one of these dependencies with a later version."""
+    if not changed:
+        return False
+    for dependency in dependencies:
+        if changed.get(dependency, 0) > since:
+            return True
+    return changed.get(EVERYTHING, 0) > since
 
 
 def flows_changed(changes: Changes[Follower], new: FlowChanges) -> None:
-    """Record flows that have just become visible or invisible."""
-    pending = changes.flows[-1]
-    for table, by_metadata in new.matches.items():
-        routes = changes.routes_by_table.get(table, {})
-        followed = [each for each in by_metadata if routes and (each is None or each in routes or None in routes)]
-        for metadata in followed:
-            for match in by_metadata[metadata]:
-                pending.add((table, metadata), match)
-            pending.version = changes.version = changes.version + 1
-            pending.by_route.clear()
-            changes.causes.add(FLOWS_CHANGED)
+    """Record flows that have just become visible or invisible. This may take the matches out of `new`."""
+    if not _is_searched(changes, new):
+        return
+    if new.count > FEW_FLOWS:
+        pending = FlowChanges()
+        pending.matches, pending.count, new.matches = new.matches, new.count, {}
+        changes.flows.append(pending)
+    else:
+        pending = changes.flows[-1]
+        pending.extend(new)
+    changes.version += 1
+    pending.version = changes.version
+    changes.causes.add(FLOWS_CHANGED)
 
 
-def routes_through(changes: Changes[Follower], flows: FlowChanges) -> dict[Route[Follower], None]:
-    """The sequences of table partitions (`Route`) in which a lookup could find these changed flows.
+def _is_searched(changes: Changes[Follower], flows: FlowChanges) -> bool:
+    """Whether any megaflow's translation has searched where one of these flows is."""
+    for table, by_metadata in flows.matches.items():
+        routes = changes.routes_by_table.get(table)
+        if routes and (None in routes or None in by_metadata or not routes.keys().isdisjoint(by_metadata.keys())):
+            return True
+    return False
+
+
+def followers_of_keys(changes: Changes[Follower], changed: dict[Dependency, int]) -> Iterator[Follower | None]:
+    """The megaflows of the dependencies in `changed`, which is `Changes.invalidated` or `Changes.obsolete`.
+
+    The caller must deal with each, and may pause after each item. A dependency leaves `changed` after its last megaflow, unless it has
+    changed again.
+    """
+    for what in list(changed):
+        version = changed[what]
+        yield from taken(list(_followers_of(changes, what) or ()))
+        if changed[what] == version:
+            del changed[what]
+        yield None
+
+
+def followers_of_flows(changes: Changes[Follower], flows: FlowChanges) -> Iterator[Follower | None]:
+    """The megaflows whose lookups could find these changed flows. The caller may pause after each item.
 
     Routes through a table's common partition count too, because a value of `metadata` may have had no partition at the time of the
     lookup.
     """
-    affected: dict[Route[Follower], None] = {}
+    visited: set[Route[Follower]] = set()
     for table, matches in flows.matches.items():
         routes = changes.routes_by_table.get(table, {})
-        for metadata in routes if None in matches else (None, *matches):
-            affected |= routes.get(metadata, {})
-    return affected
+        for metadata in list(routes) if None in matches else [None, *matches]:
+            yield from _followers_of_routes(list(routes.get(metadata, ())), visited)
+
+
+def _followers_of_routes(routes: list[Route[Follower]], visited: set[Route[Follower]]) -> Iterator[Follower | None]:
+    for route in routes:
+        if route in visited:
+            yield None
+        else:
+            visited.add(route)
+            yield from taken(list(route.followers))
+    yield None
 
 
 def follow(
@@ -139,21 +219,27 @@ def follow(
     """Register a megaflow with its dependency keys and the table partitions that its translation searched. Returns its `Route`."""
     changes.every[follower] = None
     for dependency in dependencies:
-        changes.followers.setdefault(dependency, {})[follower] = None
+        _inner(changes.followers, dependency)[follower] = None
     route = changes.routes.get(partitions)
     if route is None:
         route = changes.routes[partitions] = Route(partitions)
-        for partition in dict.fromkeys(partitions):
-            changes.routes_by_table.setdefault(partition.table, {}).setdefault(partition.metadata, {})[route] = None
+        for partition in partitions:
+            _inner(_inner(changes.routes_by_table, partition.table), partition.metadata)[route] = None
     route.followers[follower] = None
     return route
+
+
+def _inner(index: dict[Any, Any], key: object) -> dict[Any, Any]:
+    """Like `index.setdefault(key, {})`, which would make a dictionary every time."""
+    found: dict[Any, Any] | None = index.get(key)
+    if found is None:
+        found = index[key] = {}
+    return found
 
 
 def unfollow(changes: Changes[Follower], follower: Follower, dependencies: Iterable[Dependency], partitions: tuple[Partition, ...]) -> None:
     """Remove a megaflow from all indexes. This reverses `follow`."""
     del changes.every[follower]
-    changes.invalidated.pop(follower, None)
-    changes.obsolete.pop(follower, None)
     for dependency in dependencies:
         unlist(changes.followers, dependency, follower)
     route = changes.routes[partitions]

@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
+from pyovn.core.budget import Budget, Steps
 from pyovn.core.machine import NEVER
 from pyovn.vswitch.datapath.actions import Userspace
 from pyovn.vswitch.datapath.interface import Datapath
@@ -25,6 +26,8 @@ from pyovn.vswitch.sampling.observers import Observers
 
 MAX_ID = (1 << 23) - 1
 """The highest recirculation id. Userdata values lie above it, so that recirculation ids count 1, 2, 3 as in Open vSwitch."""
+FEW_MEGAFLOWS = 256
+"""With at most this many megaflows, counters are refreshed immediately on demand instead of by a round."""
 
 
 @dataclass(slots=True, eq=False)
@@ -42,7 +45,7 @@ class Rounds:
 
     at: float = NEVER
     """When the next round begins, or the current one continues."""
-    steps: Iterator[None] | None = None
+    steps: Steps | None = None
     """The remaining steps of the current round; None between rounds."""
     number: int = 0
     """The number of rounds that have begun."""
@@ -57,10 +60,11 @@ class Rounds:
     interval_s: float = 1.0
     new_megaflows: list[Megaflow] | None = None
     """While a round looks for unused recirculation ids: the megaflows that have been added since its last step."""
-    sweep: Iterator[Megaflow] | None = None
+    sweep: Iterator[Megaflow | None] | None = None
     """The megaflows that the current revalidation after a change has not visited yet."""
     sweep_version: int = 0
-    sweep_began: float = 0.0
+    removal: Iterator[Megaflow | None] | None = None
+    """Likewise for the deletion of obsolete megaflows."""
     max_idle_s: float = 10.0
     flow_limit: int = 200_000
     """The configured `other_config:flow-limit`."""
@@ -97,6 +101,7 @@ class Ofproto:
     OpenFlow tables.
     """
     segments: SegmentCache = field(default_factory=SegmentCache)
+    budget: Budget = field(default_factory=Budget)
     rounds: Rounds = field(default_factory=Rounds)
     unsettled: list[Megaflow] = field(default_factory=list)
     """The megaflows whose recent hits have not been added to port, group and mirror counters yet."""
@@ -145,6 +150,11 @@ class Ofproto:
     """The earliest time at which a flow may expire."""
     underlay: Underlay | None = None
     """The simulated underlay network of dummy devices; None if tunnels use the kernel's network."""
+
+
+def has_few_megaflows(ofproto: Ofproto) -> bool:
+    """Whether there are so few megaflows that all can be visited in one step."""
+    return len(ofproto.changes.every) <= FEW_MEGAFLOWS
 
 
 def _new_id(ofproto: Ofproto, *, is_userdata: bool = False) -> int:

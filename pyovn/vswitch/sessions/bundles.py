@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
+from pyovn.core.budget import Steps, finish
 from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.actions.check import check_actions
@@ -21,7 +22,7 @@ from pyovn.vswitch.sessions.packets import check_packet, send_packet
 from pyovn.vswitch.sessions.session import Call, Handlers, OpenBundle, Session
 from pyovn.vswitch.tables.flow_mods import check_table, flow_mod
 from pyovn.vswitch.tables.group_mods import group_mod, meter_mod
-from pyovn.vswitch.tables.transaction import Steps, Transaction, finish
+from pyovn.vswitch.tables.transaction import Transaction
 
 
 class Committed(Message, frozen=True):

@@ -4,30 +4,25 @@ from __future__ import annotations
 
 import logging
 from functools import partial
-from itertools import islice
 
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.core.failure import log_skipped
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
 from pyovn.vswitch.datapath import rounds
-from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.model.ofproto import Ofproto, has_few_megaflows
 from pyovn.vswitch.sessions import bundles, monitors, option_table, packets, settings, statistics, tables
 from pyovn.vswitch.sessions.notices import flows_changed, follow_listeners, release_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Call, Handlers, Session
-from pyovn.vswitch.tables.transaction import Steps, finish
 
 log = logging.getLogger("connmgr")
 
 RECEIVED = counter("ofproto_recv_openflow")
 
-MAX_STEPS = 400
-"""The maximum number of steps (messages or flows) of one session per event loop iteration. Packets are handled in between."""
 MAX_PACKETS = 4
-"""The maximum number of a session's packet-outs per event loop iteration."""
-COSTS: dict[type[object], int] = {of.PacketOut: MAX_STEPS // MAX_PACKETS, of.Resume: 20, statistics.RestOfDump: 200}
-"""The messages that count as more than one step."""
+"""The maximum number of a session's packet-outs per event loop iteration. A controller that answers a flood must not crowd out ports."""
 READ_COUNTERS = frozenset(
     (of.FlowStatsRequest, of.AggregateRequest, of.PortStatsRequest, of.TableStatsRequest, of.GroupStatsRequest, of.MeterStatsRequest)
 )
@@ -39,18 +34,18 @@ HANDLERS: Handlers = {
 
 
 def serve(agent: Agent, now: float) -> bool:
-    """Process the messages of all sessions, a limited number at a time; returns whether anything was received or sent."""
+    """Process the messages of all sessions, each for one share of time; returns whether anything was received or sent."""
     busy, agent.now = agent.is_behind, now
-    for bridge in agent.ofproto.bridges.values() if agent.request is None else ():
-        if bridge.journal or bridge.unused or bridge.with_thresholds:
-            busy |= bool(bridge.journal or bridge.unused)
-            finish(flows_changed(agent, bridge))
     long_request = agent.request
+    for bridge in agent.ofproto.bridges.values():
+        if agent.request is None and (bridge.journal or bridge.unused or bridge.with_thresholds):
+            busy |= bool(bridge.journal or bridge.unused)
+            agent.start(flows_changed(agent, bridge))
     for session in (*agent.ended, *agent.sessions):
         busy |= _attend(agent, session, now)
     agent.ended = [session for session in agent.ended if session.waiting]
     # Advance the long request last, so that timers and the database get to run between two long requests.
-    if long_request is not None and _advance(long_request[1]) < MAX_STEPS:
+    if long_request is not None and agent.ofproto.budget.run(long_request[1]):
         agent.request = None
     if busy:
         follow_listeners(agent)
@@ -88,17 +83,20 @@ def _may_overtake(agent: Agent, session: Session, kind: type[object]) -> bool:
 
 
 def _take_turn(agent: Agent, session: Session) -> None:
-    bridge, taken = agent.ofproto.bridges.get(session.bridge), 0
-    while taken < MAX_STEPS and (queue := agent.next_queue(session)):
+    bridge, budget = agent.ofproto.bridges.get(session.bridge), agent.ofproto.budget
+    deadline, packet_outs = budget.deadline(), 0
+    while queue := agent.next_queue(session):
         if queue is session.waiting and _must_wait(agent, session):
             return
         xid, message = queue.popleft()
         RECEIVED.count += 1
         if bridge is not None:
             steps = _handle(Call(agent, session, bridge, xid, session.epoch), message)
-            if (count := _advance(steps)) == MAX_STEPS:
+            if not budget.run(steps):
                 agent.request = session, steps
-            taken += count + COSTS.get(type(message), 1)
+        packet_outs += type(message) is of.PacketOut
+        if packet_outs == MAX_PACKETS or budget.has_passed(deadline):
+            return
 
 
 def _must_wait(agent: Agent, session: Session) -> bool:
@@ -112,7 +110,7 @@ def _must_wait(agent: Agent, session: Session) -> bool:
         session.is_blocked = None
     elif kind in (of.BarrierRequest, bundles.Committed) and _has_outdated_megaflows(ofproto, session):
         session.is_blocked = partial(_has_outdated_megaflows, ofproto, session)
-    elif kind in READ_COUNTERS and rounds.has_few_megaflows(ofproto):
+    elif kind in READ_COUNTERS and has_few_megaflows(ofproto):
         rounds.refresh(ofproto, agent.now)
     elif kind in READ_COUNTERS and ofproto.rounds.counted < session.round:
         number = rounds.request(ofproto, agent.now)
@@ -122,13 +120,6 @@ def _must_wait(agent: Agent, session: Session) -> bool:
 
 def _has_outdated_megaflows(ofproto: Ofproto, session: Session) -> bool:
     return ofproto.changes.revalidated < session.changed or ofproto.is_taking_over()
-
-
-def _advance(steps: Steps) -> int:
-    """Run a request for one event loop iteration. Returns the number of steps, which is less than `MAX_STEPS` if the request is
-    complete.
-    """
-    return len(list(islice(steps, MAX_STEPS)))
 
 
 def _handle(call: Call, message: Message) -> Steps:

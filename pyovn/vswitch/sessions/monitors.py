@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Sequence
 from functools import reduce
-from itertools import islice, repeat
+from itertools import islice
 from operator import or_
 
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.core.value import replace
 from pyovn.openflow import message as of
@@ -20,7 +21,6 @@ from pyovn.openflow.versions import OF14
 from pyovn.vswitch.model.rule import FlowChange, Rule, leads_to
 from pyovn.vswitch.sessions.session import Call, Handlers, Session
 from pyovn.vswitch.tables.flow_mods import is_within, select
-from pyovn.vswitch.tables.transaction import Steps
 
 PAUSED, RESUMED = counter("ofmonitor_pause"), counter("ofmonitor_resume")
 
@@ -43,8 +43,8 @@ def _request(call: Call, message: of.FlowMonitorRequest) -> Steps:
     call.session.monitors, call.bridge.is_monitored = monitors, True
     updates = (_update(FlowChange(of.FlowEvent.INITIAL, rule), flags) for rule, flags in initial.items())
     for left in range(len(initial) or 1, 0, -UPDATES_AT_ONCE):
-        call.reply(of.FlowMonitorReply(part := tuple(islice(updates, UPDATES_AT_ONCE)), left > UPDATES_AT_ONCE))
-        yield from repeat(None, 2 * len(part))
+        call.reply(of.FlowMonitorReply(tuple(islice(updates, UPDATES_AT_ONCE)), left > UPDATES_AT_ONCE))
+        yield
 
 
 def _find_initial(call: Call, monitor: of.FlowMonitor, found: dict[Rule, int]) -> Steps:

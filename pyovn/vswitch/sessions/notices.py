@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import repeat
-
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.core.value import replace
 from pyovn.openflow import message as of
@@ -22,7 +21,7 @@ from pyovn.vswitch.sessions.descriptions import describe_port, lasted
 from pyovn.vswitch.sessions.session import Agent, Call, Session
 from pyovn.vswitch.sessions.tables import describe_table
 from pyovn.vswitch.tables.lifetimes import delete_learned
-from pyovn.vswitch.tables.transaction import Steps, Transaction
+from pyovn.vswitch.tables.transaction import Transaction
 from pyovn.vswitch.xlate.packet_ins import Punt, packet_in
 
 MAX_WAITING = 16
@@ -151,7 +150,7 @@ def flows_changed(agent: Agent, bridge: Bridge, cause: Call | None = None) -> St
         _send_vacancy_event(agent, bridge, number)
     while changes := [bridge.journal.popleft() for _ in range(min(len(bridge.journal), monitors.UPDATES_AT_ONCE))]:
         _send_changes(agent, bridge, changes, cause)
-        yield from repeat(None, 2 * len(changes))
+        yield
 
 
 def _send_changes(agent: Agent, bridge: Bridge, changes: list[FlowChange], cause: Call | None) -> None:

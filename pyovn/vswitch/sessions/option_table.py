@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+from pyovn.core.budget import Steps
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
+from pyovn.openflow.match import Match
 from pyovn.openflow.references import options_of
-from pyovn.vswitch.model.bridge import every_rule
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.sessions.session import Call, Handlers
+from pyovn.vswitch.tables.flow_mods import select
 
 MAX_BYTES = 256
 """The maximum total length of the mapped Geneve options."""
 
 
-def _change(call: Call, message: of.TlvTableMod) -> None:
+def _change(call: Call, message: of.TlvTableMod) -> Steps:
     call.refuse_secondary()
     bridge = call.bridge
     table = {} if message.command is of.TlvCommand.CLEAR else bridge.tlv.copy()
@@ -23,8 +25,10 @@ def _change(call: Call, message: of.TlvTableMod) -> None:
         else:
             table.pop(mapping.index, None)
     removed = bridge.tlv.keys() - table.keys()
-    if removed and any(index in removed for rule in every_rule(bridge) for index, _ in options_of(rule.match, rule.actions)):
-        raise OpenFlowError(Fault.NXTTMFC_INVALID_TLV_DEL, "the Geneve option cannot be unmapped, because a flow uses it")
+    for rule in select(bridge, Match(), of.ALL_TABLES) if removed else ():
+        if rule is not None and any(index in removed for index, _ in options_of(rule.match, rule.actions)):
+            raise OpenFlowError(Fault.NXTTMFC_INVALID_TLV_DEL, "the Geneve option cannot be unmapped, because a flow uses it")
+        yield
     bridge.tlv = dict(sorted(table.items()))
     invalidate_all(call.ofproto.changes, removes=True)
 

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import repeat
-
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
@@ -13,13 +12,10 @@ from pyovn.vswitch.model.frozen_state import by_packet_out, fresh_state
 from pyovn.vswitch.sessions.notices import send_packet_ins
 from pyovn.vswitch.sessions.session import Call, Handlers
 from pyovn.vswitch.tables.flow_mods import checked_uses
-from pyovn.vswitch.tables.transaction import Steps, Transaction
+from pyovn.vswitch.tables.transaction import Transaction
 from pyovn.vswitch.xlate.packet_ins import resumed, state_with
 
 PACKET_OUTS = counter("ofproto_packet_out")
-
-STEPS_OF_A_SLICE = 150
-"""The cost of one batch of a conntrack flush, in steps of a request: it takes about as long as this many flow changes."""
 
 
 def check_packet(transaction: Transaction, message: of.PacketOut) -> None:
@@ -56,8 +52,7 @@ def _flush_zone(call: Call, message: of.CtFlushZone) -> Steps:
 
 
 def _flush(call: Call, message: of.CtFlush) -> Steps:
-    for _ in call.ofproto.datapath.connections.flush(message):
-        yield from repeat(None, STEPS_OF_A_SLICE)
+    return call.ofproto.datapath.connections.flush(message)
 
 
 HANDLERS: Handlers = {of.PacketOut: _packet_out, of.Resume: _resume, of.CtFlushZone: _flush_zone, of.CtFlush: _flush}

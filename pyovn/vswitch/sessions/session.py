@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeAlias
 
+from pyovn.core.budget import Steps
 from pyovn.core.fair_queue import FairQueue
 from pyovn.openflow import message as of
 from pyovn.openflow.channel import Channel
@@ -16,7 +17,6 @@ from pyovn.openflow.message import Message
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.sessions.flow_mod_log import FlowModLog
-from pyovn.vswitch.tables.transaction import Steps
 from pyovn.vswitch.xlate.packet_ins import Punt
 
 MAX_PACKET_INS = 1024
@@ -99,12 +99,27 @@ class Agent:
     """The generation ids of role requests, keyed by bridge."""
     bundle_idle_s: float = 10.0
     now: float = 0.0
-    request: tuple[Session, Steps] | None = None
+    request: tuple[Session | None, Steps] | None = None
     """The session and remaining steps of a request that spans event loop iterations. Until it ends, other requests wait, but packets
-    are still processed.
+    are still processed. The session is None for the switch's own work on the tables, such as the expiry of flows.
     """
     ended: list[Session] = field(default_factory=list)
     """Closed sessions that still have unprocessed messages. These are processed before all other requests."""
+
+    def start(self, steps: Steps) -> None:
+        """Begin the switch's own work on the tables. What does not fit into one share of time becomes the long request."""
+        assert self.request is None
+        if not self.ofproto.budget.run(steps):
+            self.request = None, steps
+
+    def run_alone(self, steps: Steps) -> Steps:
+        """Run steps that only read the tables as the long request, so that they see no partial change. First wait for the current one."""
+        while self.request is not None:
+            yield
+        self.request = request = None, steps
+        yield from steps
+        if self.request is request:
+            self.request = None
 
     def sessions_of(self, bridge: Bridge) -> list[Session]:
         """The established sessions of a bridge."""

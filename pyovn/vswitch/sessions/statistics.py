@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Iterator
 
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.openflow import message as of
 from pyovn.openflow import ports
@@ -19,7 +20,6 @@ from pyovn.vswitch.model.rule import Rule, leads_to
 from pyovn.vswitch.sessions.descriptions import asked_ports, describe_port, lasted
 from pyovn.vswitch.sessions.session import Call, Handlers
 from pyovn.vswitch.tables.flow_mods import select
-from pyovn.vswitch.tables.transaction import Steps
 
 QUEUE_REQUESTS, METERS_READ = counter("ofproto_queue_req"), counter("dpif_meter_get")
 
@@ -44,16 +44,21 @@ class RestOfDump(Message, frozen=True):
 
 
 def _flows(call: Call, message: of.FlowStatsRequest) -> Steps:
+    rules: deque[Rule] = deque()
+    yield from sort_rules(_selected(call.bridge, message), rules)
+    _some_flows(call, RestOfDump(rules, message.is_plain))
+
+
+def sort_rules(selected: Iterator[Rule | None], rules: deque[Rule]) -> Steps:
+    """Append the selected flows to `rules`, by table and then by descending priority."""
     by_table_and_priority: defaultdict[tuple[int, int], list[Rule]] = defaultdict(list)
-    for rule in _selected(call.bridge, message):
+    for rule in selected:
         if rule is not None:
             by_table_and_priority[rule.table, -rule.priority].append(rule)
         yield
-    rules: deque[Rule] = deque()
     for key in sorted(by_table_and_priority):
         rules += by_table_and_priority.pop(key)
         yield
-    _some_flows(call, RestOfDump(rules, message.is_plain))
 
 
 def _some_flows(call: Call, rest: RestOfDump) -> None:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 
+from pyovn.core.budget import Steps, finish
 from pyovn.core.value import replace as replace_value
 from pyovn.openflow.action import Actions, GotoTable, Group, Meter
 from pyovn.openflow.error import Fault, OpenFlowError
@@ -17,9 +18,9 @@ from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import TABLES, Bridge, table_of
 from pyovn.vswitch.model.flow_table import TableSettings, to_evict
 from pyovn.vswitch.model.frozen_state import is_header
-from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.model.ofproto import Ofproto, has_few_megaflows
 from pyovn.vswitch.model.rule import FlowChange, Rule, Use, conjunctions_of, leads_to, uses_of
-from pyovn.vswitch.tables.transaction import Steps, Transaction, finish
+from pyovn.vswitch.tables.transaction import Transaction
 
 _SEND_FLOW_REM, _CHECK_OVERLAP, _RESET_COUNTS = map(int, (FlowFlag.SEND_FLOW_REM, FlowFlag.CHECK_OVERLAP, FlowFlag.RESET_COUNTS))
 
@@ -96,7 +97,9 @@ def _add(transaction: Transaction, command: FlowMod) -> None:
 
 
 def _evict(transaction: Transaction, table: int) -> None:
-    credit_all(transaction.ofproto)
+    # With many megaflows, choose by the flows' counters as of the last revalidator round that updated them.
+    if has_few_megaflows(transaction.ofproto):
+        credit_all(transaction.ofproto)
     rule = to_evict(transaction.bridge.tables[table], transaction.has)
     if rule is None:
         raise OpenFlowError(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.core.budget import Steps
 from pyovn.core.value import replace
 from pyovn.openflow.action import Group, Meter
 from pyovn.openflow.error import Fault, OpenFlowError
@@ -10,7 +11,7 @@ from pyovn.openflow.messages.groups import BUCKET_ALL, BUCKET_FIRST, BUCKET_LAST
 from pyovn.vswitch.model import meters
 from pyovn.vswitch.model.bridge import GroupEntry
 from pyovn.vswitch.tables.flow_mods import take_out
-from pyovn.vswitch.tables.transaction import Steps, Transaction
+from pyovn.vswitch.tables.transaction import Transaction
 
 MAX_GROUPS = 0xFFFFFF00
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
+from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.openflow.error import OpenFlowError
@@ -14,7 +15,7 @@ from pyovn.vswitch.model.bridge import Bridge, table_of
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.tables.flow_mods import change_flows, take_out
-from pyovn.vswitch.tables.transaction import Steps, Transaction, finish, start_timer
+from pyovn.vswitch.tables.transaction import Transaction, start_timer
 
 EXPIRED = counter("ofproto_dpif_expired")
 
@@ -57,16 +58,24 @@ def shorten_timeouts(ofproto: Ofproto, op: ShortenTimeouts) -> None:
         start_timer(ofproto, op.bridge, rule)
 
 
-def expire_rules(ofproto: Ofproto, now: float) -> None:
+def expire_rules(ofproto: Ofproto, now: float) -> Steps:
     """Remove the flows whose timeouts have passed. The flow counters must be up to date as of `now`."""
-    for bridge in ofproto.bridges.values():
+    ofproto.rules_at = NEVER
+    for bridge in list(ofproto.bridges.values()):
         transaction = Transaction(ofproto, bridge, now)
-        for rule in [rule for rule in bridge.timed if now >= rule.expires]:
+        yield from transaction.run(_expire(transaction))
+
+
+def _expire(transaction: Transaction) -> Steps:
+    ofproto, now = transaction.ofproto, transaction.now
+    for rule in classifier.taken(list(transaction.bridge.timed)):
+        if now < rule.expires:
+            ofproto.rules_at = min(ofproto.rules_at, rule.expires)
+        elif transaction.has(rule):
             EXPIRED.count += 1
             is_hard = rule.hard_timeout and now >= rule.modified + rule.hard_timeout
             take_out(transaction, rule, RemovedReason.HARD_TIMEOUT if is_hard else RemovedReason.IDLE_TIMEOUT)
-        finish(transaction.run())
-    ofproto.rules_at = min((rule.expires for bridge in ofproto.bridges.values() for rule in bridge.timed), default=NEVER)
+        yield
 
 
 def delete_learned(transaction: Transaction) -> Steps:
