@@ -7,8 +7,9 @@ The host has VMs of 20 tenants, each with a router, a security group, floating I
 the gateway, with BFD to two standby hosts. All other programs are ours in both runs.
 
 By default the devices are dummies. Then ovs-vswitchd also forwards megaflow hits, which adds to its CPU time. With `--kernel`,
-as root, they are veth pairs in a network namespace of the benchmark, and there are no other hosts. Open vSwitch then needs Linux's
-openvswitch module. `tests/kernels/guest.sh` has a kernel with it; use about 40 VMs and 200 clients there.
+as root, they are veth pairs in a network namespace of the benchmark, and there are no standby hosts. Both switches then use Linux's
+openvswitch module if it is loaded; `tests/kernels/guest.sh` has a kernel with it. Otherwise ours uses eBPF, and Open vSwitch its
+userspace datapath.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ import sys
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from itertools import count
 from pathlib import Path
 from random import Random
 from statistics import median
@@ -30,11 +32,13 @@ from tempfile import TemporaryDirectory
 
 from host import OURS
 from hypervisor.network import TENANTS, Packets, between_vms, from_clients, provider_port, vm_commands
-from hypervisor.site import Site, running
+from hypervisor.site import BATCH, Site, running
 from reference import resident_megabytes
 
 CLIENTS_PER_S, PAIRS_PER_S = 100, 100
 """The rates of the steady state: new external clients of each address family per second, and new exchanges between VMs per second."""
+SINGLE_CLIENTS = 100
+TAGGED_OR_TUNNELLED = re.compile(r"vlan|tunnel\(|tnl_")
 UNCHANGED_FLOWS = 4000
 CLONE_NEWNET = 0x40000000
 
@@ -62,26 +66,39 @@ def masks(megaflows: Iterable[str]) -> int:
 
 
 def first_packets(site: Site, asked: argparse.Namespace) -> dict[str, float]:
-    """Send all traffic, then send it again as new connections that the megaflows cover. The CPU difference is the cost of the misses."""
+    """Measure the cost of a miss: in the first traffic, in the same traffic after all megaflows were deleted, and for single packets."""
+    keys, source_ports = site.tunnel_keys(), count(40000)
 
-    def traffic(port: int) -> Packets:
-        return [*between_vms(asked.vms, port), *from_clients(asked.vms, range(asked.clients), port)]
+    def traffic(clients: int = asked.clients) -> Packets:
+        port = next(source_ports)
+        return [*between_vms(asked.vms, port, keys), *from_clients(asked.vms, range(clients), port, keys)]
 
-    packets, before = traffic(40000), site.transmitted()
-    with measured(site) as cold:
-        site.send(packets)
+    def microseconds(cold: Usage, warm: Usage) -> float:
+        return 1e6 * (cold.cpu_s - warm.cpu_s) / (cold.misses - warm.misses)
+
+    def send(packets: Packets, batch: int = BATCH) -> Usage:
+        with measured(site) as usage:
+            site.send(packets, batch)
+        return usage
+
+    packets, before = traffic(), site.transmitted()
+    cold = send(packets)
     megaflows, delivered = site.megaflows(), (site.transmitted() - before) / len(packets)
     assert delivered > 0.99, f"only {delivered:.0%} of the packets were delivered, so the switches would not do the same work"
-    packets = traffic(40001)
-    with measured(site) as warm:
-        site.send(packets)
-    return {
+    # New connections that the megaflows cover show the cost of everything but the misses.
+    figures = {
         "packets delivered, %": 100 * delivered,
         "megaflows": len(megaflows),
+        "megaflows with a VLAN or a tunnel, %": 100 * sum(bool(TAGGED_OR_TUNNELLED.search(line)) for line in megaflows) / len(megaflows),
         "masks": masks(megaflows),
         "misses": cold.misses,
-        "CPU for a miss, µs": 1e6 * (cold.cpu_s - warm.cpu_s) / (cold.misses - warm.misses),
+        "CPU for a first miss, µs": microseconds(cold, send(traffic())),
     }
+    site.purge()
+    few = min(asked.clients, SINGLE_CLIENTS)
+    figures["CPU for a single miss, µs"] = microseconds(send(traffic(few), 1), send(traffic(few), 1))
+    site.purge()
+    return figures | {"CPU for a later miss, µs": microseconds(send(traffic()), send(traffic()))}
 
 
 def unrelated_port(site: Site) -> dict[str, float]:
@@ -104,8 +121,8 @@ def _key(megaflow: str) -> str:
 def steady_state(site: Site, asked: argparse.Namespace) -> dict[str, float]:
     """Measure a constant stream of new connections, with the default megaflow idle time, while a VM starts or stops each second."""
     site.host.vsctl("remove", "Open_vSwitch", ".", "other_config", "max-idle")
-    site.appctl("revalidator/purge")
-    random, memory = Random(1), []
+    site.purge()
+    random, memory, keys = Random(1), [], site.tunnel_keys()
     with measured(site) as usage:
         began = time.monotonic()
         for second in range(asked.seconds):
@@ -117,7 +134,8 @@ def steady_state(site: Site, asked: argparse.Namespace) -> dict[str, float]:
                 site.nbctl(*vm_commands(vm, joins=True))
                 site.plug([f"vm{vm}"])
             clients = range(asked.clients + second * CLIENTS_PER_S, asked.clients + (second + 1) * CLIENTS_PER_S)
-            site.send([*random.choices(between_vms(asked.vms, 41000 + second), k=PAIRS_PER_S), *from_clients(asked.vms, clients, 41000)])
+            pairs = random.choices(between_vms(asked.vms, 41000 + second, keys), k=PAIRS_PER_S)
+            site.send([*pairs, *from_clients(asked.vms, clients, 41000, keys)])
             memory.append(resident_megabytes(site.pid))
             time.sleep(max(0.0, began + second + 1 - time.monotonic()))
     return {
@@ -128,12 +146,12 @@ def steady_state(site: Site, asked: argparse.Namespace) -> dict[str, float]:
     }
 
 
-def provider_ports(site: Site, count: int) -> dict[str, float]:
-    """Measure ovs-vswitchd's CPU time while `count` ports on the provider network come up at once and ovn-controller sends their GARPs."""
-    site.nbctl(*map(provider_port, range(count)))
+def provider_ports(site: Site, ports: int) -> dict[str, float]:
+    """Measure ovs-vswitchd's CPU time while `ports` ports on the provider network come up at once and ovn-controller sends their GARPs."""
+    site.nbctl(*map(provider_port, range(ports)))
     site.nbctl()
     with measured(site) as usage:
-        site.plug([f"public{number}" for number in range(count)])
+        site.plug([f"public{number}" for number in range(ports)])
         # Wait for all GARPs, which ovn-controller sends after 0, 1, 3, 7 and 15 seconds.
         time.sleep(17)
     return {"provider ports come up: CPU, s": usage.cpu_s}
@@ -146,7 +164,7 @@ def unchanged_flows(site: Site) -> dict[str, float]:
     path = site.host.path / "flows"
     flow = "cookie={0},priority=110,tcp,in_port=1,nw_dst=172.30.{1}.{2},tp_dst=80,actions=ct(commit,zone=9,nat(dst=10.1.{1}.{2}),table=6)\n"
     path.write_text("".join(flow.format(number, *divmod(number, 256)) for number in range(UNCHANGED_FLOWS)))
-    site.host.vsctl("add-br", "br-flows")
+    site.add_bridge(site.host, "br-flows")
     words = "-O", "OpenFlow13", "--bundle", "replace-flows", "br-flows", path
     site.ofctl(*words)
     with measured(site) as usage:

@@ -2,11 +2,14 @@
 
 VM number n belongs to tenant n % TENANTS. A tenant's VMs alternate between its two networks. Each VM has a floating IPv4 address and
 a routed IPv6 address. Its security group admits port 80 from everywhere, and everything from the tenant's other VMs.
+
+The provider network is a VLAN, and about a third of the VMs are on a remote host. That host does not exist: the benchmark binds its ports,
+and sends the Geneve packets that it would send.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from ipaddress import ip_address
 from random import Random
 from struct import pack
@@ -16,7 +19,12 @@ from pyovn.packet.checksum import checksum
 TENANTS = 20
 OUTSIDE = "0a:ff:00:00:00:01"
 """The MAC address of the provider network's router, behind the port `out`."""
+VLAN = 100
+LOCAL_END, REMOTE_END = ("0a:fc:00:00:00:01", "192.0.2.1"), ("0a:fc:00:00:00:64", "192.0.2.100")
+"""The MAC and IP addresses of the tunnel's ends. The remote one is behind the port `under`."""
 
+TunnelKeys = Mapping[str, tuple[int, int]]
+"""For each logical port, the tunnel keys of its datapath and of itself."""
 Packets = list[tuple[str, bytes]]
 """Pairs of an ingress port name and a frame."""
 
@@ -24,6 +32,11 @@ Packets = list[tuple[str, bytes]]
 def _place(vm: int) -> tuple[int, int, int]:
     """A VM's tenant, network and host number."""
     return vm % TENANTS, vm // TENANTS % 2, 10 + vm // TENANTS
+
+
+def is_remote(vm: int) -> bool:
+    """Whether one of the first VMs is on the remote host."""
+    return vm // TENANTS % 3 == 1
 
 
 def _addresses(tenant: int, network: int, host: int) -> tuple[str, str, str]:
@@ -60,6 +73,7 @@ def provider_port(number: int) -> str:
 def network_commands(vms: int, gateways: list[str]) -> Iterator[str]:
     """The commands for the whole network."""
     yield from ("ls-add public", "lsp-add-localnet-port public physical physnet")
+    yield f"set Logical_Switch_Port physical tag_request={VLAN}"
     for tenant in range(TENANTS):
         yield from _router_commands(tenant, gateways)
         members = range(tenant, vms, TENANTS)
@@ -92,21 +106,40 @@ def _router_commands(tenant: int, gateways: list[str]) -> Iterator[str]:
         yield f"lsp-add-router-port {name} from-{name} to-{name}"
 
 
-def between_vms(vms: int, port: int) -> Packets:
-    """One packet from each VM to each other VM of its tenant over both IPv4 and IPv6, and one to the tenant's load balancer."""
+def between_vms(vms: int, port: int, keys: TunnelKeys) -> Packets:
+    """One packet from each VM to each other VM of its tenant over both IPv4 and IPv6, unless both are remote. Each local VM also sends one
+    to the tenant's load balancer.
+    """
     packets = []
     for vm in range(vms):
         tenant, network, _ = _place(vm)
         own, router = _addresses(*_place(vm)), _addresses(tenant, network, 1)[0]
-        packets.append((f"vm{vm}", datagram(own[0], router, (own[1], f"172.30.0.{tenant + 1}"), (port, 80))))
-        for peer in (_place(other) for other in range(tenant, vms, TENANTS) if other != vm):
-            other = _addresses(*peer)
-            hop = other[0] if peer[1] == network else router
-            packets += [(f"vm{vm}", datagram(own[0], hop, (own[family], other[family]), (port, 5000))) for family in (1, 2)]
+        if not is_remote(vm):
+            packets.append((f"vm{vm}", datagram(own[0], router, (own[1], f"172.30.0.{tenant + 1}"), (port, 80))))
+        for peer in range(tenant, vms, TENANTS):
+            if peer != vm and not (is_remote(vm) and is_remote(peer)):
+                packets += [_to_vm(vm, peer, family, port, keys) for family in (1, 2)]
     return packets
 
 
-def from_clients(vms: int, clients: Iterable[int], port: int) -> Packets:
+def _to_vm(vm: int, peer: int, family: int, port: int, keys: TunnelKeys) -> tuple[str, bytes]:
+    (tenant, network, _), peer_network = _place(vm), _place(peer)[1]
+    own, other = _addresses(*_place(vm)), _addresses(*_place(peer))
+    ends, ports = (own[family], other[family]), (port, 5000)
+    if not is_remote(vm):
+        return f"vm{vm}", datagram(own[0], other[0] if peer_network == network else _addresses(tenant, network, 1)[0], ends, ports)
+    if peer_network == network:
+        return _tunnelled(keys[f"vm{vm}"], keys[f"vm{peer}"], datagram(own[0], other[0], ends, ports))
+    routed = datagram(_addresses(tenant, peer_network, 1)[0], other[0], ends, ports)
+    return _tunnelled(keys[f"from-net{tenant}-{peer_network}"], keys[f"vm{peer}"], routed)
+
+
+def _tunnelled(inport: tuple[int, int], outport: tuple[int, int], frame: bytes) -> tuple[str, bytes]:
+    geneve = pack(">BBHIHBBHH", 2, 0x40, 0x6558, inport[0] << 8, 0x102, 0x80, 1, inport[1], outport[1])
+    return "under", datagram(REMOTE_END[0], LOCAL_END[0], (REMOTE_END[1], LOCAL_END[1]), (50000, 6081), geneve + frame)
+
+
+def from_clients(vms: int, clients: Iterable[int], port: int, keys: TunnelKeys) -> Packets:
     """For each external client, an IPv4 and an IPv6 request to a VM; then all replies. The clients' addresses are random, like those on
     the internet.
     """
@@ -118,18 +151,23 @@ def from_clients(vms: int, clients: Iterable[int], port: int) -> Packets:
         stranger4 = ip_address(random.choice(_FIRST_BYTES) << 24 | random.getrandbits(24))
         stranger6 = ip_address(random.randrange(0x2400, 0x2C10) << 112 | random.getrandbits(112))
         for stranger, public, own in ((str(stranger4), _floating_ip(vm), ipv4), (str(stranger6), ipv6, ipv6)):
-            requests.append(("out", datagram(OUTSIDE, _gateway_mac(tenant), (stranger, public), (port, 80))))
-            replies.append((f"vm{vm}", datagram(mac, router, (own, stranger), (80, port))))
+            request = datagram(OUTSIDE, _gateway_mac(tenant), (stranger, public), (port, 80))
+            requests.append(("out", request[:12] + pack(">HH", 0x8100, VLAN) + request[12:]))
+            if is_remote(vm):
+                routed = datagram(_gateway_mac(tenant), OUTSIDE, (own, stranger), (80, port))
+                replies.append(_tunnelled(keys[f"to-net{tenant}-{network}"], keys[f"cr-uplink{tenant}"], routed))
+            else:
+                replies.append((f"vm{vm}", datagram(mac, router, (own, stranger), (80, port))))
     return requests + replies
 
 
 _FIRST_BYTES = [byte for byte in range(1, 224) if byte not in (10, 127, 172, 198)]
 
 
-def datagram(source_mac: str, target_mac: str, ends: tuple[str, str], ports: tuple[int, int]) -> bytes:
+def datagram(source_mac: str, target_mac: str, ends: tuple[str, str], ports: tuple[int, int], payload: bytes = bytes(18)) -> bytes:
     """An Ethernet frame with a UDP datagram over IPv4 or IPv6."""
     macs, addresses = bytes.fromhex((target_mac + source_mac).replace(":", "")), b"".join(ip_address(end).packed for end in ends)
-    udp = pack(">4H", *ports, 26, 0) + bytes(18)
+    udp = pack(">4H", *ports, 8 + len(payload), 0) + payload
     udp = udp[:6] + pack(">H", checksum(addresses + pack(">HH", 17, len(udp)) + udp) or 0xFFFF) + udp[8:]
     if len(addresses) > 8:
         return macs + pack(">HIHBB", 0x86DD, 6 << 28, len(udp), 17, 64) + addresses + udp

@@ -13,11 +13,12 @@ from itertools import groupby
 from pathlib import Path
 
 from host import OURS, await_file
+from reference import transact
 from startup import find_program
 from tenants import QUIET, Central, Host
 
-from hypervisor.network import Packets, network_commands
-from pyovn.schemas import vswitch
+from hypervisor.network import LOCAL_END, REMOTE_END, Packets, TunnelKeys, is_remote, network_commands
+from pyovn.schemas import sb, vswitch
 
 BATCH = 30
 """The number of frames that fit into a dummy device's queue and into a port's upcall queue."""
@@ -30,6 +31,8 @@ class Site:
 
     def __init__(self, work: Path, programs: Path, stack: ExitStack, *, is_dummy: bool) -> None:
         self._programs, self._is_dummy, self._stack = programs, is_dummy, stack
+        self._is_userspace = not is_dummy and programs != OURS and not Path("/sys/module/openvswitch").exists()
+        """Whether the switch is Open vSwitch with its userspace datapath on real devices."""
         self._sockets: dict[str, socket.socket] = {}
         self.central = Central(work / "central", OURS)
         self.hosts = [Host(work / f"host{number}", OURS) for number in range(3 if is_dummy else 1)]
@@ -48,7 +51,9 @@ class Site:
         self._control = self._stack.enter_context(socket.socket(socket.AF_UNIX))
         self._control.connect(str(self.host.path / "switch.ctl"))
         self._add_devices("br-ex", ["out"])
-        self.plug([f"vm{vm}" for vm in range(vms)])
+        self._connect_remote_host()
+        self._bind_remote_vms([f"vm{vm}" for vm in range(vms) if is_remote(vm)])
+        self.plug([f"vm{vm}" for vm in range(vms) if not is_remote(vm)])
         deadline = time.monotonic() + 60
         while self.appctl("bfd/show").count("Forwarding: true") < len(self.hosts) - 1:
             assert time.monotonic() < deadline, "BFD does not come up"
@@ -64,6 +69,7 @@ class Site:
         host.db = host.client("db")
         ids = {"system-id": host.path.name, "ovn-encap-type": "geneve", "ovn-encap-ip": f"192.0.2.{number + 1}"}
         ids["ovn-bridge-mappings"] = "physnet:br-ex"
+        ids |= {"ovn-bridge-datapath-type": "netdev"} if self._is_userspace else {}
         settings = [*(f"external_ids:{key}={value}" for key, value in ids.items()), "other_config:max-idle=3600000"]
         host.vsctl("--no-wait", "init", "--", "set", "Open_vSwitch", ".", *settings, "other_config:min-revalidate-pps=0")
         host.point_to(self.central.remote("sb"))
@@ -71,10 +77,52 @@ class Site:
         options += ["--enable-dummy=system", "--disable-system"] * self._is_dummy
         host.start("switch", find_program(self._programs, "ovs-vswitchd"), *options)
         await_file(host.path / "switch.ctl")
-        host.vsctl(*["add-br", "br-int", "--", "set", "Bridge", "br-int", "fail_mode=secure", "--", "add-br", "br-ex"])
+        self.add_bridge(host, "br-int", "fail_mode=secure")
+        self.add_bridge(host, "br-ex")
         if self._is_dummy:
             self._connect_underlay(number, host)
         host.daemon("controller", "ovn-controller", host.remote("db"))
+
+    def add_bridge(self, host: Host, name: str, *settings: str) -> None:
+        host.vsctl("add-br", name, "--", "set", "Bridge", name, f"datapath_type={'netdev' if self._is_userspace else 'system'}", *settings)
+
+    def _connect_remote_host(self) -> None:
+        """Add the port `under`, behind which the remote end of the tunnel seems to be."""
+        (mac, address), (remote_mac, remote) = LOCAL_END, REMOTE_END
+        if self._is_userspace:
+            self.add_bridge(self.host, "br-phys")
+        if self._is_dummy or self._is_userspace:
+            self.host.vsctl("set", "Bridge", "br-phys", f'other_config:hwaddr="{mac}"')
+            self._add_devices("br-phys", ["under"])
+            self.appctl("fdb/add", "br-phys", "under", "0", remote_mac)
+        else:
+            self._add_veths(["under"])
+            _ip(f"link set under address {mac}")
+        if not self._is_dummy:
+            device = "br-phys" if self._is_userspace else "under"
+            _ip(
+                f"link set {device} up", f"address add {address}/24 dev {device}", f"neighbor add {remote} lladdr {remote_mac} dev {device}"
+            )
+        if self._is_dummy or self._is_userspace:
+            self.appctl("tnl/neigh/aging", "3600")
+            self.appctl("tnl/neigh/set", "br-phys", remote, remote_mac)
+
+    def _bind_remote_vms(self, ports: Sequence[str]) -> None:
+        self.central.nbctl("--wait=sb", "sync")
+        binds = [word for port in ports for word in ("--", "lsp-bind", port, "remote")]
+        # Without the chassis's features, ovn-northd would write flows for old hosts.
+        words = [find_program(OURS, "ovn-sbctl"), f"--db={self.central.remote('sb')}"]
+        subprocess.run([*words, "wait-until", "Chassis", self.host.path.name], check=True)
+        features = subprocess.check_output([*words, "get", "Chassis", self.host.path.name, "other_config"], text=True).strip()
+        remote = ["chassis-add", "remote", "geneve", REMOTE_END[1], "--", "set", "Chassis", "remote", f"other_config={features}"]
+        subprocess.run([*words, *remote, *binds], check=True)
+
+    def tunnel_keys(self) -> TunnelKeys:
+        """The tunnel keys that ovn-northd has assigned."""
+        selects = [{"op": "select", "table": table, "where": []} for table in ("Datapath_Binding", "Port_Binding")]
+        datapaths, ports = (result["rows"] for result in transact(self.central.client("sb"), sb.SCHEMA, selects))
+        keys = {row["_uuid"][1]: row["tunnel_key"] for row in datapaths}
+        return {row["logical_port"]: (keys[row["datapath"][1]], row["tunnel_key"]) for row in ports}
 
     def _connect_underlay(self, number: int, host: Host) -> None:
         """Connect the measured host to each other host by a dummy device on a Unix socket."""
@@ -115,25 +163,27 @@ class Site:
         self.host.vsctl("del-port", port)
         if not self._is_dummy:
             self._sockets.pop(port).close()
-            subprocess.run(["ip", "link", "del", port], check=True)
+            _ip(f"link del {port}")
 
     def _add_devices(self, bridge: str, ports: Sequence[str]) -> None:
         if not self._is_dummy:
-            Path("/proc/sys/net/ipv6/conf/default/disable_ipv6").write_text("1")
-            lines = "".join(f"link add {port} up type veth peer name {port}-in\nlink set {port}-in up\n" for port in ports)
-            subprocess.run(["ip", "-batch", "-"], input=lines, text=True, check=True)
-            for port in ports:
-                self._sockets[port] = self._stack.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0))
-                self._sockets[port].bind((f"{port}-in", 0))
+            self._add_veths(ports)
         each = f"-- add-port {bridge} {{0}} -- set Interface {{0}} external_ids:iface-id={{0}}" + " type=dummy" * self._is_dummy
         self.host.vsctl(*(word for port in ports for word in each.format(port).split()))
 
-    def send(self, packets: Packets) -> None:
+    def _add_veths(self, ports: Sequence[str]) -> None:
+        Path("/proc/sys/net/ipv6/conf/default/disable_ipv6").write_text("1")
+        _ip(*(f"link add {port} up type veth peer name {port}-in\nlink set {port}-in up" for port in ports))
+        for port in ports:
+            self._sockets[port] = self._stack.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0))
+            self._sockets[port].bind((f"{port}-in", 0))
+
+    def send(self, packets: Packets, batch: int = BATCH) -> None:
         """Inject frames into ports, no faster than ovs-vswitchd processes them. Frames from the external port go first."""
         for port, group in groupby(sorted(packets, key=lambda packet: packet[0]), key=lambda packet: packet[0]):
             frames = [frame for _, frame in group]
-            for start in range(0, len(frames), BATCH):
-                self._send_batch(port, frames[start : start + BATCH])
+            for start in range(0, len(frames), batch):
+                self._send_batch(port, frames[start : start + batch])
 
     def _send_batch(self, port: str, frames: list[bytes]) -> None:
         if not self._is_dummy:
@@ -148,10 +198,19 @@ class Site:
             time.sleep(0.0005)
 
     def transmitted(self) -> int:
-        """The number of frames that ovs-vswitchd has sent to the VMs and to the external port."""
+        """The number of frames that ovs-vswitchd has sent to the VMs, to the external port and to the remote host."""
         words = [find_program(OURS, "ovs-ofctl"), "--names", "dump-ports"]
-        text = "".join(subprocess.check_output([*words, f"unix:{self.host.path}/{name}.mgmt"], text=True) for name in ("br-int", "br-ex"))
-        return sum(map(int, re.findall(r'port +"?(?:vm\d+|out)"?:.*\n +tx pkts=(\d+)', text)))
+        bridges = ("br-int", "br-ex", "br-phys") if self._is_dummy else ("br-int", "br-ex")
+        text = "".join(subprocess.check_output([*words, f"unix:{self.host.path}/{name}.mgmt"], text=True) for name in bridges)
+        sent = sum(map(int, re.findall(r'port +"?(?:vm\d+|out|under)"?:.*\n +tx pkts=(\d+)', text)))
+        if self._is_dummy:
+            return sent
+        return sent + int(Path("/proc/self/net/dev").read_text().partition(" under:")[2].split()[9])
+
+    def purge(self) -> None:
+        """Delete all megaflows."""
+        self.appctl("revalidator/purge")
+        self.await_idle()
 
     def megaflows(self) -> list[str]:
         """The lines of `dpctl/dump-flows`."""
@@ -187,6 +246,10 @@ class Site:
 
     def _is_runnable(self) -> bool:
         return any(map(_is_running, Path(f"/proc/{self.pid}/task").glob("*/stat")))
+
+
+def _ip(*commands: str) -> None:
+    subprocess.run(["ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
 
 
 def _is_running(stat: Path) -> bool:
