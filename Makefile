@@ -17,7 +17,7 @@ LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo quick test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools image check release-check check-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
+.PHONY: demo quick test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools image check release-check check-compiled fuzz-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -101,7 +101,7 @@ check: lint test
 
 # All suites that .ci/run leaves out, one after the other. Each is a target of its own.
 release-check:
-	$(MAKE) -k -j 1 test-long test-kernels test-uplinks test-purge test-clients
+	$(MAKE) -k -j 1 test-long fuzz-compiled test-kernels test-uplinks test-purge test-clients
 
 # Compiles the modules that setup.py lists with mypyc, in place. Python imports them instead of the sources until `make pure`.
 compiled: $(VENV)/.developing
@@ -117,6 +117,12 @@ check-compiled: $(VENV)/.developing system
 	$(MAKE) compiled || exit 1; \
 	$(PYTEST) tests/test_tidy.py::test_compiled_extensions_are_not_older_than_their_sources $(COMPILED_TESTS) -m 'not long' && \
 	$(PYTEST) tests -m essential; status=$$?; $(MAKE) pure; exit $$status
+
+# Damaged upcalls and random flows for the compiled switch, under AddressSanitizer.
+fuzz-compiled: $(VENV)/.developing pure
+	CFLAGS=-fsanitize=address LDFLAGS=-fsanitize=address PYOVN_OPT_LEVEL=0 $(MAKE) compiled
+	LD_PRELOAD=$$($(CC) -print-file-name=libasan.so) ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc PYOVN_SEEDS=40 \
+	    $(BIN)/python -m pytest tests/vswitch/test_words.py tests/vswitch/test_hostile_frames.py; status=$$?; $(MAKE) pure; exit $$status
 
 lint: $(VENV)/.developing
 	$(BIN)/ruff check pyovn tests bench setup.py tools/setup.py
@@ -161,7 +167,7 @@ $(VENV)/.developing: $(LOCK) pyproject.toml setup.py launchers/launcher.sh | $(V
 # Locks the newest versions that pyproject.toml allows. Run it with the oldest supported Python.
 lock:
 	$(PYTHON) -m venv --clear build/lock
-	build/lock/bin/python -m pip install -q --disable-pip-version-check --upgrade -c debian/requirements.txt -e ".[dev]"
+	build/lock/bin/python -m pip install -q --disable-pip-version-check --upgrade -c debian/requirements.txt -c debian/requirements-compiled.txt -e ".[dev]"
 	{ echo '# The versions that `make` installs for development. `make lock` writes this file.'; \
 	  build/lock/bin/python -m pip freeze --all --exclude pip --exclude-editable; } >build/lock/versions
 	mv build/lock/versions $(LOCK)

@@ -6,6 +6,7 @@ import json
 import os
 import shlex
 import sys
+import tomllib
 from pathlib import Path
 
 from setuptools import Extension, setup
@@ -23,32 +24,43 @@ from pyovn.runtime.commit import record_commit  # noqa: E402
 
 TEMPLATE = "launchers/launcher.sh"
 
-COMPILER = "mypy>=1.18,<3"
+SETTINGS = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["pyovn"]
+COMPILER = "mypy>=2.5,<2.6"
+"""The range is narrow, because compiled code works only with the matching version of `librt`."""
 WANTED = os.environ.get("PYOVN_COMPILED", "") not in ("", "0")
 
-COMPILED = [
-    f"pyovn/{folder}/{module}.py"
-    for folder, modules in {
-        "core": ("timer_queue",),
-        "ovsdb/data": ("atom", "condition", "difference", "members", "mutation", "value"),
-        "ovsdb/engine": ("database", "history", "index", "integrity", "tabledata", "transaction"),
-        "ovsdb/protocol": ("jsonrpc", "wire"),
-        "ovsdb/storage": ("log", "record"),
-        "ovsdb/serving": ("request", "served", "server", "session"),
-        "ovsdb/client": ("copy", "initial"),
-        "query": ("cell", "engine", "live"),
-        "northd": ("addresses", "keys"),
-        "northd/southbound": ("flow_table", "reconcile"),
-        "vswitch/model": ("bits", "frozen_state", "subtable"),
-        "vswitch/xlate": ("actions", "context", "pipeline", "shortcuts", "tracking"),
-        "vswitch/conntrack": ("entry", "prediction", "repetition", "validation"),
-        "vswitch/datapath/python": ("exact_match", "headers", "rewriting"),
-        "daemons": ("endpoints", "link"),
-        "runtime/io": ("loop", "storage", "stream"),
-    }.items()
-    for module in modules
-]  # fmt: skip
-"""The modules that mypyc compiles if `PYOVN_COMPILED` is set: the daemons' hot paths, and nothing that short-lived programs import."""
+COMPILED = {
+    "pyovn.compiled": {
+        "core": "timer_queue",
+        "ovsdb/data": "atom condition difference members mutation value",
+        "ovsdb/engine": "database history index integrity tabledata transaction",
+        "ovsdb/protocol": "jsonrpc wire",
+        "ovsdb/storage": "log record",
+        "ovsdb/serving": "request served server session",
+        "ovsdb/client": "copy initial",
+        "query": "cell engine live",
+        "northd": "addresses keys",
+        "northd/southbound": "flow_table reconcile",
+        "daemons": "endpoints link",
+        "runtime/io": "loop storage stream",
+    },
+    "pyovn.compiled_switch": {
+        "core": "compiled fair_queue",
+        "vswitch/model": "bits bridge changes classifier flow_table frozen_state ofproto port prefixes rule subtable",
+        "vswitch/words": "fields index packet",
+        "vswitch/xlate": "actions context fields ingress list_fields loads normal output pipeline prerequisites sampling selection "
+        "shortcuts steps tags tracking translate",
+        "vswitch/datapath": "counters learning megaflow megaflow_cache recirc revalidator upcalls",
+        "vswitch/datapath/module": "actions datapath encoding flows key_shapes upcalls",
+        "vswitch/datapath/ebpf": "datapath keys tables",
+        "vswitch/host": "rx",
+        "vswitch/conntrack": "entry prediction repetition validation",
+        "vswitch/datapath/python": "exact_match headers rewriting",
+    },
+}  # fmt: skip
+"""The modules that mypyc compiles if `PYOVN_COMPILED` is set, by library and directory: the daemons' hot paths, and nothing that
+short-lived programs import.
+"""
 
 PROGRAMS = {
     "pyovn": "pyovn.programs.pyovn:main",
@@ -158,13 +170,20 @@ def extensions() -> list[Extension]:
         return []
     from mypyc.build import mypycify
 
-    # CI sets the level 0 for its second build, which only looks for code that mypyc compiles wrongly.
-    return mypycify(COMPILED, opt_level=os.environ.get("PYOVN_OPT_LEVEL", "2"), debug_level="0", group_name="pyovn.compiled")
+    libraries: list[tuple[list[str], str | None]] = []
+    for name, directories in COMPILED.items():
+        files = [f"pyovn/{directory}/{module}.py" for directory, modules in directories.items() for module in modules.split()]
+        libraries.append((files, name))
+    # CI sets the level 0, because it only looks for code that mypyc compiles wrongly.
+    level = os.environ.get("PYOVN_OPT_LEVEL", "2")
+    return mypycify([file for files, _ in libraries for file in files], separate=libraries, opt_level=level, debug_level="0")
 
 
 setup(
+    install_requires=SETTINGS["dependencies"] + (SETTINGS["compiled-dependencies"] if WANTED else []),
     ext_modules=extensions(),
     setup_requires=[COMPILER] if WANTED and "egg_info" in sys.argv else [],
+    options={"build_ext": {"parallel": len(COMPILED)}},
     scripts=[TEMPLATE],
     data_files=[COMPLETIONS, *LIBRARIES],
     cmdclass={"build_py": BuildPackage, "build_scripts": BuildLaunchers, "install_data": InstallManual, "sdist": BuildSources},

@@ -74,7 +74,7 @@ def misses(net: Network) -> list[float]:
     for old in [megaflow for megaflow in ofproto.changes.every if megaflow.key[slot.NW_PROTO] == TCP]:
         key, began = kernel_key(old.key), time.process_time()
         for _ in range(ROUNDS):
-            flow = key_shapes.parse_key(key, 1).flow
+            flow = key_shapes.ParsedKey(key, 1).flow
             new = translate(ofproto, old.point, flow)[0]
             Encoder(kernel, flow.copy(), 1).encode(new.actions)
             key_shapes.kernel_mask(key_shapes.shape_of(key, 1), new.mask, is_first_pass=not old.point.recirc_id).apply(key)

@@ -225,7 +225,7 @@ def check_name(path: Path) -> Iterator[str]:
 
 
 def test_compiled_extensions_are_not_older_than_their_sources() -> None:
-    made = max((path.stat().st_mtime for path in (ROOT / "pyovn").glob("compiled__mypyc.*.so")), default=0.0)
+    made = max((path.stat().st_mtime for path in (ROOT / "pyovn").glob("compiled*__mypyc.*.so")), default=0.0)
     sources = [path.with_name(f"{path.name.partition('.')[0]}.py") for path in (ROOT / "pyovn").rglob("*/*.so")]
     stale = [name_of(path) for path in sources if not path.exists() or path.stat().st_mtime > made]
     assert not stale, "the compiled modules are stale; run `make compiled` to rebuild them or `make pure` to remove them"

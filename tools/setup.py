@@ -49,7 +49,7 @@ class BuildSdist(sdist):
 
 setup(
     version=__version__,
-    install_requires=PROJECT["project"]["dependencies"],
+    install_requires=PROJECT["tool"]["pyovn"]["dependencies"],
     packages=find_packages(ROOT, include=["pyovn*"]),
     package_dir={"pyovn": f"{SOURCE}/pyovn"},
     package_data=PROJECT["tool"]["setuptools"]["package-data"],

@@ -39,6 +39,7 @@ def _set_up(process: Process) -> None:
     """Set up the daemon, and attach the `Switch` state machine to real or dummy network devices and to sockets."""
     import logging
 
+    from pyovn.core.compiled import IS_COMPILED
     from pyovn.daemons import ovs_vswitchd
     from pyovn.vswitch.host.qos_commands import offer_qos
     from pyovn.vswitch.host.task import SwitchTask
@@ -52,6 +53,7 @@ def _set_up(process: Process) -> None:
 
         process.commands.register("exit", leave, usage="[--cleanup]", max_args=1)
         offer_qos(process.commands, switch)
+        process.commands.register("upcall/show-compiled", lambda _: "true\n" if IS_COMPILED else "false\n")
         return task
 
     if "disable-system-route" in process.options and "enable-dummy" not in process.options:

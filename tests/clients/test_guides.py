@@ -12,7 +12,7 @@ from tests.docs.pages import ROOT, blocks
 LAYER = Layer(
     "guides",
     f"""
-    {APT} pipx man-db openssl python3-yaml
+    {APT} gcc libc6-dev python3-dev pipx man-db openssl python3-yaml
     {APT} --download-only ovn-central ovn-host
     echo 'APT::Get::Assume-Yes "true"; APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/unattended
     printf '[global]\\nno-index = true\\nfind-links = /opt/wheels\\n' >/etc/pip.conf

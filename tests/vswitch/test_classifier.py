@@ -37,7 +37,7 @@ def find(made: Classifier, packet: str) -> tuple[Rule | None, dict[int, int]]:
 
 
 def look_up(made: Classifier, flow: list[int]) -> tuple[Rule | None, dict[int, int]]:
-    partition = classifier.partition_of(made, flow)
+    partition = classifier.partition_of(made, flow[slot.METADATA])
     found, bits = classifier.lookup(partition, flow)
     # Search often enough that the partition switches to generated code, which must give the same result.
     assert {partition.search(partition, flow) for _ in range(classifier.BUSY_SEARCHES + 1)} == {(found, bits)}
@@ -106,7 +106,7 @@ def test_lookup_skips_subtables_that_have_only_flows_for_other_metadata() -> Non
     flow = empty_flow()
     flow[slot.METADATA] = 9
     look_up(made, flow)
-    assert len(classifier.partition_of(made, flow).order) == 2
+    assert len(classifier.partition_of(made, flow[slot.METADATA]).order) == 2
 
 
 CONJUNCTIVE = [

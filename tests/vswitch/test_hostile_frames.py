@@ -7,7 +7,6 @@ import random
 import pytest
 
 from pyovn.packet.offload import HEADER_SIZE, TCP_V4, UDP_SEGMENTS, Offload
-from pyovn.vswitch.datapath import upcalls
 from pyovn.vswitch.effects import OffloadedFrame
 from pyovn.vswitch.host.devices import parse_arrival
 from pyovn.vswitch.model.port import BridgePort
@@ -96,8 +95,8 @@ def test_exception_during_translation_drops_only_that_packet(monkeypatch, left_o
     board.ask(parse_rule("actions=output:2"))
     frame = udp("10.0.0.1", "10.0.0.2", 1, 2)
     with monkeypatch.context() as patched:
-        patched.setattr(upcalls, "translate", lambda *_: 1 // 0)
+        patched.setitem(board.switch.ofproto.bridges["br0"].tables, 0, "not a table")
         assert board.send("p1", frame) == []
     assert port(board, "p1").rx_errors == 1
-    assert [text.partition(": integer")[0] for text in left_out] == ["a packet from p1 left out: ZeroDivisionError"]
+    assert [text.partition(":")[0] for text in left_out] == ["a packet from p1 left out"]
     assert board.send("p1", frame) == [("p2", frame)]

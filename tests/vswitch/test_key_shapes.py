@@ -8,7 +8,7 @@ import pytest
 from pyovn.packet import slot
 from pyovn.runtime.linux.netlink import attribute
 from pyovn.vswitch.datapath.module import key_shapes
-from pyovn.vswitch.datapath.module.key_shapes import kernel_mask, parse_key, shape_of
+from pyovn.vswitch.datapath.module.key_shapes import ParsedKey, kernel_mask, shape_of
 from pyovn.vswitch.datapath.module.uapi import Key, Tunnel
 
 TAG = b"\x81\x00"
@@ -41,7 +41,8 @@ def test_keys_of_equal_length_with_different_attributes_are_parsed_correctly():
         port, source, target_port, remote = (chance.randrange(1, 1 << 16) for _ in range(4))
         transport, flag = chance.choice((Key.TCP, Key.UDP)), chance.choice((Tunnel.OAM, Tunnel.CSUM))
         key = key_of(port=port, source=source, target_port=target_port, transport=transport, tunnel=tunnel_of(remote, flag))
-        flow, in_port, recirc_id, tunnel = parse_key(key, 1)
+        found = ParsedKey(key, 1)
+        flow, in_port, recirc_id, tunnel = found.flow, found.in_port, found.recirc_id, found.tunnel
         assert (in_port, recirc_id, flow[slot.NW_SRC], flow[slot.TP_DST], flow[slot.ETH_TYPE]) == (port, 7, source, target_port, 0x800)
         assert (tunnel.remote, tunnel.oam) == (remote, flag == Tunnel.OAM)
 
@@ -56,7 +57,7 @@ def test_keys_of_equal_length_with_different_attributes_are_parsed_correctly():
     ],
 )
 def test_vlan_tags_are_parsed_up_to_the_vlan_limit(tags, limit, expected):
-    flow = parse_key(key_of(tags=tags), limit).flow
+    flow = ParsedKey(key_of(tags=tags), limit).flow
     assert (flow[slot.VLAN_TCI], flow[slot.VLAN_TCI1], flow[slot.ETH_TYPE], flow[slot.TP_DST]) == expected
 
 
@@ -77,5 +78,5 @@ def test_tunnel_fields_are_part_of_the_masked_key_only_before_recirculation():
 
 def test_cache_of_key_layouts_is_bounded():
     keys = [attribute(100 + number, b"") + key_of(port=number) for number in range(3 * key_shapes.MAX_SHAPES)]
-    assert [parse_key(key, 1).in_port for key in keys] == list(range(len(keys)))
+    assert [ParsedKey(key, 1).in_port for key in keys] == list(range(len(keys)))
     assert len(key_shapes._shapes[len(keys[0]), 1]) == key_shapes.MAX_SHAPES

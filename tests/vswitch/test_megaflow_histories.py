@@ -19,7 +19,7 @@ from pyovn.openflow.message import FlowCommand, FlowMod
 from pyovn.packet import slot
 from pyovn.vswitch.datapath.rounds import refresh
 from pyovn.vswitch.model import classifier
-from pyovn.vswitch.xlate import pipeline
+from pyovn.vswitch.xlate import list_fields
 from pyovn.vswitch.xlate.translate import translate
 from tests.vswitch.board import Board, bridge_operations, ipv4, ipv6, make_board, parse_rule
 
@@ -132,7 +132,7 @@ class ScannedClassifier:
 def test_cached_megaflows_agree_with_the_tables(seed, monkeypatch):
     random = Random(seed)
     board = two_bridges(random)
-    monkeypatch.setattr(pipeline, "classifier", ScannedClassifier())
+    monkeypatch.setattr(list_fields, "classifier", ScannedClassifier())
     monkeypatch.setattr(classifier, "BUSY_SEARCHES", random.choice((1, 1, 20)))
     board.steps_per_share(random.choice((1, 10, 400)))
     added: list[tuple[str, FlowMod]] = []

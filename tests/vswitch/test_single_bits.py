@@ -127,8 +127,8 @@ def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, ca
     and return how many matched.
     """
     flow, count = arriving(point, frame, carried), 0
-    megaflow, xlate = translate(ofproto, point, flow)
-    read = [(at, mask & WIDTHS[at]) for at, mask in enumerate(xlate.wildcards) if mask & WIDTHS[at]]
+    megaflow, _ = translate(ofproto, point, flow)
+    read = megaflow.mask
     for other_frame, other_carried in neighbors(random, frame, carried):
         other = arriving(point, other_frame, other_carried)
         if all((flow[at] ^ other[at]) & mask == 0 for at, mask in read):

@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 from pyovn.runtime.linux.netlink import attribute
-from pyovn.vswitch.datapath.module.families import u32
+from pyovn.vswitch.datapath.module.encoding import u32
 from pyovn.vswitch.datapath.module.uapi import Key, PacketAttr, Tunnel
-from pyovn.vswitch.datapath.module.upcalls import classify
+from pyovn.vswitch.datapath.module.upcalls import Upcall
 from tests.vswitch.board import udp
+
+
+def classify(message):
+    found = Upcall(message)
+    return found.port, found.destination
 
 
 def upcall(port, source="10.0.0.1", target="10.0.0.2", tunnel=b""):

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.trace.network import datapath_of
 from pyovn.diagnostics.why.words import nbctl, set_port
 from pyovn.schemas.sb_settings import DatapathIds
@@ -94,6 +94,8 @@ def slow_path(node: Node) -> Iterator[Finding]:
     Upstream's userspace datapath is left out. It has no queue that could overflow, and counts packets for ovn-controller as lost.
     """
     is_upstream = "pyovn" not in node.switch_version
+    if not is_upstream:
+        yield from _uncompiled(node)
 
     def lost() -> int:
         datapaths = re.split(r"^(?=\w+@)", node.system.ask("ovs-vswitchd", "dpctl/show"), flags=re.MULTILINE)
@@ -108,3 +110,11 @@ def slow_path(node: Node) -> Iterator[Finding]:
         yield Finding(
             "the slow path is overloaded and loses packets", evidence, "ovs-vsctl set Interface DEVICE ingress_policing_kpkts_rate=N"
         )
+
+
+def _uncompiled(node: Node) -> Iterator[Finding]:
+    # Earlier releases and simulated switches lack the command.
+    with suppress(CannotCheck):
+        if node.system.ask("ovs-vswitchd", "upcall/show-compiled").strip() == "false":
+            problem = "ovs-vswitchd runs without its compiled modules, so each datapath miss costs several times as much"
+            yield Note(problem, "ovs-appctl upcall/show-compiled prints false", "PYOVN_COMPILED=1 pipx install --force SOURCE")

@@ -239,31 +239,33 @@ class Sample(NamedTuple):
 Userspace: TypeAlias = Controller | SlowPath | Sample
 DpAction: TypeAlias = SetFields | Output | TunnelOutput | Clone | Ct | CtClear | CheckPktLen | Reshape | Recirc | Meter | Userspace
 
-_CHANGES = (SetFields, Ct, CtClear, Meter, Reshape)
+_CHANGES = frozenset((SetFields, Ct, CtClear, Meter, Reshape))
 
 
 def leaves_as_it_is(action: DpAction) -> bool:
     """Whether the action leaves the packet unchanged for the next one."""
-    return not isinstance(action, _CHANGES)
+    return type(action) not in _CHANGES
 
 
 def without_final_copy(actions: Iterable[DpAction]) -> tuple[DpAction, ...]:
     """Optimize an action list so that its last action does not copy the packet."""
     result = list(actions)
-    while result and isinstance(result[-1], Clone):
+    while result and type(result[-1]) is Clone:
         result[-1:] = result[-1].actions
-    if result and isinstance(result[-1], Ct):
-        result[-1] = result[-1]._replace(last=True)
+    if result and type(last := result[-1]) is Ct:
+        result[-1] = Ct(last.zone, last.commit, last.force, last.mark, last.label, last.nat, last.then, True, last.helper)
     return tuple(result)
 
 
-def flattened(actions: Iterable[DpAction]) -> Iterator[DpAction]:
+def flattened(actions: Iterable[DpAction]) -> list[DpAction]:
     """All actions in order, with each `Clone` replaced by its nested actions."""
+    flat: list[DpAction] = []
     for action in actions:
-        if isinstance(action, Clone):
-            yield from flattened(action.actions)
+        if type(action) is Clone:
+            flat += flattened(action.actions)
         else:
-            yield action
+            flat.append(action)
+    return flat
 
 
 def continuations(actions: Iterable[DpAction]) -> Iterator[RecircPoint]:

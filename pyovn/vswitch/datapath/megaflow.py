@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias, final
 
 from pyovn.core.coverage import Counter
 from pyovn.openflow.message import FlowMod
 from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
-from pyovn.vswitch.datapath.actions import DpAction
+from pyovn.vswitch.datapath.actions import DpAction, Meter
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bits import REGISTERS_END, Terms
 from pyovn.vswitch.model.bridge import Bridge, Mirror
@@ -62,55 +61,60 @@ RECORDED_SLOTS = frozenset((
 """The packet fields for which `Megaflow.writes` records every change. Translation may change them in no other way, except to clear
 them.
 """
-UNKNOWN = -1
+UNKNOWN: Final = -1
 """The value in `Megaflow.writes` for a field whose new value is not known."""
 
 
-@dataclass(slots=True, eq=False)
+@final
 class Megaflow:
     """The actions for the packets that reach recirculation point `point` and equal `key` under `mask`."""
 
-    point: RecircPoint
-    key: PacketFields
-    """The fields of the packet whose miss created the megaflow."""
-    mask: Terms
-    """The bits of the packet's fields that translation has read, as (index in `PacketFields`, bits)."""
-    actions: tuple[DpAction, ...]
-    policers: tuple[MeterState, ...] = ()
-    """The meters of the input port, which apply before the actions."""
-    is_slow: bool = False
-    """Whether every packet must take the slow path, because an OpenFlow flow requires it or the datapath has refused the megaflow."""
-    learning: Sequence[Learning] = ()
-    dependencies: tuple[Dependency, ...] = ()
-    rules: tuple[Rule, ...] = ()
-    """The OpenFlow flows that translation matched, for their counters. A flow that was matched twice is listed twice."""
-    tallies: Sequence[Tally | Mirror] = ()
-    """The counters of the groups, buckets and mirrors that its packets pass."""
-    patches: Sequence[tuple[BridgePort, BridgePort]] = ()
-    """The pairs of patch ports that its packets cross."""
-    partitions: tuple[Partition, ...] = ()
-    """The table partitions that translation searched."""
-    missed: tuple[Classifier, ...] = ()
-    """The tables in which translation matched no flow."""
-    writes: tuple[int, ...] = ()
-    """The values that translation has written to fields, as a flat sequence: a field's index, its value, the next index, and so on."""
-    version: int = 0
-    """The latest `Changes.version` for which the megaflow is known to be correct."""
-    drops: Counter | None = None
-    """The drop counter, if the megaflow drops its packets."""
-    origin: BridgePort | None = None
-    """The input port whose share of the flow limit the megaflow counts against."""
-    packets: int = 0
-    bytes: int = 0
-    """With `packets`, the hits that have not been added to port, group and mirror counters yet."""
-    settled_packets: int = 0
-    settled_bytes: int = 0
-    """With `settled_packets`, the hits that `counters.settle` has already distributed."""
-    first_bytes: int = 0
-    """The length of the first packet."""
-    used: float = 0.0
-    handle: Any = None
-    """Private data of the datapath provider."""
+    def __init__(self, point: RecircPoint, key: PacketFields, mask: Terms, actions: tuple[DpAction, ...]) -> None:
+        self.point = point
+        self.key = key
+        """The fields of the packet whose miss created the megaflow."""
+        self.mask = mask
+        """The bits of the packet's fields that translation has read, as (index in `PacketFields`, bits)."""
+        self.actions = actions
+        self.policers: tuple[MeterState, ...] = ()
+        """The meters of the input port, which apply before the actions."""
+        self.is_slow = False
+        """Whether every packet takes the slow path, because an OpenFlow flow requires it or the datapath has refused the megaflow."""
+        self.learning: Sequence[Learning] = ()
+        self.dependencies: tuple[Dependency, ...] = ()
+        self.rules: tuple[Rule, ...] = ()
+        """The OpenFlow flows that translation matched, for their counters. A flow that was matched twice is listed twice."""
+        self.tallies: Sequence[Tally | Mirror] = ()
+        """The counters of the groups, buckets and mirrors that its packets pass."""
+        self.patches: Sequence[tuple[BridgePort, BridgePort]] = ()
+        """The pairs of patch ports that its packets cross."""
+        self.partitions: tuple[Partition, ...] = ()
+        """The table partitions that translation searched."""
+        self.missed: tuple[Classifier, ...] = ()
+        """The tables in which translation matched no flow."""
+        self.writes: tuple[int, ...] = ()
+        """The values that translation has written to fields, as one sequence: a field's index, its value, the next index, and so on."""
+        self.version = 0
+        """The latest `Changes.version` for which the megaflow is known to be correct."""
+        self.drops: Counter | None = None
+        """The drop counter, if the megaflow drops its packets."""
+        self.origin: BridgePort | None = None
+        """The input port whose share of the flow limit the megaflow counts against."""
+        self.packets = 0
+        self.bytes = 0
+        """With `packets`, the hits that have not been added to port, group and mirror counters yet."""
+        self.settled_packets = 0
+        self.settled_bytes = 0
+        """With `settled_packets`, the hits that `counters.settle` has already distributed."""
+        self.first_bytes = 0
+        """The length of the first packet."""
+        self.used = 0.0
+        self.handle: Any = None
+        """Private data of the datapath provider."""
+
+    def metered_actions(self) -> tuple[DpAction, ...]:
+        """The actions for a datapath: the input port's meters, and then `actions`."""
+        return (*map(Meter, self.policers), *self.actions) if self.policers else self.actions
 
 
 def hit(unsettled: list[Megaflow], megaflow: Megaflow, packets: int, length: int, now: float) -> None:

@@ -7,7 +7,6 @@ recirculation point has its own cache, because the pipeline's state is constant 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, field
 from typing import Any, Generic, TypeAlias, TypeVar
 
 from pyovn.packet.flow import PacketFields
@@ -17,21 +16,21 @@ Result = TypeVar("Result")
 Extract: TypeAlias = Callable[[PacketFields], Any]
 
 
-@dataclass(slots=True, eq=False)
 class MegaflowTable(Generic[Result]):
     """The megaflows with the same masks."""
 
-    mask: Terms
-    extract: Extract
-    megaflows: dict[Any, Result] = field(default_factory=dict)
+    def __init__(self, mask: Terms) -> None:
+        self.mask = mask
+        self.extract: Extract = extractor(mask)
+        self.megaflows: dict[Any, Result] = {}
 
 
-@dataclass(slots=True, eq=False)
 class Cache(Generic[Result]):
     """The megaflows of one recirculation point, grouped by masks."""
 
-    groups: dict[tuple[tuple[int, int], ...], MegaflowTable[Result]] = field(default_factory=dict)
-    count: int = 0
+    def __init__(self) -> None:
+        self.groups: dict[Terms, MegaflowTable[Result]] = {}
+        self.count = 0
 
 
 def find(cache: Cache[Result], flow: PacketFields) -> Result | None:
@@ -47,7 +46,7 @@ def keep(cache: Cache[Result], flow: PacketFields, terms: Terms, megaflow: Resul
     """Store the result for `flow`, which depends on the bits in `terms`. Returns a shared copy of `terms`, to save memory."""
     group = cache.groups.get(terms)
     if group is None:
-        group = cache.groups[terms] = MegaflowTable(terms, extractor(terms))
+        group = cache.groups[terms] = MegaflowTable(terms)
     key = group.extract(flow)
     cache.count += key not in group.megaflows
     group.megaflows[key] = megaflow

@@ -2,23 +2,23 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, final
 
 from pyovn.vswitch.datapath.megaflow_cache import Cache
 from pyovn.vswitch.model.frozen_state import FrozenState
 from pyovn.vswitch.model.port import BridgePort
 
 
-@dataclass(slots=True, eq=False)
+@final
 class RecircPoint:
     """A state in which packets enter the OpenFlow tables, with the cache of their megaflows."""
 
-    state: FrozenState
-    recirc_id: int
-    """The point's recirculation id in the datapath; 0 for the first pass."""
-    origin: BridgePort | None = None
-    """The input port of the first packet that reached this point."""
-    is_packet_out: bool = False
-    """Whether the packets come from a packet-out. The datapath only executes their actions, and does not install their megaflows."""
-    cache: Cache[Any] = field(default_factory=Cache)
+    def __init__(self, state: FrozenState, recirc_id: int, origin: BridgePort | None = None, *, is_packet_out: bool = False) -> None:
+        self.state = state
+        self.recirc_id = recirc_id
+        """The point's recirculation id in the datapath; 0 for the first pass."""
+        self.origin = origin
+        """The input port of the first packet that reached this point."""
+        self.is_packet_out = is_packet_out
+        """Whether the packets come from a packet-out. The datapath only executes their actions, and does not install their megaflows."""
+        self.cache: Cache[Any] = Cache()

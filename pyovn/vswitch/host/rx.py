@@ -69,7 +69,7 @@ class Source(Protocol):
         """How many packets the kernel has dropped so far instead of queueing them for `read`."""
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class Queue:
     """The packets of one device or socket, or the upcalls of one port, that are waiting to be processed."""
 

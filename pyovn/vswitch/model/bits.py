@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from functools import lru_cache
 from itertools import accumulate, compress
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from pyovn.openflow.fields import ALL_FIELDS
 from pyovn.packet import slot
@@ -21,17 +21,21 @@ Masks: TypeAlias = list[int]
 Terms: TypeAlias = tuple[tuple[int, int], ...]
 """A set of a packet's bits, as (index in `PacketFields`, mask) pairs."""
 
-PIPELINE_END = slot.TUN_ID
+PIPELINE_END: Final = slot.TUN_ID
 """The fields below this index are OpenFlow pipeline state, as are the registers, so the datapath does not see them. `pkt_mark` and
 `dp_hash` are exceptions.
 """
 
-REGISTERS_END = slot.REG0 + slot.REGISTERS
+REGISTERS_END: Final = slot.REG0 + slot.REGISTERS
+
+
+class Unrepresentable(Exception):
+    """A tunnel option is too long for the words of `vswitch/words/`."""
 
 
 def is_pipeline(at: int) -> bool:
     """Whether the field with this index is OpenFlow pipeline state, which the datapath does not see."""
-    return (at < PIPELINE_END and at not in (slot.PKT_MARK, slot.DP_HASH)) or slot.REG0 <= at < REGISTERS_END
+    return (at < PIPELINE_END and at != slot.PKT_MARK and at != slot.DP_HASH) or slot.REG0 <= at < REGISTERS_END
 
 
 def _widths() -> list[int]:
@@ -44,7 +48,7 @@ def _widths() -> list[int]:
     return widths
 
 
-WIDTHS = _widths()
+WIDTHS: Final = _widths()
 """For each slot, all bits that belong to a field."""
 
 # Put the most often read fields first, which keeps the integers short. Pipeline state is omitted, because megaflows do not match it.

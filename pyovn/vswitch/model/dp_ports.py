@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from functools import lru_cache
 from itertools import count, filterfalse
 
 from pyovn.core.coverage import counter
@@ -21,9 +22,12 @@ FIRST_OF_BRIDGES = 100
 
 def datapath_name(port: BridgePort) -> str:
     """The datapath's name of a port."""
-    if port.tunnel is None:
-        return port.name
-    return f"{port.kind.value}_sys" if port.kind.is_gre else f"{port.kind.value[:5]}_sys_{port.tunnel.port}"
+    return port.name if port.tunnel is None else _tunnel_name(port.kind, port.tunnel.port)
+
+
+@lru_cache(maxsize=256)
+def _tunnel_name(kind: Kind, udp_port: int) -> str:
+    return f"{kind.value}_sys" if kind.is_gre else f"{kind.value[:5]}_sys_{udp_port}"
 
 
 class DatapathPorts:

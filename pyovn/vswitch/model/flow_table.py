@@ -27,7 +27,7 @@ class TableSettings(NamedTuple):
 NO_SETTINGS = TableSettings()
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class OpenFlowTable(Classifier):
     """A classifier with the settings of the database and of controllers."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from pyovn.openflow import ports
 from pyovn.openflow.action import Actions, GotoTable
@@ -102,13 +102,16 @@ def fresh_state(bridge: Bridge, in_port: int, todo: tuple[Todo, ...], *, tunnell
     return FrozenState(bridge.name, (in_port, *_NO_HEAD), _NO_REGISTERS, todo, tunnelled=tunnelled)
 
 
-NO_FLOW = -1
+NO_FLOW: Final = -1
 """The `Todo.depth` of a packet's initial lookup, which no flow has requested."""
 
 
 def from_table(table: int) -> tuple[Todo, ...]:
     """The remaining actions of a packet that starts in this table."""
-    return (Todo((GotoTable(table),), table, depth=NO_FLOW),)
+    return _FROM_TABLES[table]
+
+
+_FROM_TABLES: Final[list[tuple[Todo, ...]]] = [(Todo((GotoTable(table),), table, depth=NO_FLOW),) for table in range(256)]
 
 
 def by_packet_out(actions: Actions) -> tuple[Todo, ...]:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from pyovn.core.budget import Budget, Steps
+from pyovn.core.compiled import IS_COMPILED
 from pyovn.core.machine import NEVER
 from pyovn.vswitch.datapath.actions import Userspace
 from pyovn.vswitch.datapath.interface import Datapath
@@ -30,7 +31,7 @@ FEW_MEGAFLOWS = 256
 """With at most this many megaflows, counters are refreshed immediately on demand instead of by a round."""
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class IngressPort:
     """A port, with the pipeline state in which its received packets enter the flow tables."""
 
@@ -39,7 +40,7 @@ class IngressPort:
     point: RecircPoint
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class Rounds:
     """The state of the revalidator: its rounds (`datapath/rounds.py`), its sweep after changes, and the limit of megaflows."""
 
@@ -86,7 +87,7 @@ class Rounds:
         self.at = min(self.at, at)
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class Ofproto:
     """All bridges and their shared data."""
 
@@ -144,6 +145,8 @@ class Ofproto:
     """The number of VLAN tags that are parsed."""
     has_wildcards: bool = True
     """Whether megaflows match only on the bits that were read."""
+    uses_words: bool = IS_COMPILED
+    """Whether translation keeps the packet in `vswitch/words/`."""
     warn_at: float = 0.0
     """The earliest time for the next warning about a packet that exceeds the pipeline's limits."""
     rules_at: float = NEVER

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from enum import Enum
+from enum import StrEnum
 from typing import NamedTuple
 
 from pyovn.openflow.message import PortConfig
@@ -19,7 +19,7 @@ from pyovn.vswitch.tunnel.gre import GreConfig
 _NOT_RECEIVING = int(PortConfig.NO_RECV)
 
 
-class Kind(Enum):
+class Kind(StrEnum):
     """The type of a port, as in `Interface.type`."""
 
     INTERNAL = "internal"
@@ -135,7 +135,7 @@ class LinkModes(NamedTuple):
     max_speed_kbps: int = 0
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class BridgePort:
     """An OpenFlow port of a bridge, with its configuration, state and counters."""
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from types import NoneType
 from typing import Any, NamedTuple, TypeAlias
 
 from pyovn.core.machine import NEVER
@@ -27,7 +28,7 @@ from pyovn.openflow.message import ANY_GROUP, FlowEvent, RemovedReason
 from pyovn.openflow.references import nested
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class Tally:
     """A packet and byte counter."""
 
@@ -48,7 +49,7 @@ Use: TypeAlias = Group | Meter | LearnedFlows
 """An object that a flow's actions refer to."""
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class Visibility:
     """Whether lookups see a set of flows now (`is_visible`), and whether they will after the current transaction commits (`stays`)."""
 
@@ -59,7 +60,7 @@ class Visibility:
 IN_EFFECT, GONE = Visibility(is_visible=True, stays=True), Visibility(is_visible=False, stays=False)
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class Rule:
     """An OpenFlow flow. Times are seconds on the event loop's clock; timeouts are in seconds, with 0 for none."""
 
@@ -83,8 +84,9 @@ class Rule:
     conjunctions: tuple[Conjunction, ...] = ()
     """The conjunctive matches of which the flow is a clause. Such a flow never matches by itself."""
     uses: tuple[Use, ...] = ()
-    shortcut: Any = field(default=None, init=False)
-    """A cache for `xlate/shortcuts.py`."""
+    link: Any = field(default_factory=NoneType, init=False)
+    steps: Any = field(default_factory=NoneType, init=False)
+    """With `link`, the prepared forms of the actions (`xlate/loads.py`, `xlate/steps.py`), from the flow's first hit on."""
 
     @property
     def removed(self) -> bool:

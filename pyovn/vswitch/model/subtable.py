@@ -9,16 +9,21 @@ A probe reads as few bits of the packet as it can, because the megaflow must mat
 
 from __future__ import annotations
 
-from bisect import bisect, insort
+from bisect import insort
 from collections.abc import Callable, Container, Sequence
 from functools import lru_cache
 from operator import itemgetter
-from typing import NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias, final
 
+from pyovn.core.compiled import IS_COMPILED
 from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.model.bits import SHIFTS, Terms, packed
+from pyovn.vswitch.model.prefixes import Prefixes
 from pyovn.vswitch.model.rule import Rule
+
+if TYPE_CHECKING:
+    from pyovn.vswitch.words.index import WordIndex
 
 Key: TypeAlias = tuple[int, ...]
 Shape: TypeAlias = tuple[Key, Key]
@@ -35,39 +40,6 @@ L4 ports get few prefix lengths, because each combination with the prefix length
 """
 
 
-class Prefixes:
-    """The values that a subtable's flows match in one field, kept sorted for prefix lookups."""
-
-    __slots__ = ("_mask", "_sorted", "_step", "counts")
-
-    def __init__(self, mask: int, step: int) -> None:
-        self._mask, self._step = mask, step
-        self._sorted: list[int] = []
-        self.counts: dict[int, int] = {}
-
-    def count(self, value: int, step: int) -> None:
-        """Record that a key with this value was added (`step` 1) or deleted (-1)."""
-        before = self.counts.get(value, 0)
-        self.counts[value] = before + step
-        if not before:
-            insort(self._sorted, value)
-        elif not before + step:
-            del self.counts[value]
-            del self._sorted[bisect(self._sorted, value) - 1]
-
-    def distinguishing_bits(self, absent: int) -> int:
-        """The shortest prefix mask that distinguishes `absent` from all stored values.
-
-        Only its two neighbors in sorted order are compared, because they share the longest prefixes with it.
-        """
-        values = self._sorted
-        index = bisect(values, absent)
-        below, above = absent ^ values[index - 1], absent ^ values[index % len(values)]
-        first_difference = (below if below < above else above).bit_length() - 1
-        unread = first_difference - first_difference % self._step
-        return self._mask >> unread << unread
-
-
 class Stage(NamedTuple):
     """One stage of a subtable lookup, such as the layer 3 fields."""
 
@@ -80,10 +52,11 @@ class Stage(NamedTuple):
     """The length of a key after this stage."""
 
 
+@final
 class Subtable:
     """The flows with the same masks."""
 
-    __slots__ = ("_places", "key_of", "max_priority", "prefixes", "priorities", "rules", "stage_keys", "stages")
+    __slots__ = ("_places", "_word_index", "key_of", "max_priority", "prefixes", "priorities", "rules", "stage_keys", "stages")
 
     def __init__(self, shape: Shape) -> None:
         self.stages, self.key_of, self._places = _layout_of(shape)
@@ -95,7 +68,21 @@ class Subtable:
         self.max_priority = -1
         self.stage_keys: list[dict[Key, int]] = [{} for _ in self.stages[:-1]]
         """For each stage but the last, the number of keys that begin with these values."""
-        self.prefixes = {at: Prefixes(mask, _PREFIX_STEPS[at]) for stage in self.stages for at, mask in stage.tracked}
+        self.prefixes = {at: Prefixes(at, mask, _PREFIX_STEPS[at]) for stage in self.stages for at, mask in stage.tracked}
+        self._word_index: WordIndex | None = None
+        if IS_COMPILED:
+            # Let the index grow with the flows, so that no packet has to wait until a large one is built.
+            self.word_index()
+
+    def word_index(self) -> WordIndex:
+        """The same flows in the form that compiled translation probes."""
+        if self._word_index is None:
+            from pyovn.vswitch.words.index import WordIndex
+
+            self._word_index = WordIndex(tuple([(stage.terms, stage.tracked) for stage in self.stages]), list(self.prefixes.values()))
+            for key, rules in self.rules.items():
+                self._word_index.count(key, rules, 1)
+        return self._word_index
 
     def probe(self, flow: PacketFields) -> tuple[Sequence[Rule], int]:
         """The flows that match a packet, and the bits that were read."""
@@ -116,8 +103,8 @@ class Subtable:
     def add(self, key: Key, rule: Rule) -> None:
         rules = self.rules.get(key)
         if rules is None:
-            self.rules[key] = [rule]
-            self._count_key(key, 1)
+            rules = self.rules[key] = [rule]
+            self._count_key(key, rules, 1)
         else:
             insort(rules, rule, key=_descending)
             # Move the key to the end, so that dumps list the newest flows of a subtable last, as upstream's do.
@@ -130,14 +117,16 @@ class Subtable:
         rules.remove(rule)
         if not rules:
             del self.rules[key]
-            self._count_key(key, -1)
+            self._count_key(key, rules, -1)
         self.priorities[rule.priority] -= 1
         if not self.priorities[rule.priority]:
             del self.priorities[rule.priority]
             if rule.priority == self.max_priority:
                 self.max_priority = max(self.priorities, default=-1)
 
-    def _count_key(self, key: Key, step: int) -> None:
+    def _count_key(self, key: Key, rules: list[Rule], step: int) -> None:
+        if self._word_index is not None:
+            self._word_index.count(key, rules, step)
         for at, prefixes in self.prefixes.items():
             prefixes.count(key[self._places[at]], step)
         for stage, counts in zip(self.stages, self.stage_keys):

@@ -156,7 +156,7 @@ def _lines(trace_round: Round, words: Words) -> Iterator[str]:
     if trace_round.title:
         yield from ("", RULE, trace_round.title, RULE, "")
     names = words.names_on(trace_round.state.bridge)
-    start, final = flow_text(trace_round.start, names), flow_text(trace_round.xlate.flow, names)
+    start, final = flow_text(trace_round.start, names), flow_text(trace_round.xlate.flow.span(0, slot.SLOTS), names)
     yield f"Flow: {start}"
     thawed = (
         ["thaw", *(f"    Resuming from table {todo.table}" for todo in trace_round.state.todo[-1:])]
@@ -188,7 +188,9 @@ _BEFORE_TYPE = ("pkt_mark=", "recirc_id=", "dp_hash=", "skb_priority=", "ct_")
 
 def _megaflow(each: Round) -> Match:
     """The match on a trace's `Megaflow:` line: the fields that were read, and those that selected the input port."""
-    start, masks = each.start, each.xlate.wildcards.copy()
+    start, masks = each.start, [0] * slot.SLOTS
+    for at, mask in each.xlate.flow.mask():
+        masks[at] = mask
     if any(isinstance(op, Output) and op.queue for op in each.megaflow.actions):
         masks[slot.SKB_PRIORITY] = -1
     masks[slot.TUN_FLAGS] &= start[slot.TUN_FLAGS]

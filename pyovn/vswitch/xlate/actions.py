@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from pyovn.openflow import action as act
 from pyovn.openflow import ports
 from pyovn.openflow.fields import FIELDS, Need, Subfield, read_bits
@@ -18,7 +20,7 @@ from pyovn.vswitch.model.action_set import in_order
 from pyovn.vswitch.model.bridge import meter_of
 from pyovn.vswitch.model.frozen_state import is_header
 from pyovn.vswitch.model.meters import CONTROLLER_METER
-from pyovn.vswitch.xlate import learning, output, sampling, selection, shortcuts, tags, tracking
+from pyovn.vswitch.xlate import learning, output, sampling, selection, steps, tags, tracking
 from pyovn.vswitch.xlate.context import (
     MAX_PUSHES,
     ActionFrame,
@@ -44,7 +46,9 @@ from pyovn.vswitch.xlate.context import (
 )
 from pyovn.vswitch.xlate.hashing import named_hash
 from pyovn.vswitch.xlate.pipeline import go_to, look_up, performs, run_apart
-from pyovn.vswitch.xlate.prerequisites import PORTS, has_header
+from pyovn.vswitch.xlate.prerequisites import PORT_FIELDS, PORTS, has_header
+
+_OF_IP: Final = (Need.IP, Need.IPV4, Need.IPV6)
 
 
 @performs(act.Output)
@@ -109,7 +113,7 @@ def _resubmit(xlate: Xlate, action: act.Resubmit, frame: ActionFrame) -> None:
     if action.ct:
         tracking.look_up_original(xlate, table, in_port, frame)
     elif action.port == ports.IN_PORT:
-        shortcuts.resubmit(xlate, table, frame)
+        steps.resubmit(xlate, table, frame)
     else:
         look_up(xlate, table, in_port, frame)
 
@@ -117,23 +121,24 @@ def _resubmit(xlate: Xlate, action: act.Resubmit, frame: ActionFrame) -> None:
 @performs(act.ModField)
 @performs(act.SetField)
 def _set_field(xlate: Xlate, action: act.SetField, frame: ActionFrame) -> None:
-    if is_header(action.field.slot):
+    field = action.field
+    if is_header(field.slot):
         # `mod_tp_src` and `mod_tp_dst` apply to any protocol with ports.
-        needs = PORTS if isinstance(action, act.ModField) and action.field.need in PORTS else (action.field.need,)
-        if not any(has_header(xlate, need) for need in needs):
-            caution(xlate, f"unmet prerequisites for {action.field.name}, set_field ignored")
+        is_any_port = type(action) is act.ModField and field.need in PORTS
+        if not (any(has_header(xlate, each) for each in PORT_FIELDS) if is_any_port else has_header(xlate, field)):
+            caution(xlate, f"unmet prerequisites for {field.name}, set_field ignored")
             return
-        if action.field.need in (Need.IP, Need.IPV4, Need.IPV6):
+        if field.need in _OF_IP:
             # Match on the protocol too, because it determines which L4 checksum must be updated.
             peek(xlate, slot.NW_PROTO)
         # Forget the mirrors that have received the packet, so that the changed packet is mirrored again.
         xlate.mirrored.clear()
-    put(xlate, action.field, action.value, action.mask)
+    put(xlate, field, action.value, action.mask)
 
 
 @performs(act.Move)
 def _move(xlate: Xlate, action: act.Move, frame: ActionFrame) -> None:
-    if has_header(xlate, action.source.field.need) and has_header(xlate, action.target.field.need):
+    if has_header(xlate, action.source.field) and has_header(xlate, action.target.field):
         _write_and_remark(xlate, action.target, read(xlate, action.source))
 
 
@@ -271,7 +276,7 @@ def _fin_timeout(xlate: Xlate, action: act.FinTimeout, frame: ActionFrame) -> No
 @performs(act.CheckPktLarger)
 def _check_pkt_larger(xlate: Xlate, action: act.CheckPktLarger, frame: ActionFrame) -> None:
     """The packet length is not a matchable field, so recirculate to one of two states: with the result bit set, or cleared."""
-    kept = read_bits(xlate.flow, action.target)
+    kept = read_bits(xlate.flow.span(0, slot.SLOTS), action.target)
     write(xlate, action.target, 1)
     longer = freeze(xlate)
     write(xlate, action.target, 0)

@@ -1,48 +1,41 @@
 """The state of a packet in the pipeline while a megaflow is made: its fields, which of them were read, and the remaining actions.
 
-Every read of a field is recorded here, except for bits that the pipeline has written itself, which are constants. A *slot* (`at`) is
-the index of a field in `PacketFields`.
+Every read of a field is recorded (`fields.py`), except for bits that the pipeline has written itself, which are constants. A *slot*
+(`at`) is the index of a field in `PacketFields`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from abc import abstractmethod
+from collections.abc import Callable
 from enum import Enum
-from functools import cache
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple, TypeAlias, final
 
 from pyovn.openflow import ports
 from pyovn.openflow.action import Action, Actions
-from pyovn.openflow.fields import Field, Subfield, read_bits
+from pyovn.openflow.fields import Field, Subfield
 from pyovn.openflow.message import PacketInReason
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, PacketFields
 from pyovn.vswitch.conntrack.table import TRACKED
 from pyovn.vswitch.datapath.actions import Clone, DpAction, Recirc, SetFields, Userspace, leaves_as_it_is, without_final_copy
 from pyovn.vswitch.datapath.megaflow import Learning
 from pyovn.vswitch.datapath.recirc import RecircPoint
-from pyovn.vswitch.model.bits import PIPELINE_END, REGISTERS_END, Masks, is_pipeline, unpacked
+from pyovn.vswitch.model.bits import PIPELINE_END, REGISTERS_END
 from pyovn.vswitch.model.bridge import Bridge, Mirror
 from pyovn.vswitch.model.changes import Dependency
 from pyovn.vswitch.model.classifier import Classifier, Partition
-from pyovn.vswitch.model.frozen_state import (
-    FrozenState,
-    Todo,
-    clear_tunnel,
-    fresh_state,
-    head_of,
-    is_header,
-    is_tunnel,
-    thaw,
-)
+from pyovn.vswitch.model.frozen_state import FrozenState, Todo, head_of
 from pyovn.vswitch.model.ofproto import Ofproto, recirc_point, with_userdata
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import Rule, Tally
+from pyovn.vswitch.xlate.fields import Fields
+from pyovn.vswitch.xlate.loads import is_port, parts_of
 
 MAX_DEPTH: Final = 64
 MAX_RESUBMITS: Final = 4096
 """The limits on the nesting depth and the number of lookups for one packet, which stop loops. A packet that exceeds them is dropped."""
-WIDE, RESUBMITS_PER_COPY, MAX_COPIES = 32, 32, 8192
+WIDE: Final = 32
+RESUBMITS_PER_COPY, MAX_COPIES = 32, 8192
 """The extra lookups for floods. A flow with more than `WIDE` actions, or a group with that many buckets, copies packets to many ports.
 
 When a packet first reaches such a flow or group, each action or bucket raises the lookup limit by `RESUBMITS_PER_COPY`, for at most
@@ -63,10 +56,15 @@ class Excess(Enum):
     STACK = "Stack too deep", "resubmits yielded over 64 kB of stack"
 
 
-Step: TypeAlias = tuple[Callable[["Xlate", Any, "ActionFrame"], None], Any, int]
-"""A prepared action: the function that executes it, its argument, and the index of the next action."""
+class Step:
+    """A prepared action (`steps.py`)."""
+
+    @abstractmethod
+    def run(self, xlate: Xlate, frame: ActionFrame) -> None:
+        """Execute the action, which is one of those of `frame`."""
 
 
+@final
 class ActionFrame:
     """An action list that is being executed."""
 
@@ -85,7 +83,7 @@ class ActionFrame:
         self.rule: Rule | None = None
         """The flow that has these actions."""
         self.steps: list[Step] | None = None
-        """The actions in their prepared form, if they have one (`shortcuts.py`)."""
+        """The actions in their prepared form, if they have one."""
 
     def nested(self, actions: Actions) -> ActionFrame:
         """The `ActionFrame` for an action list that is nested in one of these actions, as in `clone`."""
@@ -128,22 +126,17 @@ class Branch(NamedTuple):
 TraceEvent: TypeAlias = Hit | Did | Remark | Branch
 
 
+@final
 class Xlate:
-    """The state of a packet in the pipeline. It starts at a recirculation point, with a copy of the packet's fields."""
+    """The state of a packet in the pipeline. It starts at a recirculation point."""
 
-    def __init__(self, ofproto: Ofproto, state: FrozenState, packet_flow: PacketFields, *, explain: bool = False) -> None:
+    def __init__(self, ofproto: Ofproto, state: FrozenState, flow: Fields, prepare: Callable[[Actions], list[Step]] | None) -> None:
         self.ofproto = ofproto
         self.bridge = ofproto.bridges[state.bridge]
-        self.flow = packet_flow.copy()
-        thaw(self.flow, state)
-        self.known = _constant_bits(state)
-        """The bits that are the same for all packets of the megaflow, so that reading them does not narrow it."""
-        self.wildcards = _always_matched(self.flow)
+        self.flow = flow
+        self.prepare = prepare
+        """The function that prepares a flow's actions. Without one, actions run one by one, and `events` records them for a trace."""
         self.frames = [ActionFrame(todo.actions, todo.table, todo.cookie, todo.depth, reason=todo.reason) for todo in state.todo]
-        self.pending: dict[int, int] = {}
-        """The written header bits, keyed by field index, for which `commit` has not emitted a `SetFields` action yet."""
-        self.tunnel = {at: mask for at, _, mask in state.tunnel}
-        """The written bits of tunnel fields, keyed by field index."""
         self.stack = list(state.stack)
         """The stack of the `push` and `pop` actions, as (value, width in bits)."""
         self.action_set = list(state.action_set)
@@ -164,7 +157,7 @@ class Xlate:
         """Whether the last MPLS label was removed, so that the headers behind it are unknown."""
         self.origin: BridgePort | None = None
         """The port that received the packet."""
-        self.events: list[TraceEvent] | None = [] if explain else None
+        self.events: list[TraceEvent] | None = [] if prepare is None else None
         self.explain_depth = 0
         # The remaining attributes become the fields of `Megaflow` with the same names.
         self.actions: list[DpAction] = []
@@ -174,46 +167,13 @@ class Xlate:
         self.dependencies: set[Dependency] = set()
         self.partitions: list[Partition] = []
         self.missed: list[Classifier] = []
-        self.writes: list[int] = []
         self.tallies: list[Tally | Mirror] = []
         self.patches: list[tuple[BridgePort, BridgePort]] = []
 
 
-def _always_matched(flow: PacketFields) -> Masks:
-    """The bits that every megaflow matches, because the meaning of other fields depends on them."""
-    masks = [0] * slot.SLOTS
-    masks[slot.ETH_TYPE] = 0xFFFF
-    if flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
-        masks[slot.NW_FRAG] = -1
-    return masks
-
-
-def _constant_bits(state: FrozenState) -> Masks:
-    known = _constants(state.tracked or state.from_host, state.tunnelled).copy()
-    for at, _, mask in state.tunnel:
-        known[at] |= mask
-    return known
-
-
-@cache
-def _constants(tracked: bool, tunnelled: bool) -> Masks:
-    """The bits that are the same for all packets at a recirculation point."""
-    known = [-1 if is_pipeline(at) else 0 for at in range(slot.SLOTS)]
-    _know(known, () if tracked else range(slot.CT_STATE, slot.CT_TP_DST + 1))
-    _know(known, () if tunnelled else _TUNNEL_SLOTS)
-    return known
-
-
 def consult(xlate: Xlate, at: int, mask: int) -> None:
     """Record that translation has read the bits `mask` of field `at`, so that the megaflow matches them."""
-    xlate.wildcards[at] |= mask & ~xlate.known[at]
-
-
-def consult_bits(xlate: Xlate, bits: int) -> None:
-    """Record that the classifier has read these bits."""
-    wildcards, known = xlate.wildcards, xlate.known
-    for at, mask in unpacked(bits):
-        wildcards[at] |= mask & ~known[at]
+    xlate.flow.consult(at, mask)
 
 
 def peek(xlate: Xlate, at: int) -> int:
@@ -229,10 +189,14 @@ def read(xlate: Xlate, source: Subfield) -> int:
     if entry.parts > 1:
         # Skip the mask: only registers span several entries of `PacketFields`, and reading a register adds no bits to the megaflow's
         # mask.
-        return read_bits(xlate.flow, source)
-    consult(xlate, at, (ones << offset & entry.full) << entry.shift)
+        whole = 0
+        for part in xlate.flow.span(at, at + entry.parts):
+            whole = whole << 32 | part
+        return whole >> offset & ones
+    shift, full = entry.shift, entry.full
+    consult(xlate, at, (ones << offset & full) << shift)
     value = xlate.flow[at]
-    return (ports.to_wide(value) if at in _PORTS and entry.bits == 32 else value >> entry.shift & entry.full) >> offset & ones
+    return (ports.to_wide(value) if is_port(at) and entry.bits == 32 else value >> shift & full) >> offset & ones
 
 
 def write(xlate: Xlate, target: Subfield, value: int) -> None:
@@ -243,50 +207,25 @@ def write(xlate: Xlate, target: Subfield, value: int) -> None:
 
 def put(xlate: Xlate, entry: Field, value: int, mask: int) -> None:
     """Set the bits of a field under `mask` to a constant."""
-    for at, part, bits in parts_of(entry, value, mask):
-        store(xlate, at, part, bits)
+    for part in parts_of(entry, value, mask):
+        store(xlate, part.at, part.value, part.mask)
     if entry.slot == slot.VLAN_TCI and entry.bits < 16:
         store(xlate, slot.VLAN_TCI, slot.VLAN_PRESENT, slot.VLAN_PRESENT)
 
 
-def parts_of(entry: Field, value: int, mask: int) -> list[tuple[int, int, int]]:
-    """Split a masked write to a field into (index in `PacketFields`, value, mask) triples. A value may have bits outside its mask."""
-    first, count = entry.slot, entry.parts
-    if first in _PORTS:
-        value &= 0xFFFF
-    mask &= entry.full
-    if count == 1:
-        return [(first, value << entry.shift, mask << entry.shift)] if mask else []
-    parts = []
-    for index in range(count):
-        shift = 32 * (count - 1 - index)
-        if bits := mask >> shift & 0xFFFFFFFF:
-            parts.append((first + index, value >> shift, bits))
-    return parts
-
-
 def store(xlate: Xlate, at: int, value: int, mask: int) -> None:
-    """Set the bits of field `at` under `mask` to a constant. Written header bits also count as read, so that the megaflow knows their
-    old values.
-    """
-    if at in _HEADER_SLOTS:
-        consult(xlate, at, mask)
-    xlate.flow[at] = xlate.flow[at] & ~mask | value & mask
-    xlate.known[at] |= mask
-    xlate.writes += at, xlate.flow[at]
-    if at in _TUNNEL_SLOTS:
-        xlate.tunnel[at] = xlate.tunnel.get(at, 0) | mask
-    elif at not in _PIPELINE_SLOTS:
-        xlate.pending[at] = xlate.pending.get(at, 0) | mask
+    """Set the bits of field `at` under `mask` to a constant."""
+    xlate.flow.store(at, value, mask)
 
 
 def commit(xlate: Xlate) -> None:
     """Emit a `SetFields` action for the pending writes, if any."""
-    if not xlate.pending:
+    pending = xlate.flow.pending
+    if not pending:
         return
-    slots = tuple([(at, ~mask, xlate.flow[at] & mask) for at, mask in sorted(xlate.pending.items())])
+    slots = tuple([(at, ~pending[at], xlate.flow[at] & pending[at]) for at in sorted(pending)])
     xlate.actions.append(SetFields(slots))
-    xlate.pending.clear()
+    pending.clear()
 
 
 def userspace(xlate: Xlate, action: Userspace) -> None:
@@ -305,15 +244,15 @@ def frozen(xlate: Xlate, todo: tuple[Todo, ...], *, tracked: bool = False, was_c
     flow = xlate.flow
     return FrozenState(
         xlate.bridge.name,
-        head_of(flow),
-        tuple(flow[slot.REG0 : REGISTERS_END]),
+        head_of(flow.span(0, PIPELINE_END)),
+        tuple(flow.span(slot.REG0, REGISTERS_END)),
         todo,
         tuple(xlate.stack),
         tuple(xlate.action_set),
         is_tracked(xlate) or tracked,
         xlate.tunnelled,
         frozenset(xlate.mirrored),
-        tuple([(at, flow[at] & mask, mask) for at, mask in sorted(xlate.tunnel.items())]) if xlate.tunnel else (),
+        tuple([(at, flow[at] & mask, mask) for at, mask in sorted(flow.tunnel.items())]) if flow.tunnel else (),
         False,
         xlate.is_new,
         was_committed,
@@ -346,13 +285,16 @@ def recirculate(xlate: Xlate) -> None:
     stop(xlate)
 
 
+@final
 class OnCopy:
     """A context manager that runs the enclosed actions on a copy, without effect on the packet itself."""
 
     def __init__(self, xlate: Xlate) -> None:
         commit(xlate)
         self._xlate = xlate
-        self._fields = xlate.flow.copy(), xlate.known.copy(), xlate.stack.copy(), xlate.tunnel.copy()
+        self._fields = xlate.flow.save()
+        self._stack = xlate.stack.copy()
+        self._tunnel = xlate.flow.tunnel.copy()
         self._state = xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed
         self._outer = xlate.actions
 
@@ -362,9 +304,10 @@ class OnCopy:
     def __exit__(self, kind: object, error: object, traceback: object) -> None:
         xlate = self._xlate
         # Discard pending writes to the copy, because no output follows them.
-        xlate.pending.clear()
+        xlate.flow.pending.clear()
         inner, xlate.actions = xlate.actions, self._outer
-        xlate.flow, xlate.known, xlate.stack, xlate.tunnel = self._fields
+        xlate.flow.restore(self._fields)
+        xlate.stack, xlate.flow.tunnel = self._stack, self._tunnel
         xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed = self._state
         changes = [action for action in inner if not leaves_as_it_is(action)]
         if not changes:
@@ -390,7 +333,7 @@ def _add_and_undo(xlate: Xlate, actions: list[DpAction]) -> None:
     for action in actions:
         for at, keep, _ in action.slots if isinstance(action, SetFields) else ():
             consult(xlate, at, ~keep)
-            xlate.pending[at] = xlate.pending.get(at, 0) | ~keep
+            xlate.flow.pending[at] = xlate.flow.pending.get(at, 0) | ~keep
     if xlate.actions and isinstance(last := xlate.actions[-1], SetFields) and isinstance(actions[0], SetFields):
         actions[0] = last.followed_by(actions[0])
         xlate.actions.pop()
@@ -431,39 +374,26 @@ def is_tracked(xlate: Xlate) -> bool:
 
 def forget_connection(xlate: Xlate) -> None:
     """Clear the connection tracking state."""
-    xlate.flow[_CONNECTION], xlate.known[_CONNECTION] = _NO_CONNECTION, _KNOWN_CONNECTION
+    xlate.flow.clear(slot.CT_STATE, slot.ETH_SRC)
     xlate.tracked = False
 
 
 def cross_to(xlate: Xlate, bridge: Bridge, in_port: int) -> None:
     """Enter another bridge, with cleared registers; the frame, its mark and its queue are kept."""
-    clear_tunnel(xlate.flow)
-    if xlate.tunnelled:
-        _know(xlate.known, _TUNNEL_SLOTS)
-    xlate.tunnelled, xlate.tunnel = False, {}
+    flow = xlate.flow
+    if xlate.tunnelled or flow.tunnel:
+        flow.clear(slot.TUN_ID, slot.CT_STATE)
+        flow.clear(slot.TUN_METADATA0, slot.SLOTS)
+    xlate.tunnelled, flow.tunnel = False, {}
     xlate.bridge = bridge
-    kept = {at: xlate.flow[at] for at in (slot.PKT_MARK, slot.DP_HASH, slot.SKB_PRIORITY)}
-    xlate.flow[:PIPELINE_END] = fresh_state(bridge, in_port, ()).head
-    for at, value in kept.items():
-        xlate.flow[at] = value
-    xlate.writes += slot.IN_PORT, in_port
-    xlate.flow[slot.REG0 : REGISTERS_END] = [0] * (REGISTERS_END - slot.REG0)
+    for at in (slot.METADATA, slot.CONJ_ID, slot.RECIRC_ID, slot.PACKET_TYPE):
+        flow[at] = 0
+    flow[slot.ACTSET_OUTPUT] = ports.UNSET
+    flow.store(slot.IN_PORT, in_port, -1)
+    flow.clear(slot.REG0, REGISTERS_END)
     xlate.stack.clear()
     xlate.mirrored = set()
 
 
 def _rest(frame: ActionFrame) -> Todo:
     return Todo(frame.actions[frame.at :], frame.table, frame.cookie, frame.depth, frame.reason)
-
-
-def _know(known: Masks, slots: Iterable[int]) -> None:
-    for at in slots:
-        known[at] = -1
-
-
-_PORTS: Final = (slot.IN_PORT, slot.ACTSET_OUTPUT)
-"""The fields that hold 16-bit port numbers, even when accessed through a 32-bit OpenFlow field."""
-_CONNECTION = slice(slot.CT_STATE, slot.CT_TP_DST + 1)
-_NO_CONNECTION, _KNOWN_CONNECTION = ((bits,) * (_CONNECTION.stop - _CONNECTION.start) for bits in (0, -1))
-
-_TUNNEL_SLOTS, _HEADER_SLOTS, _PIPELINE_SLOTS = (frozenset(filter(kind, range(slot.SLOTS))) for kind in (is_tunnel, is_header, is_pipeline))

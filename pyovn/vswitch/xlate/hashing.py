@@ -31,7 +31,7 @@ def _port(xlate: Xlate, at: int) -> int:
 
 def fields_hash(xlate: Xlate, fields: Selection, seed: int) -> int:
     """A hash of a select group's fields. Fields that the packet lacks are skipped."""
-    values = [read(xlate, whole(field.name)) & bits for field, bits in fields if has_header(xlate, field.need)]
+    values = [read(xlate, whole(field.name)) & bits for field, bits in fields if has_header(xlate, field)]
     return crc32(repr((seed, values)).encode())
 
 

@@ -30,7 +30,6 @@ from pyovn.vswitch.xlate.context import (
     Remark,
     Xlate,
     allow_copies,
-    consult_bits,
     exceed,
     recirculate,
 )
@@ -67,8 +66,8 @@ def run(xlate: Xlate) -> None:
             recirculate(xlate)
             return
         elif frame.steps is not None:
-            perform, argument, frame.at = frame.steps[frame.at]
-            perform(xlate, argument, frame)
+            frame.at += 1
+            frame.steps[frame.at - 1].run(xlate, frame)
         else:
             action = frame.actions[frame.at]
             frame.at += 1
@@ -114,17 +113,16 @@ def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool
                 Hit(xlate.explain_depth, number, None, 'Packets are IP fragments and the fragment handling mode is "drop".')
             )
         return True
-    table = bridge.tables.get(number) or table_of(bridge, number)
-    partition = classifier.partition_of(table, flow)
+    table = table_of(bridge, number)
+    partition = classifier.partition_of(table, flow[slot.METADATA])
     xlate.partitions.append(partition)
-    if in_port != flow[slot.IN_PORT] or flow[slot.NW_FRAG]:
-        flow = _as_tables_see(xlate, in_port)
-    search = partition.search if xlate.events is None else classifier.lookup
-    rule, bits = (ALONE, 0) if bridge.is_alone and number == 0 else search(partition, flow)
-    consult_bits(xlate, bits)
+    saved = _show_to_tables(xlate, in_port) if in_port != flow[slot.IN_PORT] or flow[slot.NW_FRAG] else None
+    rule = ALONE if bridge.is_alone and number == 0 else flow.search(partition)
     if xlate.events is not None:
         xlate.events.append(Hit(xlate.explain_depth, number, rule))
-        xlate.events += [Remark(xlate.explain_depth + 1, f" -> conj. {text}") for text in _clauses(table, rule, flow)]
+        xlate.events += [Remark(xlate.explain_depth + 1, f" -> conj. {text}") for text in _clauses(table, rule, flow.span(0, slot.SLOTS))]
+    if saved is not None:
+        flow.restore(saved)
     if rule is None:
         xlate.missed.append(table)
         return False
@@ -135,23 +133,27 @@ def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool
     return True
 
 
-def begin_flow(xlate: Xlate, rule: Rule, depth: int, reason: int) -> ActionFrame:
+def begin_flow(xlate: Xlate, rule: Rule, depth: int, reason: int) -> None:
     """Execute the actions of a flow next."""
     frame = ActionFrame(rule.actions, rule.table, rule.cookie, depth, explain_depth=xlate.explain_depth + 1, reason=reason)
     frame.rule = rule
+    if xlate.prepare is not None:
+        if rule.steps is None:
+            rule.steps = xlate.prepare(rule.actions)
+        frame.steps = rule.steps
     xlate.frames.append(frame)
     if len(frame.actions) > WIDE:
         allow_copies(xlate, rule, len(frame.actions))
-    return frame
 
 
-def _as_tables_see(xlate: Xlate, in_port: int) -> PacketFields:
-    flow = xlate.flow.copy()
-    flow[slot.IN_PORT] = in_port
-    xlate.writes += slot.IN_PORT, in_port
+def _show_to_tables(xlate: Xlate, in_port: int) -> object:
+    """Give the packet another input port, and hide a fragment's L4 ports. Returns the fields that the caller must restore."""
+    flow = xlate.flow
+    saved = flow.save()
+    flow.store(slot.IN_PORT, in_port, -1)
     if flow[slot.NW_FRAG] and xlate.bridge.fragments is FragmentMode.NORMAL and not xlate.was_tracked:
         flow[slot.TP_SRC] = flow[slot.TP_DST] = 0
-    return flow
+    return saved
 
 
 def _clauses(table: OpenFlowTable, rule: Rule | None, flow: PacketFields) -> Iterator[str]:

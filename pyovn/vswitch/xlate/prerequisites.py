@@ -7,8 +7,9 @@ but group buckets, packet-outs and OpenFlow 1.0 actions can be applied to any pa
 from __future__ import annotations
 
 from collections.abc import Collection
+from typing import Final, final
 
-from pyovn.openflow.fields import Need
+from pyovn.openflow.fields import ALL_FIELDS, FIELDS, Field, Need
 from pyovn.openflow.match import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_RARP
 from pyovn.packet import slot
 from pyovn.packet.flow import ICMP, ICMPV6, SCTP, TCP, UDP
@@ -28,10 +29,26 @@ _ETH_TYPES: dict[Need, Collection[int]] = {
 }
 
 
-def has_header(xlate: Xlate, need: Need) -> bool:
-    """Whether the packet has the header for fields with this prerequisite."""
-    if need in _ETH_TYPES and xlate.flow[slot.ETH_TYPE] not in _ETH_TYPES[need]:
+@final
+class _Header:
+    """The packets that have a header. An empty set or the protocol 0 allows all."""
+
+    def __init__(self, need: Need) -> None:
+        self.eth_types = frozenset(_ETH_TYPES.get(need, ()))
+        self.protocol = _PROTOCOLS.get(need, 0)
+        self.icmp_types = frozenset(_DISCOVERY.get(need, ()))
+
+
+_HEADERS: Final = {field: _Header(field.need) for field in ALL_FIELDS}
+PORT_FIELDS: Final = (FIELDS["tcp_src"], FIELDS["udp_src"], FIELDS["sctp_src"])
+"""One field of each protocol in `PORTS`."""
+
+
+def has_header(xlate: Xlate, field: Field) -> bool:
+    """Whether the packet has the header that a field belongs to."""
+    header = _HEADERS[field]
+    if header.eth_types and xlate.flow[slot.ETH_TYPE] not in header.eth_types:
         return False
-    if need in _PROTOCOLS and (peek(xlate, slot.NW_PROTO) != _PROTOCOLS[need] or xlate.flow[slot.NW_FRAG] & slot.FRAG_LATER):
+    if header.protocol and (peek(xlate, slot.NW_PROTO) != header.protocol or xlate.flow[slot.NW_FRAG] & slot.FRAG_LATER):
         return False
-    return need not in _DISCOVERY or peek(xlate, slot.TP_SRC) in _DISCOVERY[need]
+    return not header.icmp_types or peek(xlate, slot.TP_SRC) in header.icmp_types

@@ -102,7 +102,7 @@ def _datapath_choice(xlate: Xlate, group: GroupMod) -> Choice | None:
     consult(xlate, slot.CT_STATE, NEW)
     if not xlate.flow[slot.CT_STATE] & NEW or xlate.flow[slot.ETH_TYPE] not in (ETH_IPV4, ETH_IPV6) or peek(xlate, slot.NW_FRAG):
         return None
-    fields = [(field, bits) for field, bits in group.selection_fields if has_header(xlate, field.need)]
+    fields = [(field, bits) for field, bits in group.selection_fields if has_header(xlate, field)]
     if not all(field.name in _DATAPATH_FIELDS and bits == field.full for field, bits in fields):
         return None
     live = [bucket for bucket in group.buckets if bucket.weight > 0 and _is_live(xlate, bucket, set())]

@@ -9,7 +9,6 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_QINQ, ETH_VLAN, LABELS, TAGS, PacketFields, labels_of
 from pyovn.packet.packet import BOTTOM, DEFAULT_TTL, MPLS_TYPES, new_label
 from pyovn.vswitch.datapath.actions import Reshape, Shape
-from pyovn.vswitch.datapath.megaflow import UNKNOWN
 from pyovn.vswitch.xlate.context import Xlate, commit, consult, peek, store
 
 VLAN_TYPES = (ETH_VLAN, ETH_QINQ)
@@ -30,9 +29,12 @@ def reshaped(flow: PacketFields, op: Reshape) -> dict[int, int]:
 def _reshape(xlate: Xlate, op: Reshape) -> None:
     commit(xlate)
     xlate.actions.append(op)
-    for at, value in reshaped(xlate.flow, op).items():
-        xlate.flow[at], xlate.known[at] = value, -1
-        xlate.writes += at, UNKNOWN
+    for at, value in reshaped(_headers(xlate), op).items():
+        xlate.flow.assume(at, value)
+
+
+def _headers(xlate: Xlate) -> PacketFields:
+    return xlate.flow.span(0, slot.REG0)
 
 
 def count_tags(xlate: Xlate) -> int:
@@ -68,19 +70,18 @@ def pop_vlan(xlate: Xlate) -> bool:
 
 def push_mpls(xlate: Xlate, eth_type: int) -> None:
     """Push an MPLS label, which hides the headers behind it."""
-    for at, _ in zip(LABELS, labels_of(xlate.flow)):
+    for at, _ in zip(LABELS, labels_of(_headers(xlate))):
         peek(xlate, at)
     if xlate.flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
         consult(xlate, slot.NW_TOS, 0xFC)
         peek(xlate, slot.NW_TTL)
     _reshape(xlate, Reshape(Shape.PUSH_MPLS, eth_type))
-    for at in range(slot.NW_SRC, slot.REG0):
-        xlate.flow[at], xlate.known[at] = 0, -1
+    xlate.flow.clear(slot.NW_SRC, slot.REG0)
 
 
 def pop_mpls(xlate: Xlate, eth_type: int) -> None:
     """Remove the outer label, if any."""
-    labels = labels_of(xlate.flow)
+    labels = labels_of(_headers(xlate))
     if not labels:
         return
     consult(xlate, slot.MPLS_LSE, BOTTOM)
@@ -117,7 +118,7 @@ def decap(xlate: Xlate, packet_type: int) -> bool:
         xlate.flow[slot.PACKET_TYPE] = act.BY_ETH_TYPE | eth_type
         return not count_tags(xlate)
     consult(xlate, slot.MPLS_LSE, BOTTOM)
-    if packet_type == act.ETHERNET and len(labels_of(xlate.flow)) == 1:
+    if packet_type == act.ETHERNET and len(labels_of(_headers(xlate))) == 1:
         _reshape(xlate, Reshape(Shape.STRIP_MPLS))
         xlate.is_unparsed = True
     elif packet_type & ~0xFFFF == act.BY_ETH_TYPE and eth_type in MPLS_TYPES:

@@ -11,7 +11,6 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4
 from pyovn.vswitch.conntrack.table import NEW
 from pyovn.vswitch.datapath.actions import Ct, CtClear, Nat
-from pyovn.vswitch.datapath.megaflow import UNKNOWN
 from pyovn.vswitch.model.frozen_state import from_table
 from pyovn.vswitch.xlate.context import ActionFrame, Xlate, commit, consult, forget_connection, frozen, is_tracked, peek, point_for, read
 from pyovn.vswitch.xlate.pipeline import look_up
@@ -36,9 +35,9 @@ def through_tracker(xlate: Xlate, action: act.Ct) -> None:
         note_if_new(xlate)
     if action.table != act.THIS_TABLE:
         then = point_for(xlate, frozen(xlate, from_table(action.table), tracked=True, was_committed=is_observed))
-    nat = next((translation_of(part) for part in action.actions if isinstance(part, act.Nat)), None)
+    nat = _nat(action)
     xlate.may_be_translated |= nat is not None
-    xlate.actions.append(Ct(zone & 0xFFFF, action.commit, action.force, mark, label, nat, then, helper=_HELPERS.get(action.alg, "")))
+    xlate.actions.append(Ct(zone & 0xFFFF, action.commit, action.force, mark, label, nat, then, False, _HELPERS.get(action.alg, "")))
     forget_connection(xlate)
 
 
@@ -74,6 +73,13 @@ def _marks(xlate: Xlate, action: act.Ct) -> tuple[tuple[int, int] | None, tuple[
     return marks.get(slot.CT_MARK), marks.get(slot.CT_LABEL)
 
 
+def _nat(action: act.Ct) -> Nat | None:
+    for part in action.actions:
+        if type(part) is act.Nat:
+            return translation_of(part)
+    return None
+
+
 @lru_cache(maxsize=4096)
 def translation_of(action: act.Nat) -> Nat:
     """Convert an OpenFlow `nat` action to the datapath's `Nat`, with addresses as numbers."""
@@ -88,11 +94,8 @@ def look_up_original(xlate: Xlate, table: int, in_port: int, frame: ActionFrame)
         return
     peek(xlate, slot.CT_NW_PROTO)
     swapped = _SHARED[:5] if xlate.flow[slot.ETH_TYPE] == ETH_IPV4 else _SHARED[2:]
-    kept = [(own, xlate.flow[own], xlate.known[own]) for own, _ in swapped]
+    saved = xlate.flow.save()
     for own, original in swapped:
-        consult(xlate, original, -1)
-        xlate.flow[own], xlate.known[own] = xlate.flow[original], -1
-        xlate.writes += own, UNKNOWN
+        xlate.flow.assume(own, peek(xlate, original))
     look_up(xlate, table, in_port, frame)
-    for own, value, known in kept:
-        xlate.flow[own], xlate.known[own] = value, known
+    xlate.flow.restore(saved)

@@ -3,24 +3,27 @@
 from __future__ import annotations
 
 from pyovn.core.coverage import counter
-from pyovn.packet.flow import PacketFields
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, PacketFields
 from pyovn.vswitch.datapath.actions import without_final_copy
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.recirc import RecircPoint
-from pyovn.vswitch.model.bits import terms_of
+from pyovn.vswitch.model.bits import Unrepresentable
 from pyovn.vswitch.model.frozen_state import FROM_THE_START
 from pyovn.vswitch.model.ofproto import Ofproto, received_by
 from pyovn.vswitch.xlate import actions
 from pyovn.vswitch.xlate.context import Excess, Xlate, depend
 from pyovn.vswitch.xlate.ingress import is_discarded, to_protocol
+from pyovn.vswitch.xlate.list_fields import ListFields
 from pyovn.vswitch.xlate.output import arrive
 from pyovn.vswitch.xlate.pipeline import PERFORM, run
 from pyovn.vswitch.xlate.sampling import observe
+from pyovn.vswitch.xlate.steps import prepare
 from pyovn.vswitch.xlate.tracking import note_if_new
 
 assert actions.__name__ and PERFORM, "the actions are registered when their module is imported"
 
-TRANSLATIONS = counter("xlate_actions")
+TRANSLATIONS, FALLBACKS = counter("xlate_actions"), counter("xlate_without_words")
 DROPS = {
     None: counter("drop_action_of_pipeline"),
     Excess.DEPTH: counter("drop_action_recursion_too_deep"),
@@ -32,10 +35,23 @@ DROPS = {
 def translate(ofproto: Ofproto, point: RecircPoint, flow: PacketFields, *, explain: bool = False) -> tuple[Megaflow, Xlate]:
     """The megaflow for a packet at a recirculation point, and the translation's final state. Nothing is learned or counted."""
     TRANSLATIONS.count += 1
-    xlate = Xlate(ofproto, point.state, flow, explain=explain)
+    state = point.state
+    if explain:
+        return _translate(Xlate(ofproto, state, ListFields(state, flow, is_plain=True), None), point, flow)
+    if ofproto.uses_words:
+        from pyovn.vswitch.words.fields import WordFields
+
+        try:
+            return _translate(Xlate(ofproto, state, WordFields(state, flow), prepare), point, flow)
+        except Unrepresentable:
+            FALLBACKS.count += 1
+    return _translate(Xlate(ofproto, state, ListFields(state, flow), prepare), point, flow)
+
+
+def _translate(xlate: Xlate, point: RecircPoint, flow: PacketFields) -> tuple[Megaflow, Xlate]:
+    ofproto = xlate.ofproto
     xlate.origin = point.origin
-    if not ofproto.has_wildcards:
-        xlate.wildcards = [~known for known in xlate.known]
+    _consult_always(xlate)
     port = None if point.recirc_id else point.origin
     if port is not None:
         depend(xlate, received_by(port))
@@ -47,24 +63,30 @@ def translate(ofproto: Ofproto, point: RecircPoint, flow: PacketFields, *, expla
             note_if_new(xlate)
         run(xlate)
     drops = DROPS[xlate.failed] if xlate.failed or not xlate.actions else None
-    if is_admitted and ofproto.observers.by_name and not explain:
+    if is_admitted and ofproto.observers.by_name and xlate.events is None:
         observe(xlate)
-    megaflow = Megaflow(
-        point,
-        flow.copy(),
-        terms_of(xlate.wildcards),
-        () if xlate.failed else without_final_copy(xlate.actions),
-        () if port is None else port.policers,
-        xlate.is_slow,
-        () if xlate.failed else tuple(xlate.learning),
-        tuple(xlate.dependencies),
-        tuple(xlate.rules),
-        tuple(xlate.tallies),
-        tuple(xlate.patches),
-        tuple(xlate.partitions),
-        tuple(xlate.missed),
-        tuple(xlate.writes),
-        ofproto.changes.version,
-        drops,
-    )
+    megaflow = Megaflow(point, flow.copy(), xlate.flow.mask(), () if xlate.failed else without_final_copy(xlate.actions))
+    megaflow.policers = () if port is None else port.policers
+    megaflow.is_slow = xlate.is_slow
+    megaflow.learning = () if xlate.failed else tuple(xlate.learning)
+    megaflow.dependencies = tuple(xlate.dependencies)
+    megaflow.rules = tuple(xlate.rules)
+    megaflow.tallies = tuple(xlate.tallies)
+    megaflow.patches = tuple(xlate.patches)
+    megaflow.partitions = tuple(xlate.partitions)
+    megaflow.missed = tuple(xlate.missed)
+    megaflow.writes = tuple(xlate.flow.writes)
+    megaflow.version = ofproto.changes.version
+    megaflow.drops = drops
     return megaflow, xlate
+
+
+def _consult_always(xlate: Xlate) -> None:
+    """Read the bits that every megaflow matches, because the meaning of other fields depends on them."""
+    flow = xlate.flow
+    flow.consult(slot.ETH_TYPE, 0xFFFF)
+    if flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
+        flow.consult(slot.NW_FRAG, -1)
+    if not xlate.ofproto.has_wildcards:
+        for at in range(slot.SLOTS):
+            flow.consult(at, -1)

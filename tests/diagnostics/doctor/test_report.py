@@ -150,6 +150,13 @@ def test_lost_packets_of_upstreams_userspace_datapath_are_no_fault(system, versi
     assert run(system)[0] == status
 
 
+@pytest.mark.parametrize(("reply", "has_note"), [("true\n", False), ("false\n", True)])
+def test_switch_without_its_compiled_modules_gets_a_note(system, reply, has_note):
+    system.replies["upcall/show-compiled"] = reply
+    status, text = run(system)[:2]
+    assert (status, "without its compiled modules" in text) == (0, has_note)
+
+
 def test_names_are_shell_quoted_in_the_suggested_fix(system, lab):
     lab.must("node2", """ovs-vsctl add-port br-int 'x;y' -- set interface 'x;y' type=internal external_ids:iface-id=nothing""")
     try:

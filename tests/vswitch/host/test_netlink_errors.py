@@ -3,14 +3,16 @@
 import errno
 import os
 from struct import Struct
-from types import SimpleNamespace
 
 import pytest
 
 from pyovn.runtime.linux.netlink import attribute
+from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.module.families import Families
 from pyovn.vswitch.datapath.module.flows import FlowTable, KernelFlow
 from pyovn.vswitch.datapath.module.key_shapes import KernelMask
+from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.model.frozen_state import FrozenState
 
 
 class Socket:
@@ -41,8 +43,8 @@ def kernel(monkeypatch):
 
 
 def put(table):
-    megaflow = SimpleNamespace(handle=None, is_slow=False)
-    table.put(KernelFlow(megaflow, None, KernelMask(attribute(1, b"\xff"), Struct("4x1s"), 0xFF), 0.0), attribute(1, b"\1"), b"")
+    megaflow = Megaflow(RecircPoint(FrozenState("br0", (), (), ()), 0), [], (), ())
+    table.put(KernelFlow(megaflow, attribute(1, b"\1"), "p1", KernelMask(attribute(1, b"\xff"), Struct("4x1s"), 0xFF)), b"")
     table.flush()
     return megaflow
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from struct import Struct
 from typing import NamedTuple, TypeAlias
 from zlib import crc32
@@ -21,6 +22,7 @@ from pyovn.vswitch.datapath.ebpf.program.meter import MAX_BANDS
 from pyovn.vswitch.host.shaping import priority_of
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.meters import MeterState
+from pyovn.vswitch.model.port import TunnelConfig
 from pyovn.vswitch.tunnel.encap import header_of
 
 _CHANGE = Struct("=3q")
@@ -28,6 +30,7 @@ _LINK_SLOTS = frozenset((slot.PKT_MARK, slot.ETH_SRC, slot.ETH_DST, slot.VLAN_TC
 _IP_SLOTS = _LINK_SLOTS | {slot.NW_TOS, slot.NW_TTL, slot.TP_SRC, slot.TP_DST}
 _WRITABLE = {ETH_IPV4: _IP_SLOTS | {slot.NW_SRC, slot.NW_DST}, ETH_IPV6: _IP_SLOTS | {slot.IPV6_SRC, slot.IPV6_DST, slot.IPV6_LABEL}}
 _NAT_KINDS = {"": nat.AS_COMMITTED, "src": nat.SNAT, "dst": nat.DNAT}
+_Masked: TypeAlias = tuple[int, int] | None
 _Subject: TypeAlias = dp.Output | dp.TunnelOutput | MeterState
 
 
@@ -63,7 +66,14 @@ def encode(actions: Sequence[DpAction], eth_type: int, ports: Mapping[str, int])
     """
     rest: Steps = ()
     for action in reversed(actions):
-        if isinstance(action, dp.Clone):
+        if type(action) is dp.Ct:
+            after = rest if action.then is None else _on_copy(_before(Kind.RECIRC, (), action.then.recirc_id), rest)
+            rest = _before(Kind.CT, after, 0, 0, _ct(action.zone, action.commit, action.force, (action.mark, action.label), action.nat))
+        elif type(action) is dp.SetFields:
+            rest = _set(action.slots, eth_type) + rest
+        elif type(action) is dp.CtClear:
+            rest = rest and _before(Kind.CT_CLEAR, rest)
+        elif type(action) is dp.Clone:
             rest = _on_copy(encode(action.actions, eth_type, ports), rest)
         else:
             rest = _encode(action, rest, eth_type, ports)
@@ -76,18 +86,11 @@ def _on_copy(steps: Steps, rest: Steps) -> Steps:
 
 def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, int]) -> Steps:
     match action:
-        case dp.SetFields(slots):
-            return _set(slots, rest, eth_type)
         case dp.Output(port, 0, queue):
             return _before(Kind.OUTPUT, rest, ports.get(port.name, 0), priority_of(queue), subject=action)
         case dp.TunnelOutput(max_len=0):
             number = ports.get(datapath_name(action.port), 0)
-            return _before(Kind.TUNNEL, rest, number, priority_of(action.queue), bytes(_encap(action)), subject=action)
-        case dp.Ct(then=point):
-            after = rest if point is None else _on_copy(_before(Kind.RECIRC, (), point.recirc_id), rest)
-            return _before(Kind.CT, after, arguments=bytes(_ct(action)))
-        case dp.CtClear():
-            return rest and _before(Kind.CT_CLEAR, rest)
+            return _before(Kind.TUNNEL, rest, number, priority_of(action.queue), _encap_bytes(action, action.port.tunnel), subject=action)
         case dp.Recirc(point, basis, chosen):
             step = (*(() if chosen is None else _choice(chosen, eth_type)), *_before(Kind.RECIRC, (), point.recirc_id))
             return _on_copy(step if basis is None else _before(Kind.HASH, step, basis), rest)
@@ -109,16 +112,18 @@ def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, in
     raise UnsupportedError
 
 
-def _set(slots: Sequence[tuple[int, int, int]], rest: Steps, eth_type: int) -> Steps:
+@lru_cache(maxsize=4096)
+def _set(slots: tuple[tuple[int, int, int], ...], eth_type: int) -> Steps:
     fields, written, values = keys.fields_for(eth_type), 0, 0
     for at, keep, value in slots:
         if at not in _WRITABLE.get(eth_type, _LINK_SLOTS):
             raise UnsupportedError
-        shift, ones = fields[at]
+        shift, ones = fields[at].shift, fields[at].ones
         written |= (~keep & ones) << shift
         values = values & ~((~keep & ones) << shift) | value << shift
     words = enumerate(zip(keys.words_of(written | values), keys.words_of(values)))
     changes = [_CHANGE.pack(word, ~bits, value) for word, (bits, value) in words if bits]
+    rest: Steps = ()
     for at in range(0, len(changes), CHANGES):
         some = changes[at : at + CHANGES]
         rest = _before(Kind.SET, rest, len(some), arguments=b"".join(some))
@@ -142,17 +147,19 @@ def address(number: int) -> Address:
     return Address.from_buffer_copy(number.to_bytes(16))
 
 
-def _ct(action: dp.Ct) -> conntrack.Ct:
-    ct = conntrack.Ct(action.zone, action.commit, action.commit and action.force)
-    if action.commit:
-        ct.mark, ct.mark_mask = action.mark or (0, 0)
-        ct.label, ct.label_mask = (Label.from_buffer_copy(each.to_bytes(16)) for each in action.label or (0, 0))
-    if (wanted := action.nat) is not None:
+@lru_cache(maxsize=4096)
+def _ct(zone: int, commit: bool, force: bool, marks: tuple[_Masked, _Masked], wanted: dp.Nat | None) -> bytes:
+    """The arguments of a `ct` step. `marks` are its mark and its label."""
+    ct = conntrack.Ct(zone, commit, commit and force)
+    if commit:
+        ct.mark, ct.mark_mask = marks[0] or (0, 0)
+        ct.label, ct.label_mask = [Label.from_buffer_copy(each.to_bytes(16)) for each in marks[1] or (0, 0)]
+    if wanted is not None:
         # Clamp the range so that only the low 32 bits of its addresses vary.
         addresses = min(max(wanted.first, wanted.last), wanted.first | 0xFFFFFFFF) - wanted.first + 1 if wanted.first else 0
         ports = wanted.first_port, max(wanted.first_port, wanted.last_port)
         ct.nat = nat.Nat(address(wanted.first), min(addresses, 0xFFFFFFFF), *ports, _NAT_KINDS[wanted.kind], wanted.random)
-    return ct
+    return bytes(ct)
 
 
 def path_key(action: dp.TunnelOutput) -> Tuple | None:
@@ -165,14 +172,15 @@ def path_key(action: dp.TunnelOutput) -> Tuple | None:
     return Tuple(address(action.local), address(action.remote), 0, config.port, 0, action.family)
 
 
-def _encap(action: dp.TunnelOutput) -> Encap:
-    ends, config = path_key(action), action.port.tunnel
+@lru_cache(maxsize=4096)
+def _encap_bytes(action: dp.TunnelOutput, config: TunnelConfig | None) -> bytes:
+    ends = path_key(action)
     if ends is None or config is None:
-        return Encap()
+        return bytes(Encap())
     header = header_of(action)
     padded = Header.from_buffer_copy(header.ljust(len(bytes(Header())), b"\0"))
     has_checksum = config.has_checksum(action.family)
     # The eBPF program cannot compute a UDP checksum. Over IPv6, a zero checksum must be configured explicitly (RFC 8926, 3.3), so
     # ovs-vswitchd sends the IPv6 datagrams that need a checksum.
     flags = config.may_fragment, config.tos is None, has_checksum, config.ipsec or (has_checksum and action.family == 6)
-    return Encap(ends, padded, len(header) - 8, config.tos or 0, config.ttl or 0, *flags)
+    return bytes(Encap(ends, padded, len(header) - 8, config.tos or 0, config.ttl or 0, *flags))

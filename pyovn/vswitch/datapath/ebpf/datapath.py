@@ -16,9 +16,8 @@ import time
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field
 from functools import partial
-from typing import NamedTuple
+from typing import final
 
 from pyovn.core.coverage import counter
 from pyovn.openflow.message import MeterFlag
@@ -27,7 +26,7 @@ from pyovn.packet.flow import SCTP, empty_flow
 from pyovn.packet.fragmentation import fragment
 from pyovn.packet.offload import whole_frames
 from pyovn.packet.packet import Packet
-from pyovn.vswitch.datapath.actions import DpAction, Meter, Output, TunnelOutput, flattened
+from pyovn.vswitch.datapath.actions import DpAction, Output, TunnelOutput, flattened
 from pyovn.vswitch.datapath.ebpf import keys
 from pyovn.vswitch.datapath.ebpf.actions import UnsupportedError, encode
 from pyovn.vswitch.datapath.ebpf.connections import KernelConnections
@@ -53,27 +52,34 @@ _TAG = keys.field("headers.inner_tag.tci")
 _FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
 
 
-class _Handle(NamedTuple):
-    key: int
-    mru: int
+@final
+class _Handle:
+    """`DpPacket.handle`: the flow key of an upcall."""
+
+    def __init__(self, key: int, mru: int) -> None:
+        self.key = key
+        self.mru = mru
+        self.placed: tuple[object, Actions] | None = None
+        """The actions of the flow that was installed for the packet, and their place in the kernel."""
 
 
-@dataclass(slots=True, eq=False)
+@final
 class _Installed:
     """The kernel's flows for one megaflow, by mask and masked key."""
 
-    megaflow: Megaflow
-    flows: dict[tuple[int, int], tuple[KernelFlow, Actions]] = field(default_factory=dict)
-    packets: int = 0
-    octets: int = 0
-    used: float = 0.0
-    """The time of the last hit. With `packets` and `octets`, it is the usage that has not been reported to the revalidator yet."""
+    def __init__(self, megaflow: Megaflow) -> None:
+        self.megaflow = megaflow
+        self.flows: dict[tuple[int, int], tuple[KernelFlow, Actions]] = {}
+        self.packets = self.octets = 0
+        self.used = 0.0
+        """The time of the last hit. With `packets` and `octets`, it is the usage that has not been reported to the revalidator yet."""
 
 
 class EbpfDatapath:
     """The `Datapath` interface for the eBPF program."""
 
-    follows_tracker = chooses_buckets = True
+    follows_tracker = True
+    chooses_buckets = True
     first_id = 0
     """The flows of a previous process are distinguished by their generation, not by their recirculation ids."""
 
@@ -153,21 +159,29 @@ class EbpfDatapath:
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
         _count_received(megaflow, bool(packet.frame), len(packet.frame))
-        key = packet.handle.key & ~keys.RECIRC_ID.bits | megaflow.point.recirc_id << keys.RECIRC_ID.shift
+        handle: _Handle = packet.handle
+        key, recirc_id = handle.key, megaflow.point.recirc_id
+        if packet.recirc_id != recirc_id or not packet.frame:
+            key = key & ~keys.RECIRC_ID.bits | recirc_id << keys.RECIRC_ID.shift
         installed = self._installed.get(megaflow) or self._installed.setdefault(megaflow, _Installed(megaflow))
+        eth_type = keys.ETH_TYPE.of(key)
+        mask = keys.mask_of(megaflow.mask, eth_type, not recirc_id, packet.tunnel is not None)
         try:
-            self._install(installed, key, keys.mask_of(megaflow.mask, key))
+            actions = self._install(installed, key, eth_type, mask)
+            handle.placed = None if actions is None else (megaflow.metered_actions(), actions)
         except FullError:
             _count_full_table()
         except UnsupportedError:
             pass
 
-    def _install(self, installed: _Installed, key: int, wanted: int) -> None:
-        """Add a kernel flow with the widest mask that fits. No mask fits only if a previous process's masks fill the list."""
+    def _install(self, installed: _Installed, key: int, eth_type: int, wanted: int) -> Actions | None:
+        """Add a kernel flow with the widest mask that fits, and return its actions. No mask fits only if a previous process's masks fill
+        the list.
+        """
         for mask, reserve in _masks_for(wanted, key):
             if (flow_key := (mask, key & mask)) in installed.flows:
-                return
-            actions = self._place(_actions_of(installed.megaflow), keys.ETH_TYPE.of(key))
+                return installed.flows[flow_key][1]
+            actions = self._place(installed.megaflow.metered_actions(), eth_type)
             try:
                 flow = self._flows.put(key, mask, actions.first, reserve)
             except MasksFullError:
@@ -176,7 +190,8 @@ class EbpfDatapath:
             actions.users += 1
             if mask != wanted:
                 self._add_narrowed(flow, installed, flow_key)
-            return
+            return actions
+        return None
 
     def _add_narrowed(self, flow: KernelFlow, installed: _Installed, place: tuple[int, int]) -> None:
         if not NARROWED.count:
@@ -204,7 +219,7 @@ class EbpfDatapath:
             if installed is not None and not new.is_slow:
                 usages.append(self._usage(installed))
                 with suppress(FullError, UnsupportedError):
-                    self._change(installed, _actions_of(new))
+                    self._change(installed, new.metered_actions())
                     self._installed[new], installed.megaflow = self._installed.pop(old), new
         return [*(usage for usage in usages if usage.packets), *self.delete([old for old, _ in changes])]
 
@@ -252,19 +267,20 @@ class EbpfDatapath:
         return usage
 
     def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
-        frame = packet.frame
-        if len(actions) == 1 and isinstance(only := actions[0], Output | TunnelOutput) and only.max_len:
+        frame, handle = packet.frame, packet.handle or _Handle(0, 0)
+        if len(actions) == 1 and isinstance(only := actions[0], (Output, TunnelOutput)) and only.max_len:
             frame, actions = frame[: only.max_len], (only._replace(max_len=0),)
         try:
-            first = self._place(actions, packet.flow[slot.ETH_TYPE]).first
+            placed = handle.placed
+            first = (placed[1] if placed is not None and placed[0] is actions else self._place(actions, packet.flow[slot.ETH_TYPE])).first
         except UnsupportedError:
             return False
         except FullError:
             _count_full_table()
             return True
-        key, mru = packet.handle or (0, 0)
         _count_sent(actions, 1, len(frame))
-        if first and not self._kernel.execute(frame, key & _FROM_THE_KERNEL | self._generation | keys.metadata_of(packet.flow), first, mru):
+        key = handle.key & _FROM_THE_KERNEL | self._generation | keys.metadata_of(packet.flow)
+        if first and not self._kernel.execute(frame, key, first, handle.mru):
             REFUSED.count += 1
         return True
 
@@ -331,10 +347,6 @@ def _count_full_table() -> None:
     TABLE_FULL.count += 1
 
 
-def _actions_of(megaflow: Megaflow) -> tuple[DpAction, ...]:
-    return *map(Meter, megaflow.policers), *megaflow.actions
-
-
 def _count_received(megaflow: Megaflow, packets: int, octets: int) -> None:
     if not megaflow.point.recirc_id and (port := megaflow.point.origin) is not None:
         port.rx_packets, port.rx_bytes = port.rx_packets + packets, port.rx_bytes + octets
@@ -342,5 +354,5 @@ def _count_received(megaflow: Megaflow, packets: int, octets: int) -> None:
 
 def _count_sent(actions: Iterable[DpAction], packets: int, octets: int) -> None:
     for action in flattened(actions):
-        if isinstance(action, Output | TunnelOutput):
+        if type(action) is Output or type(action) is TunnelOutput:
             action.port.tx_packets, action.port.tx_bytes = action.port.tx_packets + packets, action.port.tx_bytes + octets

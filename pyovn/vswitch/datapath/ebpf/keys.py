@@ -5,15 +5,16 @@ number.
 from __future__ import annotations
 
 import ctypes
-from collections.abc import Iterable
+from functools import lru_cache
 from struct import Struct
-from typing import Any, NamedTuple
+from typing import Any, final
 
 from pyovn.ebpf.language import sizeof
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6, PacketFields
 from pyovn.vswitch.datapath.ebpf.program.key import WORDS, Key
 from pyovn.vswitch.datapath.interface import TunnelKey
+from pyovn.vswitch.model.bits import Terms
 from pyovn.vswitch.tunnel.encap import decode_geneve, encode_geneve
 
 SIZE = sizeof(Key)
@@ -22,20 +23,19 @@ EXACT = (1 << 8 * SIZE) - 1
 _WORDS = Struct(f"={WORDS}q")
 
 
-class Field(NamedTuple):
+@final
+class Field:
     """The position of a field in the key."""
 
-    shift: int
-    ones: int
-
-    @property
-    def bits(self) -> int:
+    def __init__(self, shift: int, ones: int) -> None:
+        self.shift = shift
+        self.ones = ones
+        self.bits = ones << shift
         """The mask of the whole field."""
-        return self.ones << self.shift
 
     def of(self, key: int) -> int:
         """The field's value in a key."""
-        return key >> self.shift & self.ones
+        return (key & self.bits) >> self.shift
 
 
 def field(path: str) -> Field:
@@ -77,6 +77,8 @@ _TUNNEL = _SRC, _DST, _OPTIONS, _VNI, _FAMILY, _OPTION_BYTES, _IS_OAM = [
 ]
 _ALWAYS, _WHOLE_TUNNEL = (sum(each.bits for each in some) for some in ((IN_PORT, RECIRC_ID, GENERATION, ETH_TYPE), _TUNNEL))
 _TOS, _TTL = _IPV4_FIELDS[slot.TUN_TOS], _IPV4_FIELDS[slot.TUN_TTL]
+_ALL_TUNNEL = _WHOLE_TUNNEL | _TOS.bits | _TTL.bits
+_ALL_METADATA = sum(_IPV6_FIELDS[at].bits for at in _METADATA if at in _IPV6_FIELDS)
 MAX_OPTION_BYTES = _OPTIONS.ones.bit_length() // 8
 
 
@@ -90,20 +92,21 @@ def words_of(key: int) -> tuple[int, ...]:
     return _WORDS.unpack(key.to_bytes(SIZE))
 
 
-def mask_of(terms: Iterable[tuple[int, int]], key: int) -> int:
+@lru_cache(maxsize=4096)
+def mask_of(terms: Terms, eth_type: int, is_first_pass: bool, is_tunnelled: bool) -> int:
     """Convert a megaflow's mask, given as (index in `PacketFields`, bits), to a mask of the flow key.
 
     A field that the flow key lacks needs no match, because it is constant for one port and recirculation id. The tunnel fields are
     matched as a whole, because they determine the OpenFlow port.
     """
-    fields, mask = fields_for(ETH_TYPE.of(key)), _ALWAYS
-    has_tunnel = not RECIRC_ID.of(key)
+    fields, mask = fields_for(eth_type), _ALWAYS
+    has_tunnel = is_first_pass
     for at, bits in terms:
         if at in fields:
             mask |= (bits & fields[at].ones) << fields[at].shift
         else:
             has_tunnel |= slot.TUN_ID <= at <= slot.TUN_GBP_FLAGS or at >= slot.TUN_METADATA0
-    return mask | _WHOLE_TUNNEL if has_tunnel and _FAMILY.of(key) else mask
+    return mask | _WHOLE_TUNNEL if has_tunnel and is_tunnelled else mask
 
 
 def whole_fields(mask: int, key: int) -> int:
@@ -114,11 +117,16 @@ def whole_fields(mask: int, key: int) -> int:
 def read_metadata(key: int, flow: PacketFields) -> TunnelKey | None:
     """Copy the key's metadata into a packet's fields. Returns the tunnel metadata, or None if the packet did not arrive by a tunnel."""
     fields = fields_for(flow[slot.ETH_TYPE])
-    for at in _METADATA:
-        if at in fields:
-            flow[at] = fields[at].of(key)
-    if not _FAMILY.of(key):
-        return None
+    metadata = key & _ALL_METADATA
+    if metadata:
+        for at in _METADATA:
+            if at in fields:
+                flow[at] = fields[at].of(metadata)
+    return _tunnel_in(key & _ALL_TUNNEL) if _FAMILY.of(key) else None
+
+
+@lru_cache(maxsize=4096)
+def _tunnel_in(key: int) -> TunnelKey:
     size = _OPTION_BYTES.of(key)
     header = bytes((size // 4,)) + encode_geneve(0, (), b"")[1:] + _OPTIONS.of(key).to_bytes(MAX_OPTION_BYTES)[:size]
     ends = _FAMILY.of(key), _SRC.of(key), _DST.of(key), _VNI.of(key)
@@ -128,7 +136,7 @@ def read_metadata(key: int, flow: PacketFields) -> TunnelKey | None:
 def metadata_of(flow: PacketFields) -> int:
     """The key bits for a flow's metadata: the inverse of `read_metadata`, without the tunnel."""
     fields = fields_for(flow[slot.ETH_TYPE])
-    key = sum(flow[at] << fields[at].shift for at in _METADATA if at in fields)
+    key = sum(flow[at] << fields[at].shift for at in _METADATA if flow[at] and at in fields)
     return key | (6 if fields is _IPV6_FIELDS else 4) << _CT_FAMILY.shift if flow[slot.CT_NW_PROTO] else key
 
 

@@ -13,9 +13,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import compress, count, takewhile
 from struct import Struct, pack
+from typing import Any, TypeAlias
 
 from pyovn.openflow.message import MeterFlag
-from pyovn.runtime.linux.bpf_loader import Maps, fence
+from pyovn.runtime.linux.bpf_loader import Maps, SharedArray, fence
 from pyovn.vswitch.datapath.ebpf.actions import Step, Steps
 from pyovn.vswitch.datapath.ebpf.keys import EXACT, IN_PORT, SIZE, words_of
 from pyovn.vswitch.datapath.ebpf.program import flow_table
@@ -32,6 +33,8 @@ longer.
 """
 _ACTION, _STATISTICS = Struct("=4I"), Struct("=3q")
 _FEW_PACKETS = 100
+_Untyped: TypeAlias = SharedArray[Any]
+"""A map whose entries contain arrays. These are declared as lists, but are ctypes arrays, which compiled code would refuse."""
 
 
 class FullError(Exception):
@@ -67,7 +70,7 @@ class Numbers:
         self._resting.append((time.monotonic() + REST_S, number))
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class Actions:
     """An action list in the kernel, shared by all flows and packets with the same actions."""
 
@@ -81,7 +84,8 @@ class ActionTable:
     """The eBPF map of actions, and the meters that the actions refer to."""
 
     def __init__(self, maps: Maps) -> None:
-        self.array, self._meters = maps.array(ACTIONS), maps.array(METERS)
+        self.array = maps.array(ACTIONS)
+        self._meters: _Untyped = maps.array(METERS)
         self._numbers, self._meter_numbers = Numbers(self.array.length), Numbers(METERS.length)
         self.steps: dict[int, Step] = {}
         """The encoded actions by their index in the map. An entry stays until the index is reused."""
@@ -192,7 +196,7 @@ def _move_counters(kernel: Meter | Band, ours: MeterState | Bucket) -> None:
     kernel.settled_packets, kernel.reported_octets = packets, octets
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class KernelFlow:
     """The record in ovs-vswitchd of a flow that is installed in the kernel."""
 
@@ -211,9 +215,10 @@ class FlowTable:
 
     def __init__(self, maps: Maps, secret: int) -> None:
         self._secret = secret
-        self._masks, self._lists = maps.array(flow_table.MASKS), maps.array(flow_table.MASK_LISTS)
+        self._masks: _Untyped = maps.array(flow_table.MASKS)
+        self._lists: _Untyped = maps.array(flow_table.MASK_LISTS)
         self._index, self._statistics = maps.array(flow_table.FLOW_INDEX).words, maps.array(flow_table.STATISTICS)
-        self.array = maps.array(flow_table.FLOWS)
+        self.array: _Untyped = maps.array(flow_table.FLOWS)
         self._numbers, self._mask_numbers = Numbers(self.array.length), Numbers(flow_table.MAX_MASKS)
         self._by_bits: dict[int, tuple[int, list[tuple[int, int]]]] = {}
         """For each mask, its number and its nonzero words as (index, bits)."""
@@ -232,7 +237,8 @@ class FlowTable:
 
         Raises `MasksFullError` if its mask does not fit, or would leave fewer than `reserve` free entries in the mask list.
         """
-        known, list_number = self._by_bits.get(mask), list_of(words_of(key)[0])
+        words = words_of(key)
+        known, list_number = self._by_bits.get(mask), list_of(words[0])
         is_listed = known is not None and (list_number, known[0]) in self._listed
         if not is_listed and self._lists[list_number].count + reserve >= MAX_LISTED_MASKS:
             raise MasksFullError
@@ -241,27 +247,28 @@ class FlowTable:
         except FullError:
             raise MasksFullError from None
         try:
-            return self._put(key & mask, mask_number, parts, first_action)
+            return self._put([words[word] & bits for word, bits in parts], (list_number, mask_number), first_action)
         except FullError:
             self._free_if_unused(mask_number)
             raise
 
-    def _put(self, key: int, mask_number: int, parts: list[tuple[int, int]], first_action: int) -> KernelFlow:
-        words, digest = words_of(key), self._secret ^ mask_number
-        values = [words[word] for word, _ in parts]
+    def _put(self, values: list[int], listed: tuple[int, int], first_action: int) -> KernelFlow:
+        mask_number = listed[1]
+        digest = self._secret ^ mask_number
         for value in values:
             digest = mix(digest, value)
-        start, listed = scaled(digest, len(self._index) // ENTRIES) * ENTRIES, (list_of(words[0]), mask_number)
-        entry_at = next((at for at in range(start, start + ENTRIES) if self._index[at] in (0, DELETED)), None)
-        masks = self._lists[listed[0]]
-        if entry_at is None:
-            raise FullError
+        entry_at = start = scaled(digest, len(self._index) // ENTRIES) * ENTRIES
+        while self._index[entry_at] not in (0, DELETED):
+            entry_at += 1
+            if entry_at == start + ENTRIES:
+                raise FullError
         flow = KernelFlow(self._numbers.take(), entry_at, listed)
         self.take_usage(flow)
         self.array[flow.number] = pack(f"=II{len(values)}q", mask_number, first_action, *values)
         fence()
         self._index[entry_at] = entry_of(digest, flow.number)
         if listed not in self._listed:
+            masks = self._lists[listed[0]]
             masks.masks[masks.count] = mask_number
             masks.count += 1
         self._count(flow)
@@ -316,12 +323,15 @@ class FlowTable:
 
     def take_usage(self, flow: KernelFlow) -> tuple[int, int, float]:
         """The packets and bytes since the last call, and the time of the last packet."""
-        places = ((shard * self.array.length + flow.number) * _STATISTICS.size for shard in range(SHARDS))
-        packets, octets, used = zip(*(_STATISTICS.unpack_from(self._statistics.memory, at) for at in places))
-        before, flow.packets, flow.octets = (flow.packets, flow.octets), sum(packets), sum(octets)
-        if flow.packets != before[0] and flow.listed in self._listed:
-            self._hits[flow.listed] += flow.packets - before[0]
-        return flow.packets - before[0], flow.octets - before[1], max(used) / 1e9
+        packets = octets = used_ns = 0
+        for shard in range(SHARDS):
+            counted = _STATISTICS.unpack_from(self._statistics.memory, (shard * self.array.length + flow.number) * _STATISTICS.size)
+            packets, octets, used_ns = packets + counted[0], octets + counted[1], max(used_ns, counted[2])
+        new_packets, new_octets = packets - flow.packets, octets - flow.octets
+        flow.packets, flow.octets = packets, octets
+        if new_packets and flow.listed in self._listed:
+            self._hits[flow.listed] += new_packets
+        return new_packets, new_octets, used_ns / 1e9
 
     def sort_masks(self) -> None:
         """Move a mask to the front of its list if it has had far more hits than the first mask.

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import lru_cache
-from typing import TypeAlias
+from typing import TypeAlias, final
 
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_VLAN, SCTP, TCP, UDP, PacketFields
 from pyovn.runtime.linux.netlink import attribute
 from pyovn.vswitch.datapath import actions as dp
 from pyovn.vswitch.datapath.module import uapi
-from pyovn.vswitch.datapath.module.families import u32
+from pyovn.vswitch.datapath.module.encoding import joined, u32
 from pyovn.vswitch.datapath.module.keys import LAYOUTS
 from pyovn.vswitch.datapath.module.uapi import Action, CtAttr, Key, NatAttr, Tunnel
 from pyovn.vswitch.host.shaping import priority_of
 from pyovn.vswitch.model.meters import MeterState
-from pyovn.vswitch.model.port import BridgePort, Kind
+from pyovn.vswitch.model.port import BridgePort, Kind, TunnelConfig
 from pyovn.vswitch.tunnel.encap import encode_geneve, outer_of
 from pyovn.vswitch.xlate.tags import reshaped
 
@@ -27,6 +27,9 @@ _TRANSPORT = {TCP: Key.TCP, UDP: Key.UDP, SCTP: Key.SCTP}
 _READ_ONLY = frozenset((slot.NW_PROTO, slot.NW_FRAG))
 _EVENTS = 1 << 0 | 1 << 1 | 1 << 2 | 1 << 7 | 1 << 10
 """The conntrack events that listeners get: new, related, destroy, mark and label."""
+_COMMIT, _FORCE_COMMIT = (attribute(kind, b"") + u32(CtAttr.EVENTMASK, _EVENTS) for kind in (CtAttr.COMMIT, CtAttr.FORCE_COMMIT))
+_CT_CLEAR, _POP_VLAN = attribute(Action.CT_CLEAR, b""), attribute(Action.POP_VLAN, b"")
+_CT_ZONE = struct.Struct("=HHH2x")
 MAX_LENGTH = 0xFFF0
 
 _Slots: TypeAlias = tuple[tuple[int, int, int], ...]
@@ -37,7 +40,7 @@ class Unsupported(Exception):
     """The openvswitch module cannot execute these actions."""
 
 
-@dataclass(slots=True)
+@dataclass
 class Kernel:
     """The kernel objects that actions refer to."""
 
@@ -50,38 +53,48 @@ class Kernel:
     sample_pid: int = 0
 
 
-@dataclass(slots=True)
+@final
 class Encoder:
     """Encodes the actions for one packet, and tracks their changes to its fields. Raises `Unsupported`."""
 
-    kernel: Kernel
-    flow: PacketFields
-    pid: int
-    """The netlink port id of the socket for upcalls."""
-    needs: dict[int, int] = field(default_factory=dict)
-    """The bits that a flow with these actions must match in addition to those that translation read, keyed by index in `PacketFields`."""
-    priority: int = 0
+    def __init__(self, kernel: Kernel, flow: PacketFields, pid: int) -> None:
+        self.kernel = kernel
+        self.flow = flow[: slot.REG0]
+        self.pid = pid
+        """The netlink port id of the socket for upcalls."""
+        self.needs: dict[int, int] = {}
+        """The bits that a flow with these actions must match besides those that translation read, keyed by index in `PacketFields`."""
+        self.priority = 0
 
     def encode(self, actions: Sequence[dp.DpAction]) -> bytes:
         """The attributes of a list of actions."""
-        encoded = b"".join([part for action in actions for part in self._action(action)])
+        parts: list[bytes] = []
+        for action in actions:
+            if type(action) is dp.Ct:
+                parts.append(self._ct(action))
+            elif type(action) is dp.SetFields:
+                parts.append(self._set(action))
+            elif type(action) is dp.Output or type(action) is dp.TunnelOutput:
+                parts.append(self._output(action))
+            elif type(action) is dp.CtClear:
+                parts.append(_CT_CLEAR)
+            elif type(action) is dp.Clone:
+                parts.append(self._clone(action))
+            else:
+                parts += self._other(action)
+        encoded = b"".join(parts)
         if len(encoded) > MAX_LENGTH:
             raise Unsupported
         return encoded
 
-    def _action(self, action: dp.DpAction) -> Iterator[bytes]:
+    def _clone(self, action: dp.Clone) -> bytes:
+        flow, priority = self.flow.copy(), self.priority
+        inner = self.encode(action.actions)
+        self.flow, self.priority = flow, priority
+        return attribute(Action.CLONE, inner)
+
+    def _other(self, action: dp.DpAction) -> Iterator[bytes]:
         match action:
-            case dp.SetFields():
-                yield from self._set(action)
-            case dp.Output() | dp.TunnelOutput():
-                yield from self._output(action)
-            case dp.Ct():
-                yield attribute(Action.CT, b"".join(self._ct(action)))
-                yield b"" if action.then is None else u32(Action.RECIRC, action.then.recirc_id)
-            case dp.CtClear():
-                yield attribute(Action.CT_CLEAR, b"")
-            case dp.Clone(inner):
-                yield attribute(Action.CLONE, Encoder(self.kernel, self.flow.copy(), self.pid, self.needs, self.priority).encode(inner))
             case dp.Recirc(then, basis):
                 yield b"" if basis is None else attribute(Action.HASH, struct.pack("=II", self.kernel.hash_algorithm, basis))
                 yield u32(Action.RECIRC, then.recirc_id)
@@ -101,66 +114,78 @@ class Encoder:
             case dp.Controller() | dp.SlowPath():
                 yield _userspace(self.kernel.bfd_pid if isinstance(action, dp.SlowPath) else self.pid, action.userdata)
 
-    def _set(self, action: dp.SetFields) -> Iterator[bytes]:
+    def _set(self, action: dp.SetFields) -> bytes:
         flow, tag = self.flow, self.flow[slot.VLAN_TCI]
         encoded, sets_ports, others = _set_masked(action.slots, flow[slot.ETH_TYPE], flow[slot.NW_PROTO])
-        changed = {at for at, keep, value in others if flow[at] & ~keep != value}
-        action.apply(flow)
+        for at, keep, value in others:
+            if at != slot.VLAN_TCI and flow[at] & ~keep != value:
+                raise Unsupported
+        for at, keep, value in action.slots:
+            flow[at] = flow[at] & keep | value
         if sets_ports:
             self.needs[slot.NW_PROTO] = -1
-        yield encoded
-        if slot.VLAN_TCI in changed:
-            yield attribute(Action.POP_VLAN, b"") if tag else b""
-            yield attribute(Action.PUSH_VLAN, struct.pack(">HH", ETH_VLAN, flow[slot.VLAN_TCI])) if flow[slot.VLAN_TCI] else b""
-        if changed - {slot.VLAN_TCI} or (tag != flow[slot.VLAN_TCI] and flow[slot.VLAN_TCI1]):
+        if tag == flow[slot.VLAN_TCI]:
+            return encoded
+        if flow[slot.VLAN_TCI1]:
             raise Unsupported
+        pushed = attribute(Action.PUSH_VLAN, struct.pack(">HH", ETH_VLAN, flow[slot.VLAN_TCI])) if flow[slot.VLAN_TCI] else b""
+        return encoded + (_POP_VLAN if tag else b"") + pushed
 
     def _reshape(self, action: dp.Reshape) -> bytes:
         """Encode a VLAN pop. Any other push or pop of a VLAN tag or MPLS label raises `Unsupported`, so that ovs-vswitchd executes it."""
         for at, value in reshaped(self.flow, action).items():
             self.flow[at] = value
         if action.shape is dp.Shape.POP_VLAN:
-            return attribute(Action.POP_VLAN, b"")
+            return _POP_VLAN
         raise Unsupported
 
-    def _output(self, action: dp.Output | dp.TunnelOutput) -> Iterator[bytes]:
-        if (priority := priority_of(action.queue)) != self.priority:
+    def _output(self, action: dp.Output | dp.TunnelOutput) -> bytes:
+        encoded = b""
+        if (priority := priority_of(action.queue) if action.queue else 0) != self.priority:
             self.priority = priority
-            yield attribute(Action.SET, u32(Key.PRIORITY, priority))
-        if isinstance(action, dp.TunnelOutput):
-            yield attribute(Action.SET, attribute(Key.TUNNEL, b"".join(self._tunnel(action))))
+            encoded += attribute(Action.SET, u32(Key.PRIORITY, priority))
+        if type(action) is dp.TunnelOutput:
+            is_ip = self.flow[slot.ETH_TYPE] in _NETWORK
+            encoded += _tunnel(action, action.port.tunnel, self.flow[slot.NW_TOS] if is_ip else 0, self.flow[slot.NW_TTL] if is_ip else 0)
         if number := self.kernel.port_number(action.port):
-            yield u32(Action.TRUNC, max(action.max_len, 14)) if action.max_len else b""
-            yield u32(Action.OUTPUT, number)
+            encoded += u32(Action.TRUNC, max(action.max_len, 14)) if action.max_len else b""
+            encoded += u32(Action.OUTPUT, number)
+        return encoded
 
-    def _tunnel(self, action: dp.TunnelOutput) -> Iterator[bytes]:
-        config, is_ip = action.port.tunnel, self.flow[slot.ETH_TYPE] in _NETWORK
-        assert config is not None
-        size, source, target = (4, Tunnel.IPV4_SRC, Tunnel.IPV4_DST) if action.family == 4 else (16, Tunnel.IPV6_SRC, Tunnel.IPV6_DST)
-        tos, ttl = outer_of(config, self.flow[slot.NW_TOS] * is_ip, self.flow[slot.NW_TTL] * is_ip)
-        yield attribute(target, action.remote.to_bytes(size, "big")) + attribute(Tunnel.TTL, bytes((ttl,)))
-        optional = (
-            (Tunnel.ID, action.key.to_bytes(8, "big"), config.gre.keyed or action.port.kind not in (Kind.GRE, Kind.IP6GRE)),
-            (source, action.local.to_bytes(size, "big"), action.local),
-            (Tunnel.TOS, bytes((tos,)), tos),
-            (Tunnel.DONT_FRAGMENT, b"", not config.may_fragment),
-            (Tunnel.CSUM, b"", config.has_checksum(action.family)),
-            (Tunnel.OAM, b"", action.oam),
-            (Tunnel.TP_DST, config.port.to_bytes(2, "big"), config.port),
-            (Tunnel.GENEVE_OPTS, encode_geneve(0, action.options, b"")[8:], action.options),
-        )
-        yield from (attribute(kind, data) for kind, data, is_there in optional if is_there)
-
-    def _ct(self, action: dp.Ct) -> Iterator[bytes]:
-        if self.flow[slot.ETH_TYPE] not in _NETWORK:
+    def _ct(self, action: dp.Ct) -> bytes:
+        eth_type = self.flow[slot.ETH_TYPE]
+        if eth_type not in _NETWORK:
             raise Unsupported
-        yield attribute(CtAttr.ZONE, struct.pack("=H", action.zone))
+        pieces = [_CT_ZONE.pack(6, CtAttr.ZONE, action.zone)]
         if action.commit:
-            yield attribute(CtAttr.FORCE_COMMIT if action.force else CtAttr.COMMIT, b"") + u32(CtAttr.EVENTMASK, _EVENTS)
+            pieces.append(_FORCE_COMMIT if action.force else _COMMIT)
             if (policy := self.kernel.timeout_policy(action.zone, self.flow)) is not None:
                 self.needs[slot.NW_PROTO] = -1
-                yield attribute(CtAttr.TIMEOUT, policy + b"\0") if policy else b""
-        yield _ct_changes(action.mark, action.label, action.helper, action.nat, 4 if self.flow[slot.ETH_TYPE] == ETH_IPV4 else 16)
+                pieces.append(attribute(CtAttr.TIMEOUT, policy + b"\0") if policy else b"")
+        pieces.append(_ct_changes(action.mark, action.label, action.helper, action.nat, 4 if eth_type == ETH_IPV4 else 16))
+        return joined([(Action.CT, b"".join(pieces))], b"" if action.then is None else u32(Action.RECIRC, action.then.recirc_id))
+
+
+@lru_cache(maxsize=4096)
+def _tunnel(action: dp.TunnelOutput, config: TunnelConfig | None, inner_tos: int, inner_ttl: int) -> bytes:
+    """The action that sets the outer headers."""
+    assert config is not None
+    size, source, target = (4, Tunnel.IPV4_SRC, Tunnel.IPV4_DST) if action.family == 4 else (16, Tunnel.IPV6_SRC, Tunnel.IPV6_DST)
+    tos, ttl = outer_of(config, inner_tos, inner_ttl)
+    parts: list[tuple[int, bytes]] = [(target, action.remote.to_bytes(size, "big")), (Tunnel.TTL, bytes((ttl,)))]
+    if config.gre.keyed or action.port.kind not in (Kind.GRE, Kind.IP6GRE):
+        parts.append((Tunnel.ID, action.key.to_bytes(8, "big")))
+    if action.local:
+        parts.append((source, action.local.to_bytes(size, "big")))
+    if tos:
+        parts.append((Tunnel.TOS, bytes((tos,))))
+    flags = (Tunnel.DONT_FRAGMENT, not config.may_fragment), (Tunnel.CSUM, config.has_checksum(action.family)), (Tunnel.OAM, action.oam)
+    parts += [(kind, b"") for kind, is_set in flags if is_set]
+    if config.port:
+        parts.append((Tunnel.TP_DST, config.port.to_bytes(2, "big")))
+    if action.options:
+        parts.append((Tunnel.GENEVE_OPTS, encode_geneve(0, action.options, b"")[8:]))
+    return attribute(Action.SET, attribute(Key.TUNNEL, joined(parts)))
 
 
 @lru_cache(maxsize=4096)

@@ -17,7 +17,8 @@ from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.conntrack.selection import matches
 from pyovn.vswitch.datapath.interface import Connection, Status, ZoneLimit
 from pyovn.vswitch.datapath.module import uapi
-from pyovn.vswitch.datapath.module.families import Families, parsed, u32
+from pyovn.vswitch.datapath.module.encoding import u32
+from pyovn.vswitch.datapath.module.families import Families, parsed
 
 log = logging.getLogger("dpif_netlink")
 

@@ -6,16 +6,12 @@ from collections.abc import Iterator
 from struct import Struct
 
 from pyovn.runtime.linux.genetlink import Channel, Request
-from pyovn.runtime.linux.netlink import attribute, attributes
+from pyovn.runtime.linux.netlink import attributes
+from pyovn.vswitch.datapath.module.encoding import joined
 from pyovn.vswitch.datapath.module.uapi import PACKET_CMD_EXECUTE, Cmd, PacketAttr
 
 _HEAD, U32 = Struct("=BBxxi"), Struct("=I")
 """The message header (struct genlmsghdr followed by struct ovs_header), and a 32-bit attribute value."""
-
-
-def u32(kind: int, value: int) -> bytes:
-    """Encode a 32-bit netlink attribute."""
-    return attribute(kind, U32.pack(value))
 
 
 def number_in(data: bytes) -> int:
@@ -53,7 +49,7 @@ class Families:
 
     def execution(self, frame: bytes, key: bytes, actions: bytes, rest: bytes) -> Request:
         """Build the request that executes actions on a frame. `rest` holds further encoded attributes."""
-        body = attribute(PacketAttr.PACKET, frame) + attribute(PacketAttr.KEY, key) + attribute(PacketAttr.ACTIONS, actions) + rest
+        body = joined([(PacketAttr.PACKET, frame), (PacketAttr.KEY, key), (PacketAttr.ACTIONS, actions)], rest)
         return self.message(self.packet, PACKET_CMD_EXECUTE, body)
 
     def request(self, family: int, command: int, body: bytes, flags: int = 0) -> bytes:

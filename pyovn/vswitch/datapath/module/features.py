@@ -7,7 +7,8 @@ import struct
 
 from pyovn.runtime.linux.netlink import attribute
 from pyovn.vswitch.datapath.module import uapi
-from pyovn.vswitch.datapath.module.families import Families, u32
+from pyovn.vswitch.datapath.module.encoding import u32
+from pyovn.vswitch.datapath.module.families import Families
 from pyovn.vswitch.datapath.module.uapi import Action, CtAttr, Key, PacketAttr
 
 _FRAME = bytes(12) + b"\x08\x00" + bytes.fromhex("4500001c0000000040110000c0000201c0000202 0009000900080000")

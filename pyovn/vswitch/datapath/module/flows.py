@@ -8,16 +8,17 @@ import errno
 import logging
 import struct
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from hashlib import blake2b
+from typing import final
 
 from pyovn.core.coverage import counter
 from pyovn.runtime.linux.genetlink import Request
 from pyovn.runtime.linux.netlink import CREATE, ECHO, attribute, attributes
-from pyovn.vswitch.datapath.interface import DpPacket, Usage
+from pyovn.vswitch.datapath.interface import Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.module import uapi
-from pyovn.vswitch.datapath.module.families import Families, number_in, parsed, u32
+from pyovn.vswitch.datapath.module.encoding import joined, u32
+from pyovn.vswitch.datapath.module.families import Families, number_in, parsed
 from pyovn.vswitch.datapath.module.key_shapes import KernelMask
 from pyovn.vswitch.datapath.module.uapi import Action, Cmd, FlowAttr
 
@@ -26,6 +27,7 @@ log = logging.getLogger("dpif_netlink")
 _MAGIC = b"pyo"
 """The prefix of the UFIDs that pyovn assigns. The next byte is the generation of the process that installed the flow."""
 _STATS, _USED = struct.Struct("=QQ"), struct.Struct("=Q")
+_UFID_HEADER = attribute(FlowAttr.UFID, bytes(16))[:4]
 _ONLY_STATS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_ALL)
 IN_A_TURN = 2000
 REFUSED = counter("datapath_flow_refused", "dpif_flow_put_error")
@@ -33,19 +35,20 @@ _TEMPORARY = (errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN, errno.EINTR)
 """After these errors, the same request can succeed later."""
 
 
-@dataclass(slots=True, eq=False)
+@final
 class KernelFlow:
     """A kernel flow. `Megaflow.handle` maps UFIDs to these. A megaflow has several if the kernel matches on more bits than the megaflow."""
 
-    megaflow: Megaflow
-    first: DpPacket
-    """The packet whose miss created the flow, without its frame."""
-    mask: KernelMask
-    used: float
-    is_successor: bool = False
-    """Whether the flow's key comes from a flow of the previous process instead of from a packet."""
-    packets: int = 0
-    bytes: int = 0
+    def __init__(self, megaflow: Megaflow, key: bytes, port: str, mask: KernelMask, *, is_successor: bool = False) -> None:
+        self.megaflow = megaflow
+        self.key = key
+        self.port = port
+        """With `key`, the packet whose miss created the flow."""
+        self.mask = mask
+        self.used = megaflow.used
+        self.is_successor = is_successor
+        """Whether the key comes from a flow of the previous process instead of from a packet."""
+        self.packets = self.bytes = 0
 
 
 class FlowTable:
@@ -75,23 +78,23 @@ class FlowTable:
             generations.add(ufid[len(_MAGIC)] if ufid is not None and ufid.startswith(_MAGIC) else 0)
         self.generation = min(set(range(256)) - generations, default=1)
 
-    def put(self, flow: KernelFlow, key: bytes, actions: bytes) -> None:
+    def put(self, flow: KernelFlow, actions: bytes) -> None:
         """Install a flow at the next `flush`. The flow may already be in `flows`, if several of its packets were queued or if another
         tool deleted it from the kernel.
         """
         megaflow = flow.megaflow
-        masked = blake2b(flow.mask.attributes + flow.mask.apply(key), digest_size=12).digest()
+        masked = blake2b(flow.mask.attributes + flow.mask.apply(flow.key), digest_size=12).digest()
         ufid = _MAGIC + bytes((self.generation,)) + masked
         if ufid in self.flows and self.flows[ufid].megaflow is not megaflow:
             return
         megaflow.handle = megaflow.handle or {}
         megaflow.handle[ufid] = known = self.flows.setdefault(ufid, flow)
-        known.first, known.is_successor = flow.first, flow.is_successor
+        known.key, known.port, known.is_successor = flow.key, flow.port, flow.is_successor
         self._puts[len(self.waiting)] = ufid
-        self.waiting.append(self._flow(Cmd.NEW, ufid, _match(key, flow.mask, actions), CREATE))
+        self.waiting.append(self._flow(Cmd.NEW, ufid, _match(flow, actions), CREATE))
 
     def _flow(self, command: int, ufid: bytes, rest: bytes, flags: int) -> Request:
-        return self._families.message(self._families.flow, command, attribute(FlowAttr.UFID, ufid) + _ONLY_STATS + rest, flags)
+        return self._families.message(self._families.flow, command, _UFID_HEADER + ufid + _ONLY_STATS + rest, flags)
 
     def flush(self) -> dict[int, bool]:
         """Send the waiting requests. For each packet that the kernel refused to execute, returns its position in `waiting` and whether
@@ -99,6 +102,8 @@ class FlowTable:
         """
         requests, puts, self.waiting, self._puts = self.waiting, self._puts, [], {}
         replies = self._families.channel.send(requests).items()
+        if not replies:
+            return {}
         errors = {at: error for at, error in replies if isinstance(error, OSError) and not isinstance(error, FileExistsError)}
         for at in errors.keys() & puts.keys():
             REFUSED.count += 1
@@ -111,9 +116,9 @@ class FlowTable:
                 log.warning("the kernel refuses a flow (%s), so its packets take the slow path; dmesg may say why", errors[at].strerror)
         return {at: at - 1 in puts and at - 1 in errors for at in errors if at not in puts}
 
-    def change(self, modified: Sequence[tuple[bytes, bytes, bytes]], deleted: Sequence[bytes]) -> list[Usage]:
-        """Modify the flows given as (UFID, key, actions), and delete the flows in `deleted`. Returns their usage so far."""
-        requests = [self._flow(Cmd.SET, ufid, _match(key, self.flows[ufid].mask, actions), ECHO) for ufid, key, actions in modified]
+    def change(self, modified: Sequence[tuple[bytes, bytes]], deleted: Sequence[bytes]) -> list[Usage]:
+        """Modify the flows given as (UFID, actions), and delete the flows in `deleted`. Returns their usage so far."""
+        requests = [self._flow(Cmd.SET, ufid, _match(self.flows[ufid], actions), ECHO) for ufid, actions in modified]
         requests += (self._flow(Cmd.DEL, ufid, b"", ECHO) for ufid in deleted)
         replies = self._families.channel.send(requests)
         usage = list(self._usage(parsed(reply) for reply in replies.values() if isinstance(reply, bytes)))
@@ -121,7 +126,7 @@ class FlowTable:
             if _is_temporary(replies.get(at)):
                 self._undeleted.append(attribute(FlowAttr.UFID, ufid))
             del self.flows.pop(ufid).megaflow.handle[ufid]
-        refused = [ufid for at, (ufid, _, _) in enumerate(modified) if isinstance(replies.get(at), OSError)]
+        refused = [ufid for at, (ufid, _) in enumerate(modified) if isinstance(replies.get(at), OSError)]
         return usage + self.change((), refused) if refused else usage
 
     def dump(self) -> Iterator[Usage | None]:
@@ -176,8 +181,8 @@ def _is_temporary(reply: bytes | OSError | None) -> bool:
     return isinstance(reply, OSError) and reply.errno in _TEMPORARY
 
 
-def _match(key: bytes, mask: KernelMask, actions: bytes) -> bytes:
-    return attribute(FlowAttr.KEY, key) + attribute(FlowAttr.MASK, mask.attributes) + attribute(FlowAttr.ACTIONS, actions)
+def _match(flow: KernelFlow, actions: bytes) -> bytes:
+    return joined([(FlowAttr.KEY, flow.key), (FlowAttr.MASK, flow.mask.attributes), (FlowAttr.ACTIONS, actions)])
 
 
 def _arguments(actions: bytes, wanted: int) -> Iterator[int]:

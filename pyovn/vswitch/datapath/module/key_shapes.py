@@ -1,15 +1,16 @@
 """Reads and masks the kernel's flow keys without walking their attributes.
 
 A key has about twenty attributes, but a host's keys come in few *shapes*: the same attributes at the same offsets. Each shape is analysed
-once. After that, reading a key takes one slice for each field, and its mask comes from a cache.
+once. After that, reading a key takes two calls of `struct`, and its mask comes from a cache.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import lru_cache
+from operator import itemgetter
 from struct import Struct
-from typing import Literal, NamedTuple
+from typing import Any, Literal, NamedTuple, final
 
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_NONE, LABELS, TAGS, PacketFields, empty_flow
@@ -21,18 +22,49 @@ from pyovn.vswitch.datapath.module.uapi import Key
 MAX_SHAPES = 64
 """The maximum number of cached key layouts per key length. VMs choose the headers of their packets, so the cache must be bounded."""
 _HEADER = 4
+_CODES = {1: "B", 2: "H", 4: "I"}
 _TAG_PRESENT = slot.VLAN_PRESENT >> 8
 _FRAGMENTS = (0, slot.FRAG_ANY, slot.FRAG_ANY | slot.FRAG_LATER)
 """The value of NW_FRAG for each value of enum ovs_frag_type."""
 
 
-class ParsedKey(NamedTuple):
-    """The packet fields and metadata of a kernel flow key."""
+@final
+class ParsedKey:
+    """The packet fields and metadata of a kernel flow key. If it has more VLAN tags than `vlan_limit`, the next tag's type is the
+    Ethernet type.
+    """
 
-    flow: PacketFields
-    in_port: int
-    recirc_id: int
-    tunnel: TunnelKey | None
+    def __init__(self, key: bytes, vlan_limit: int) -> None:
+        shape = self.shape = shape_of(key, vlan_limit)
+        flow = self.flow = empty_flow()
+        flow[slot.ETH_TYPE] = ETH_NONE
+        for reader in shape.readers:
+            reader.read(key, flow)
+        flow[slot.NW_FRAG] = _FRAGMENTS[flow[slot.NW_FRAG]]
+        self.in_port, self.recirc_id = flow[slot.IN_PORT], flow[slot.RECIRC_ID]
+        flow[slot.IN_PORT] = flow[slot.RECIRC_ID] = 0
+        self.tunnel: TunnelKey | None = parse_tunnel(key[shape.tunnel_start : shape.tunnel_end]) if shape.tunnel_end else None
+
+
+@final
+class _Reader:
+    """Reads the fields of a key that have one byte order. They are given as (index in `PacketFields`, first byte, end)."""
+
+    def __init__(self, fields: list[tuple[int, int, int]], order: str) -> None:
+        codes, before = "<" if order == "little" else ">", 0
+        self._slots: list[int] = []
+        for at, start, end in sorted(fields, key=itemgetter(1)):
+            codes += f"{start - before}x{_CODES.get(end - start, f'{end - start}s')}"
+            before = end
+            self._slots.append(at)
+        self._unpack = Struct(codes).unpack_from
+        self._order: Any = order
+
+    def read(self, key: bytes, flow: PacketFields) -> None:
+        values: tuple[Any, ...] = self._unpack(key)
+        for place in range(len(values)):
+            value = values[place]
+            flow[self._slots[place]] = int.from_bytes(value, self._order) if isinstance(value, bytes) else value
 
 
 class KernelMask(NamedTuple):
@@ -48,6 +80,7 @@ class KernelMask(NamedTuple):
         return (int.from_bytes(masked) & self.bits).to_bytes(len(masked))
 
 
+@final
 class KeyShape:
     """The offsets of the fields in all keys that have the attributes of `example`."""
 
@@ -58,9 +91,15 @@ class KeyShape:
             structure[start : start + len(bits)] = bits
         self.structure_bits = int.from_bytes(structure)
         self.structure = int.from_bytes(example) & self.structure_bits
-        self.fields = tuple(_fields(example, 0, len(example), TAGS[:vlan_limit]))
-        found = {kind: slice(start, end) for kind, start, end in attribute_spans(example, 0, len(example))}
-        self.in_port, self.recirc_id, self.tunnel = (found.get(kind, slice(0)) for kind in (Key.IN_PORT, Key.RECIRC_ID, Key.TUNNEL))
+        spans = {kind: (start, end) for kind, start, end in attribute_spans(example, 0, len(example))}
+        by_order: dict[str, list[tuple[int, int, int]]] = {"big": [], NATIVE: []}
+        for at, place, order in _fields(example, 0, len(example), TAGS[:vlan_limit]):
+            by_order[order].append((at, place.start, place.stop))
+        for kind, at in ((Key.IN_PORT, slot.IN_PORT), (Key.RECIRC_ID, slot.RECIRC_ID)):
+            if kind in spans:
+                by_order[NATIVE].append((at, spans[kind][0], spans[kind][1]))
+        self.readers = [_Reader(fields, order) for order, fields in by_order.items()]
+        self.tunnel_start, self.tunnel_end = spans.get(Key.TUNNEL, (0, 0))
 
 
 _shapes: dict[tuple[int, int], list[KeyShape]] = {}
@@ -75,17 +114,6 @@ def shape_of(key: bytes, vlan_limit: int) -> KeyShape:
     known[MAX_SHAPES - 1 :] = []
     known.append(KeyShape(key, vlan_limit))
     return known[-1]
-
-
-def parse_key(key: bytes, vlan_limit: int) -> ParsedKey:
-    """Read a key. If it has more VLAN tags than `vlan_limit`, the next tag's type is the Ethernet type."""
-    shape, flow, from_bytes = shape_of(key, vlan_limit), empty_flow(), int.from_bytes
-    flow[slot.ETH_TYPE] = ETH_NONE
-    for at, place, order in shape.fields:
-        flow[at] = from_bytes(key[place], order)
-    flow[slot.NW_FRAG] = _FRAGMENTS[flow[slot.NW_FRAG]]
-    tunnel = parse_tunnel(key[shape.tunnel]) if shape.tunnel.stop else None
-    return ParsedKey(flow, from_bytes(key[shape.in_port], NATIVE), from_bytes(key[shape.recirc_id], NATIVE), tunnel)
 
 
 def _structure(key: bytes, first: int, last: int) -> Iterator[tuple[int, bytes]]:
@@ -115,7 +143,7 @@ def _fields(key: bytes, first: int, last: int, tags: tuple[int, ...]) -> Iterato
 
 
 @lru_cache(maxsize=4096)
-def kernel_mask(shape: KeyShape, bits: tuple[tuple[int, int], ...], *, is_first_pass: bool) -> KernelMask | None:
+def kernel_mask(shape: KeyShape, bits: tuple[tuple[int, int], ...], is_first_pass: bool) -> KernelMask | None:
     """The kernel mask for a megaflow's (field index, bits) pairs. None if the kernel cannot match these bits in keys with this layout."""
     wanted = dict(bits)
     if not is_matchable(shape.example, wanted):

@@ -12,7 +12,8 @@ from pyovn.openflow.message import MeterFlag
 from pyovn.runtime.linux.netlink import attribute, attributes
 from pyovn.vswitch.datapath.module import uapi
 from pyovn.vswitch.datapath.module.actions import Unsupported
-from pyovn.vswitch.datapath.module.families import Families, parsed, u32
+from pyovn.vswitch.datapath.module.encoding import u32
+from pyovn.vswitch.datapath.module.families import Families, parsed
 from pyovn.vswitch.datapath.module.uapi import BandAttr, MeterAttr
 from pyovn.vswitch.model.meters import Bucket, MeterState
 

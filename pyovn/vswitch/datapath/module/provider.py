@@ -12,7 +12,8 @@ from pyovn.runtime.linux.netdev import LinkState
 from pyovn.runtime.linux.netlink import ECHO, attribute
 from pyovn.vswitch.datapath.module import uapi, vports
 from pyovn.vswitch.datapath.module.datapath import ModuleDatapath
-from pyovn.vswitch.datapath.module.families import Families, datapath_of, number_in, parsed, u32
+from pyovn.vswitch.datapath.module.encoding import u32
+from pyovn.vswitch.datapath.module.families import Families, datapath_of, number_in, parsed
 from pyovn.vswitch.datapath.module.features import best_hash_algorithm, check_actions
 from pyovn.vswitch.datapath.module.uapi import Cmd, Dp, Vport
 from pyovn.vswitch.effects import Effect

@@ -7,9 +7,11 @@ too many are already waiting for that port or destination. The limits are the sa
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Hashable
 from functools import lru_cache
 from struct import Struct
+from typing import Final, final
 
 from pyovn.packet.destination import destination_of
 from pyovn.runtime.linux import batch, netdev
@@ -18,10 +20,19 @@ from pyovn.runtime.linux.netlink import RECEIVED, SOL_NETLINK, attributes
 from pyovn.vswitch.datapath.module.uapi import Key, PacketAttr, Tunnel
 
 MAX_READ = 4 * batch.NUMBER
-_NO_ENOBUFS, _NLMSG_HEADER, _FAMILY_HEADER = 5, 16, 8
-_ATTRIBUTE, _KIND, _NUMBER = Struct("=HH"), 0x3FFF, Struct("=I")
-_HEADERS = 46
-"""The number of leading bytes of a frame that `destination_of` needs."""
+_NO_ENOBUFS, _NLMSG_HEADER = 5, 16
+_FAMILY_HEADER: Final = 8
+_HEADER: Final = 4
+_KIND: Final = 0x3FFF
+_NUMBER: Final = Struct("=I")
+_IS_LITTLE_ENDIAN: Final = sys.byteorder == "little"
+_PACKET: Final = int(PacketAttr.PACKET)
+_KEY: Final = int(PacketAttr.KEY)
+_USERDATA: Final = int(PacketAttr.USERDATA)
+_MRU: Final = int(PacketAttr.MRU)
+_HASH: Final = int(PacketAttr.HASH)
+_IN_PORT: Final = int(Key.IN_PORT)
+_TUNNEL: Final = int(Key.TUNNEL)
 
 
 class UpcallSocket:
@@ -52,33 +63,48 @@ class UpcallSocket:
         self._sock.close()
 
 
-def classify(message: bytes) -> tuple[int, Hashable]:
-    """The input port and the destination of an upcall.
+@final
+class Upcall:
+    """The parts of an upcall's message that need no analysis of its flow key. Missing parts are empty."""
 
-    For a tunnel packet, the destination is a tuple of the sending host's address, OVN's logical ports and the Ethernet destination.
-    """
-    port, tunnel, frame, at = 0, b"", b"", _FAMILY_HEADER
-    while at < len(message):
-        size, kind = _ATTRIBUTE.unpack_from(message, at)
-        if kind & _KIND == PacketAttr.KEY:
-            port, tunnel = _ingress(message, at + _ATTRIBUTE.size, at + size)
-        elif kind & _KIND == PacketAttr.PACKET:
-            frame = message[at + _ATTRIBUTE.size : at + min(size, _ATTRIBUTE.size + _HEADERS)]
-        at += max(size, _ATTRIBUTE.size) + 3 & ~3
-    return port, (*_logical_ports(tunnel), frame[:6]) if tunnel else destination_of(frame)
+    def __init__(self, message: bytes) -> None:
+        self.frame = self.key = self.userdata = b""
+        self.rest = b""
+        """The attributes that must be passed back to execute the packet."""
+        at = _FAMILY_HEADER
+        while at + _HEADER <= len(message):
+            size, kind = max(_u16(message, at), _HEADER), _u16(message, at + 2) & _KIND
+            end = at + (size + 3 & ~3)
+            if kind == _PACKET:
+                self.frame = message[at + _HEADER : at + size]
+            elif kind == _KEY:
+                self.key = message[at + _HEADER : at + size]
+            elif kind == _USERDATA:
+                self.userdata = message[at + _HEADER : at + size]
+            elif kind in (_MRU, _HASH):
+                self.rest += message[at:end].ljust(end - at, b"\0")
+            at = end
+        self.port = 0
+        self.destination: Hashable = b""
+        """For a tunnel packet, a tuple of the sending host's address, OVN's logical ports and the Ethernet destination."""
+        self._classify()
+
+    def _classify(self) -> None:
+        """Find the input port and the destination. The kernel writes the tunnel before the port, so the scan stops at the port."""
+        key, tunnel, at = self.key, b"", 0
+        while at + 2 * _HEADER <= len(key):
+            size, kind = max(_u16(key, at), _HEADER), _u16(key, at + 2) & _KIND
+            if kind == _IN_PORT:
+                self.port = _NUMBER.unpack_from(key, at + _HEADER)[0]
+                break
+            if kind == _TUNNEL:
+                tunnel = key[at + _HEADER : at + size]
+            at += size + 3 & ~3
+        self.destination = (*_logical_ports(tunnel), self.frame[:6]) if tunnel else destination_of(self.frame)
 
 
-def _ingress(message: bytes, at: int, end: int) -> tuple[int, bytes]:
-    """The input port and the tunnel attribute of a key. The kernel writes the tunnel before the port, so the scan stops at the port."""
-    tunnel = b""
-    while at < end:
-        size, kind = _ATTRIBUTE.unpack_from(message, at)
-        if kind == Key.IN_PORT:
-            return _NUMBER.unpack_from(message, at + _ATTRIBUTE.size)[0], tunnel
-        if kind & _KIND == Key.TUNNEL:
-            tunnel = message[at + _ATTRIBUTE.size : at + size]
-        at += max(size, _ATTRIBUTE.size) + 3 & ~3
-    return 0, tunnel
+def _u16(data: bytes, at: int) -> int:
+    return data[at] | data[at + 1] << 8 if _IS_LITTLE_ENDIAN else data[at] << 8 | data[at + 1]
 
 
 @lru_cache(maxsize=4096)

@@ -10,7 +10,8 @@ from dataclasses import dataclass
 from pyovn.runtime.linux import links, netdev
 from pyovn.runtime.linux.netlink import CREATE, ECHO, EXCLUSIVE, Netlink, attribute
 from pyovn.vswitch.datapath.module import uapi
-from pyovn.vswitch.datapath.module.families import U32, Families, datapath_of, number_in, parsed, u32
+from pyovn.vswitch.datapath.module.encoding import u32
+from pyovn.vswitch.datapath.module.families import U32, Families, datapath_of, number_in, parsed
 from pyovn.vswitch.datapath.module.uapi import Cmd, Vport
 from pyovn.vswitch.datapath.module.upcalls import UpcallSocket
 from pyovn.vswitch.model.port import Kind

@@ -16,6 +16,7 @@ from pyovn.vswitch.datapath.ebpf.program import choice
 from pyovn.vswitch.datapath.ebpf.program.actions import Kind
 from pyovn.vswitch.datapath.ebpf.program.key import Key
 from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.model.frozen_state import FrozenState
 from pyovn.vswitch.model.rendezvous import score
 
 COMMON = slot.ETH_SRC, slot.NW_PROTO, slot.TP_SRC, slot.TP_DST
@@ -32,7 +33,7 @@ def test_ebpf_program_and_daemon_select_the_same_bucket(seed):
     wanted = Choice(random.choice((0, 2**64 - 1)), tuple(slots), tuple(ids))
     key = Key.from_buffer_copy(sum(value << fields[at].shift for at, value in zip(slots, values)).to_bytes(keys.SIZE))
     scratch = choice.Scratch()
-    for step in encode([Recirc(RecircPoint(None, 1), None, wanted)], eth_type, {})[:-1]:
+    for step in encode([Recirc(RecircPoint(FrozenState("br0", (), (), ()), 1), None, wanted)], eth_type, {})[:-1]:
         run, arguments = (choice.draw, choice.Buckets) if step.kind is Kind.DRAW else (choice.hash_fields, choice.Fields)
         run(scratch, key, arguments.from_buffer_copy(step.arguments.ljust(100, b"\0")), step.number)
     basis = crc32(repr((wanted.seed, values)).encode())
