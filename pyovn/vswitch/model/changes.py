@@ -138,7 +138,7 @@ def invalidate_all(changes: Changes[Follower], *, removes: bool = False) -> None
 
 
 def _followers_of(changes: Changes[Follower], what: Dependency) -> dict[Follower, None] | None:
-    return changes.every if what is EVERYTHING else changes.followers.get(what)
+    return changes.every if what == EVERYTHING else changes.followers.get(what)
 
 
 def has_changed(changed: dict[Dependency, int], dependencies: tuple[Dependency, ...], since: int) -> bool:
