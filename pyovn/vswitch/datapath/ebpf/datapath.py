@@ -38,6 +38,7 @@ from pyovn.vswitch.datapath.ebpf.tunnels import Tunnels
 from pyovn.vswitch.datapath.inheritance import InheritedFlow
 from pyovn.vswitch.datapath.interface import DpPacket, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.model.classifier import taken
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort
 
@@ -47,7 +48,7 @@ TABLE_FULL, STALE = counter("ebpf_flow_table_full", "dpif_flow_put_error"), coun
 REFUSED = counter("ebpf_drop_execute_refused", "dpif_execute_error")
 NARROWED = counter("ebpf_flow_narrowed")
 RESERVED_MASKS, MAX_NARROWED = 32, 4096
-_DUMPED_AT_ONCE, _COUNTED_AT_ONCE = 200, 2000
+_COUNTED_AT_ONCE = 2000
 _TAG = keys.field("headers.inner_tag.tci")
 _FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
 
@@ -129,8 +130,7 @@ class EbpfDatapath:
     def _free_inherited(self) -> Iterator[None]:
         while self.inherited:
             self._flows.delete(self.inherited.pop())
-            if not len(self.inherited) % _DUMPED_AT_ONCE:
-                yield
+            yield
         self._actions.forget_inherited()
         self._kernel.inherited_ports = set()
 
@@ -242,11 +242,9 @@ class EbpfDatapath:
 
     def dump(self, now: float) -> Iterator[Usage | None]:
         self._actions.count_meters()
-        for position, megaflow in enumerate(list(self._installed), 1):
-            if megaflow in self._installed and (usage := self._usage(self._installed[megaflow])).packets:
-                yield usage
-            if not position % _DUMPED_AT_ONCE:
-                yield None
+        for megaflow in taken(list(self._installed)):
+            usage = self._usage(self._installed[megaflow]) if megaflow in self._installed else None
+            yield usage if usage is not None and usage.packets else None
 
     def _collect(self, installed: _Installed) -> None:
         for flow, _ in installed.flows.values():

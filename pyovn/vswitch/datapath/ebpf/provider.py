@@ -7,7 +7,6 @@ import os
 from collections import deque
 from collections.abc import Iterator
 from functools import partial
-from itertools import islice
 
 from pyovn.core.coverage import counter
 from pyovn.core.failure import LeftOut
@@ -149,7 +148,7 @@ class EbpfProvider:
                 self._chores.append(self.datapath.connections.sweep(TURN_S / tracker.sweep_s))
             self._count()
             self._repair(now)
-        if self._chores and not list(islice(self._chores[0], 1)):
+        if self._chores and self._switch.ofproto.budget.run(self._chores[0]):
             self._chores.popleft()
 
     def _repair(self, now: float) -> None:

@@ -29,7 +29,6 @@ _MAGIC = b"pyo"
 _STATS, _USED = struct.Struct("=QQ"), struct.Struct("=Q")
 _UFID_HEADER = attribute(FlowAttr.UFID, bytes(16))[:4]
 _ONLY_STATS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_ALL)
-IN_A_TURN = 2000
 REFUSED = counter("datapath_flow_refused", "dpif_flow_put_error")
 _TEMPORARY = (errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN, errno.EINTR)
 """After these errors, the same request can succeed later."""
@@ -130,10 +129,9 @@ class FlowTable:
         return usage + self.change((), refused) if refused else usage
 
     def dump(self) -> Iterator[Usage | None]:
-        for count, attrs in enumerate(self._families.dump(self._families.flow, _ONLY_STATS), 1):
+        for attrs in self._families.dump(self._families.flow, _ONLY_STATS):
             yield from self._usage((attrs,))
-            if not count % IN_A_TURN:
-                yield None
+            yield None
 
     def _usage(self, replies: Iterable[dict[int, bytes]]) -> Iterator[Usage]:
         for found in replies:
