@@ -1,13 +1,14 @@
 """Measure each daemon's longest event loop iteration on a large host, and ovs-vswitchd's CPU time for one more port and when idle.
 
     python bench/turns.py [PORTS [TUNNELS [FLOWS]]]
-    python bench/turns.py --megaflows COUNT
+    python bench/turns.py --megaflows COUNT [--seed 1] [--paths 1000] [--operations 30]
     unshare --net python bench/turns.py --veth [PORTS [TUNNELS [FLOWS]]]
 
 The host has PORTS VMs, 50 on each logical switch, and TUNNELS tunnels. ACLs on a set of 5,000 addresses then add FLOWS OpenFlow
 flows. All times are CPU time. The output calls one iteration of an event loop a "turn". The devices are dummies, or, with `--veth`,
 veth pairs, which needs root.
-With `--megaflows`, the host runs no OVN, and has a bridge on which each source address needs its own megaflow.
+With `--megaflows`, the host runs no OVN. Its switch has that many megaflows and steady traffic, and goes through a seeded mix of
+operations. The exit status is 1 if an iteration takes longer than 50 ms.
 """
 
 from __future__ import annotations
@@ -24,17 +25,15 @@ import sys
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing
-from functools import partial
-from ipaddress import ip_address
 from itertools import pairwise
 from pathlib import Path
+from random import Random
 from tempfile import TemporaryDirectory
 
+from busy_switch import BusySwitch
 from cloud import await_idle
 from host import OURS
-from hypervisor.network import OUTSIDE, datagram
 from reference import resident_megabytes, transact
-from startup import reached
 from tenants import Central, Host, Node, addresses
 
 from pyovn.ovsdb.operation import Insert, Named
@@ -46,6 +45,7 @@ SET = 5000
 ON_A_SWITCH = 50
 AT_ONCE = 200
 IDLE_S = 10
+TARGET_MS = 50
 
 
 def longest_in(file: Path) -> memoryview[float]:
@@ -78,9 +78,13 @@ class Watched(Node):
     def take_turns(self) -> Iterator[str]:
         """Yield each daemon's longest event loop iteration since the last call, in ms, and reset it."""
         for name in sorted(self.running):
-            longest = longest_in(self.path / f"{name}.turn")
-            yield f"{name} {1e3 * longest[0]:4.0f}"
-            longest[0] = 0.0
+            yield f"{name} {self.take_turn(name):4.0f}"
+
+    def take_turn(self, name: str) -> float:
+        """One daemon's longest event loop iteration since the last call, in ms."""
+        longest = longest_in(self.path / f"{name}.turn")
+        seconds, longest[0] = longest[0], 0.0
+        return 1e3 * seconds
 
 
 class WatchedCentral(Watched, Central):
@@ -149,44 +153,24 @@ def phases(central: Central, host: Host, asked: argparse.Namespace) -> Iterator[
     yield f"{asked.flows} flows less"
 
 
-def megaflow_phases(host: Host, count: int) -> Iterator[str]:
-    """Like `phases`, but the phases create `count` megaflows and make the revalidator work on them."""
-    host.begin(0, "", ["p1", "p2", "p3"])
-    host.vsctl("set", "Open_vSwitch", ".", "other_config:max-idle=3600000")
-    appctl = partial(host.run, "ovs-appctl", "-t", host.path / "switch.ctl")
-    add_flow = partial(host.run, "ovs-ofctl", "add-flow", "br-int")
-    # Chain 50 tables, so that a packet needs about as many lookups as in OVN's pipeline.
-    for table in range(1, 50):
-        add_flow(f"table={table},metadata=1,actions=load:{table}->reg0,resubmit(,{table + 1})")
-    add_flow("table=50,actions=output:p2")
-    add_flow("ip,actions=move:ip_src->reg1,load:1->metadata,resubmit(,1)")
-    with closing(reached(f"unix:{host.path}/switch.ctl")) as control:
-        for start in range(0, count, 20):
-            frames = (
-                datagram(OUTSIDE, OUTSIDE, (str(ip_address(1 << 24 | each)), "192.0.2.1"), (1, 2)) for each in range(start, start + 20)
-            )
-            control.call("netdev-dummy/receive", ["p1", *(frame.hex() for frame in frames)])
-    yield f"{count} megaflows"
-    host.run("ovs-ofctl", "dump-flows", "br-int")
-    yield "ovs-ofctl dump-flows"
-    for command in ("dpctl/dump-flows", "dpctl/show"):
-        appctl(command)
-        yield command
-    add_flow("in_port=p3,priority=40000,actions=drop")
-    yield "an unrelated flow"
-    add_flow("table=50,actions=output:p3")
-    yield "a flow for all of them"
-    host.vsctl("remove", "Open_vSwitch", ".", "other_config", "max-idle")
-    time.sleep(40)
-    yield "the rest expires"
-
-
-def revalidator(count: int) -> None:
-    """Print ovs-vswitchd's longest event loop iteration in each phase of `megaflow_phases`."""
-    with TemporaryDirectory(prefix="turns") as work, closing(DummyHost(Path(work, "host"), OURS)) as host:
-        for name in megaflow_phases(host, count):
-            await_idle(lambda: host.cpu_s("switch"))
-            print(f"{name:24}", *host.take_turns(), f"{resident_megabytes(host.running['switch'].pid)} MB", sep="  ", flush=True)
+def mixed_operations(asked: argparse.Namespace) -> float:
+    """Print ovs-vswitchd's longest event loop iteration in each operation of a seeded mix. Returns the longest of all, in ms."""
+    results = []
+    with (
+        TemporaryDirectory(prefix="turns") as work,
+        closing(DummyHost(Path(work, "host"), OURS)) as host,
+        closing(BusySwitch(host, Random(asked.seed), asked.megaflows, asked.paths)) as switch,
+    ):
+        host.take_turn("switch")
+        for operation in switch.mix(asked.operations):
+            began = time.monotonic()
+            operation()
+            name, longest_ms = operation.__name__.replace("_", " "), host.take_turn("switch")
+            results.append((longest_ms, name))
+            megabytes = resident_megabytes(host.running["switch"].pid)
+            print(f"{name:32} {longest_ms:4.0f} ms  {time.monotonic() - began:5.1f} s in all  {megabytes} MB", flush=True)
+    print("longest: {:.0f} ms, in: {}".format(*max(results)))
+    return max(results)[0]
 
 
 def one_more_port(host: Host) -> float:
@@ -202,6 +186,8 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--veth", action="store_true")
     parser.add_argument("--megaflows", type=int, default=0, metavar="COUNT")
+    for name, default in (("seed", 1), ("paths", 1000), ("operations", 30)):
+        parser.add_argument(f"--{name}", type=int, default=default)
     for name, default in (("ports", 1000), ("tunnels", 1000), ("flows", 200_000)):
         parser.add_argument(name, type=int, nargs="?", default=default)
     asked = parser.parse_args()
@@ -210,8 +196,7 @@ def main() -> None:
     if not inspect.isfunction(Loop._dispatch):
         parser.error("the iterations of a compiled event loop cannot be timed: run `make pure` first")
     if asked.megaflows:
-        revalidator(asked.megaflows)
-        return
+        sys.exit(mixed_operations(asked) > TARGET_MS)
     with TemporaryDirectory(prefix="turns") as work, ExitStack() as nodes:
         central = nodes.enter_context(closing(WatchedCentral(Path(work, "central"), OURS)))
         host = nodes.enter_context(closing((VethHost if asked.veth else DummyHost)(Path(work, "host"), OURS)))
