@@ -22,12 +22,14 @@ from pyovn.controller.binding.unbound import Collisions
 from pyovn.controller.evpn.tunnels import evpn_tunnel_operations, held_tunnels
 from pyovn.controller.evpn.vteps import PortKeys
 from pyovn.controller.facts import ALLOCATORS, HOST_DATABASE, PROCESS, Allocators, Fact, HostDatabase, Process
+from pyovn.controller.host import udp_backends
 from pyovn.controller.host.bridge import SECURE, bridge_operations, release_index
 from pyovn.controller.host.chassis import acknowledge, chassis_operations, chassis_ref, cleanup_operations, private_ref, set_keys
 from pyovn.controller.host.ct_zones import BY_NEXT_HOP, LET_THROUGH, USERS, CtZones, limit_operations
 from pyovn.controller.host.encaps import HELD, TUNNEL_CHANGES, tunnel_operations
 from pyovn.controller.host.encaps import MISSING as MISSING_TUNNELS
 from pyovn.controller.host.flow_tables import flow_table_operations, max_prefixes
+from pyovn.controller.host.grace import Ended
 from pyovn.controller.host.interfaces import TUNNEL_PORTS, UNNUMBERED
 from pyovn.controller.host.mirrors import mirror_operations
 from pyovn.controller.host.ownership import Ownership
@@ -35,7 +37,6 @@ from pyovn.controller.host.patch import MISSING as MISSING_PATCHES
 from pyovn.controller.host.patch import patch_operations
 from pyovn.controller.host.qos import qos_operations
 from pyovn.controller.host.settings import bridge_name, integration_bridge, missing_settings, open_vswitch, settings_to_keep
-from pyovn.controller.host.udp_backends import UDP_BACKENDS, former_backends, has_own_conntrack
 from pyovn.controller.lflow.groups import METERS, group_mod, meter_mod
 from pyovn.controller.lflow.names import PORTS_BY_KEY
 from pyovn.controller.lflow.numbers import take_back
@@ -51,6 +52,7 @@ from pyovn.core.caches import clear_caches
 from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
 from pyovn.openflow.connection import Channel
+from pyovn.openflow.message import CtFlush
 from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
 from pyovn.ovsdb.store import Store
@@ -413,12 +415,14 @@ class Controller:
 
     def _end_connections(self) -> None:
         """Flush the connections of removed backends, ACLs and next hops with the next update."""
-        gained, lost = self.db.take(LET_THROUGH)
-        backends, obsolete = self.db.take(UDP_BACKENDS), self.switch.take_obsolete()
-        if has_own_conntrack(self.db):
-            self.zones.grace.postpone(former_backends(self.db, obsolete))
-            lost = (*lost, *backends.lost)
-        self.switch.end(self.zones.grace.flushes((*gained, *backends.gained), lost))
+        let_through = self.db.take(LET_THROUGH)
+        lost: list[Ended] = [*let_through.lost]
+        backends, obsolete = self.db.take(udp_backends.UDP_BACKENDS), self.switch.take_obsolete()
+        if udp_backends.has_own_conntrack(self.db):
+            self.zones.grace.postpone(udp_backends.former_backends(obsolete))
+            lost += backends.lost
+        for ended in self.zones.grace.flushes(let_through.gained, lost):
+            self.switch.end([ended] if isinstance(ended, CtFlush) else udp_backends.flushes(self.db, ended))
         if not self.zones.grace.zones:
             # Do not flush the connections of removed next hops during a conntrack zone's grace period: when this host loses a gateway,
             # its next hops leave the replica one round trip after that period begins.

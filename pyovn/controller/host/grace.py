@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 
 from pyovn.controller.host.settings import chassis_name
+from pyovn.controller.host.udp_backends import UdpBackend
 from pyovn.controller.network import network_option
 from pyovn.core.machine import NEVER
 from pyovn.openflow.message import CtFlush
@@ -25,6 +26,8 @@ from pyovn.schemas.sb_settings import GlobalOptions, HAChassisIds
 
 GRACE_S = 20.0
 """Seconds to postpone a flush: enough for ovn-northd's longest pause between connection attempts, plus one full run."""
+Ended = CtFlush | UdpBackend
+"""Connections to flush. Those of a UDP backend are determined only when the flush is due."""
 
 
 @query
@@ -48,7 +51,7 @@ class Grace:
         """The ports and datapaths that had zones at the last call of `suspect`. If one of them disappears, its zone is kept."""
         self._suspects_until = NEVER
         self._awaited_northd = False
-        self._flushes: dict[CtFlush, None] = {}
+        self._flushes: dict[Ended, None] = {}
         self._has_new_zones = False
 
     def suspect(self, users: Iterable[str], now: float) -> None:
@@ -73,17 +76,17 @@ class Grace:
         self._has_new_zones |= not zones.keys() <= self.zones.keys()
         self.zones, self._until = zones, {name: until[name] for name in zones}
 
-    def postpone(self, flushes: Iterable[CtFlush]) -> None:
+    def postpone(self, flushes: Iterable[Ended]) -> None:
         """Have `flushes` return these connections as soon as no zone is kept, unless they are allowed again before."""
         self._flushes |= dict.fromkeys(flushes)
 
-    def flushes(self, gained: Collection[CtFlush], lost: Collection[CtFlush]) -> list[CtFlush]:
+    def flushes(self, gained: Collection[Ended], lost: Collection[Ended]) -> list[Ended]:
         """Return the connections to flush now. `gained` and `lost` are the changes to the connections that load balancers
         and ACLs allow.
         """
         for flush in gained:
             self._flushes.pop(flush, None)
-        due: list[CtFlush] = []
+        due: list[Ended] = []
         if self._has_new_zones:
             self.postpone(lost)
         else:

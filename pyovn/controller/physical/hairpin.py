@@ -17,7 +17,7 @@ from pyovn.controller.rule import Rule, RuleKey, bits, cookie_of, put
 from pyovn.controller.tables import FLAGS, SNAT_ZONE, LogicalFlag, OFTable
 from pyovn.core.number import whole_number
 from pyovn.openflow.action import DELETE_LEARNED, Ct, Learn, LearnLoad, LearnMatch, Nat
-from pyovn.openflow.fields import whole
+from pyovn.openflow.fields import FIELDS, whole
 from pyovn.openflow.match import Asked, Match
 from pyovn.packet import slot
 from pyovn.query import Engine, query
@@ -48,6 +48,16 @@ def parse_address(text: str) -> Address | None:
         return None
     number = whole_number(port, 1 << 16)
     return Address(address.version, int(address), number, str(address)) if number < 1 << 16 else None
+
+
+class VipBackend(NamedTuple):
+    """A VIP and one of its backends. Both ports are 0 if the VIP has none."""
+
+    version: int
+    vip: int
+    backend: int
+    vip_port: int
+    backend_port: int
 
 
 class Balancer(NamedTuple):
@@ -113,14 +123,14 @@ def _recognized(vip: Address, member: Address, seen_as: Address, balancer: Balan
     return Rule(OFTable.CHECK_LB_HAIRPIN, 100, Match.of(asked), (put(FLAGS, hairpin, hairpin), teach), cookie)
 
 
-def udp_backend_of(flow: RuleKey) -> tuple[int, int, int] | None:
-    """The IP version, address and port of the UDP backend whose hairpin packets a flow detects; None for any other flow."""
-    if flow.table != OFTable.CHECK_LB_HAIRPIN:
+def udp_backend_of(flow: RuleKey) -> VipBackend | None:
+    """The VIP and backend whose hairpin packets a flow detects; None for any other flow, and for one that matches no UDP."""
+    match = flow.match
+    if flow.table != OFTable.CHECK_LB_HAIRPIN or match.at(slot.NW_PROTO) not in (0, PROTOCOLS["udp"]):
         return None
-    values = {field: value for field, value, _ in flow.match.terms}
-    version, address = (4, values.get(slot.NW_DST)) if values.get(slot.ETH_TYPE) == IPV4 else (6, values.get(slot.IPV6_DST))
-    port = values.get(slot.TP_DST)
-    return (version, address, port) if address and port and values.get(slot.NW_PROTO) == PROTOCOLS["udp"] else None
+    version, register, target = (4, "reg4", slot.NW_DST) if match.at(slot.ETH_TYPE) == IPV4 else (6, "xxreg1", slot.IPV6_DST)
+    vip, backend = match.get(FIELDS[register])[0], match.at(target)
+    return VipBackend(version, vip, backend, match.get(FIELDS["reg2"])[0], match.at(slot.TP_DST)) if vip and backend else None
 
 
 def _answer(vip: Address, seen_as: Address, protocol: int) -> tuple[LearnMatch | LearnLoad, ...]:
