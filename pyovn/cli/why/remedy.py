@@ -22,7 +22,7 @@ from pyovn.diagnostics.why.difference import TrafficChange
 from pyovn.diagnostics.why.notes import NOT_COMPILED
 from pyovn.diagnostics.why.preview import Preview
 from pyovn.diagnostics.why.result import NOT_ALWAYS, Answer, Unclear
-from pyovn.diagnostics.why.sample_address import NOTES
+from pyovn.diagnostics.why.sample_address import NOTES, with_sample_address
 from pyovn.diagnostics.why.words import counted, is_complete, some_of
 
 MAX_COMMANDS, MAX_LINES = 12, 6
@@ -68,14 +68,14 @@ def tried(
         notes = (f"at present, {original.sentence}", *(note for note in original.notes if note != NOT_COMPILED))
         return replace(original, sentence=sentence, row=None, remedy=(), owner=(), notes=notes)
     commands, after, output = list[str](), original, StringIO()
+    notes = original.notes
     while not after.reached and is_complete(after.remedy) and after.remedy[0] not in commands and len(commands) < MAX_COMMANDS:
         commands.append(after.remedy[0])
-        if nbctl.run(
-            shlex.split(commands[-1], comments=True)[1:], {}, out=output, err=output, connect=lambda target: _PreviewClient(preview)
-        ):
-            return replace(
-                original, remedy=tuple(commands), effect=f"a copy of the database rejects the fix: {output.getvalue().splitlines()[-1]}"
-            )
+        notes = (*(note for note in after.notes if note in NOTES.values() and note not in notes), *notes)
+        words = shlex.split(with_sample_address(commands[-1]), comments=True)[1:]
+        if nbctl.run(words, {}, out=output, err=output, connect=lambda target: _PreviewClient(preview)):
+            effect = f"a copy of the database rejects the fix: {output.getvalue().splitlines()[-1]}"
+            return replace(original, remedy=tuple(commands), effect=effect, notes=notes)
         try:
             after = answer(*preview.fetches, source, destination, original.traffic, on_hosts=False)
         except Unclear as error:
@@ -85,17 +85,13 @@ def tried(
     is_opening = {each: not each.change.startswith(("lost", "only")) for each in others}
     opens, closes = (tuple(_lines([each for each in others if is_opening[each] == wanted])) for wanted in (True, False))
     is_enough = after.reached and not any(note.startswith(NOT_ALWAYS) for note in after.notes)
-    effect = "the traffic passes in a test copy of the network" if is_enough else f"not enough; in a test copy, {after.sentence}"
+    sample = "with one sample address for CIDR, " if any(with_sample_address(each) != each for each in commands) else ""
+    effect = f"{sample}the traffic passes in a test copy of the network" if is_enough else f"not enough; in a test copy, {after.sentence}"
     # The copy has no ovn-controller, so report a fix as not verified if hosts would have to act on it.
     if after.reached and on_hosts and not (hosted := answer(*preview.fetches, source, destination, original.traffic)).reached:
         effect = (
             f"not verified; the logical network of a test copy allows the traffic, but with the hosts as they are now, {hosted.sentence}"
         )
-    notes = original.notes
-    if placeholder_notes := [note for note in after.notes if note in NOTES.values()]:
-        commands += after.remedy
-        effect = f"the last command is not tested; without it, in a test copy, {after.sentence}"
-        notes = (*placeholder_notes, *notes)
     effect = "; ".join((effect, UNTESTED_IN_PREVIEW if thoroughly else UNTESTED, *changes.left_out))
     needs = tuple(f"{each.table} {each.row}: {each.sentence}" for each in changes.dependencies)
     return replace(original, remedy=tuple(commands), effect=effect, opens=opens, closes=closes, depends=needs, notes=notes)

@@ -12,7 +12,8 @@ from pyovn.diagnostics.why.result import Answer
 
 _SAMPLE = re.compile(rf"(?<![\w.:])(?:{'|'.join(map(re.escape, INTERNET.addresses))})(?![\w.])(?:/32|/128)?")
 _IN_RULE = re.compile(rf"(== |--remote-ip ){_SAMPLE.pattern}")
-_NOTE = "replace CIDR by the addresses to allow ({} is everybody, also other VMs); that rule is not tested, and may allow other traffic too"
+_PLACEHOLDER = re.compile(r"\b(ip([46])\.(?:src|dst) == )CIDR\b")
+_NOTE = "replace CIDR by the addresses to allow ({} is everybody, also other VMs); that range is not tested, and may allow other traffic"
 NOTES = {False: _NOTE.format("0.0.0.0/0"), True: _NOTE.format("::/0")}
 """The note that explains the placeholder, for IPv4 (False) and IPv6 (True)."""
 
@@ -23,6 +24,11 @@ def without_sample_address(found: Answer, *, ipv6: bool) -> Answer:
     has_placeholder = any(map(_IN_RULE.search, (*found.remedy, *found.owner)))
     notes = (NOTES[ipv6], *found.notes) if has_placeholder else found.notes
     return replace(found, remedy=remedy, owner=owner, notes=notes)
+
+
+def with_sample_address(command: str) -> str:
+    """The command to try on a copy of the databases: it has the sample address in place of CIDR."""
+    return _PLACEHOLDER.sub(lambda found: found[1] + INTERNET.addresses[found[2] == "6"], command)
 
 
 def _generalized(commands: tuple[str, ...]) -> tuple[str, ...]:

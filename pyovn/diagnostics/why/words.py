@@ -10,9 +10,7 @@ from shlex import quote
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
-_BLANK = re.compile(
-    r"\b(?:CIDR|DEVICE|EXTERNAL_IP|HOST|IP|IPV[46]|KEY|MAC|MATCH|NETWORK|NEXTHOP|PORT|ROUTER(?:PORT)?|SUBNET|SWITCH|VLAN|VM)\b"
-)
+_BLANK = re.compile(r"\b(?:DEVICE|EXTERNAL_IP|HOST|IP|IPV[46]|KEY|MAC|MATCH|NETWORK|NEXTHOP|PORT|ROUTER(?:PORT)?|SUBNET|SWITCH|VLAN|VM)\b")
 _DIGITS = re.compile("[0-9]+")
 
 
@@ -26,7 +24,7 @@ def nbctl(*words: object) -> str:
 
 
 def is_complete(remedy: Sequence[str]) -> bool:
-    """Whether a remedy is a single `ovn-nbctl` command without an upper-case placeholder, so that it can be tried as it is."""
+    """Whether a remedy is a single `ovn-nbctl` command that can be tried: it has no upper-case placeholder other than CIDR."""
     return len(remedy) == 1 and remedy[0].startswith("ovn-nbctl ") and "--wait" not in remedy[0] and not _BLANK.search(remedy[0])
 
 

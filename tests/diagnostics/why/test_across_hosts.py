@@ -284,7 +284,7 @@ def test_fix_that_publishes_a_port_also_adds_the_needed_acl(lab):
     change(lab, """acl-add blue to-lport 1000 'outport == "b" && ip' drop""")
     output = lab.sh("node1", "pyovn why internet b tcp/80").out
     assert (output.count(" lb-add "), output.count(" acl-add ")) == (1, 1) and "ip4.src == CIDR" in output
-    assert "the last command is not tested" in output and "replace CIDR" in output
+    assert "for CIDR, the traffic passes in a test copy" in output and "replace CIDR" in output
 
 
 def test_verdict_is_unknown_for_a_gateway_router_behind_a_chassis_mac(lab):

@@ -143,7 +143,17 @@ def test_fix_for_the_internet_has_a_placeholder_instead_of_the_sample_address(ne
     commands = [*found["remedy"], *found["owner"][1:]]
     assert commands and all("CIDR" in command for command in commands), found
     assert not any(sample in command for sample in INTERNET.addresses for command in commands)
-    assert not found["effect"] and any("CIDR" in note for note in found["notes"])
+    assert any("CIDR" in note for note in found["notes"])
+
+
+@pytest.mark.parametrize(("address", "everybody"), [("10.0.2.2", "0.0.0.0/0"), ("2001:db8:2::2", "::/0")])
+@pytest.mark.parametrize("question", ["vm2@{} internet udp/53", "internet {} udp/53"])
+def test_fix_for_the_internet_has_all_commands_that_are_needed(net, question, address, everybody):
+    type_in(net, DUAL_STACK + "acl-add db to-lport 5 udp drop -- acl-add db from-lport 5 udp drop")
+    found = asked(net, question.format(address))
+    assert "for CIDR, the traffic passes" in found["effect"] and sum("replace CIDR" in note for note in found["notes"]) == 1
+    type_in(net, "\n".join(f"node1# {command.replace('CIDR', everybody)}" for command in found["remedy"]))
+    assert asked(net, question.format(address))["reached"]
 
 
 def test_no_fix_is_suggested_that_would_help_only_the_sample_address(net):
