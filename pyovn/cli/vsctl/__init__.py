@@ -71,7 +71,8 @@ def report_interfaces(client: Client, db: Rows, err: Writer, env: Mapping[str, s
     failed = False
     answers = client.call("transact", [db.schema.name, *selects]) if selects else []
     for row in (row for answer in answers for row in answer["rows"]):
-        if row["ofport"] == -1:
+        # The interfaces of a bridge that the switch ignores have no number at all.
+        if row["ofport"] in (-1, ["set", []]):
             reason = f": {row['error']}" if isinstance(row["error"], str) else ""
             err.write(f"ovs-vsctl: Error detected while setting up '{row['name']}'{reason}.  See ovs-vswitchd log for details.\n")
             failed = True

@@ -129,8 +129,8 @@ class Sessions:
             log.error("bridge %s: controller %s cannot be reached (%s)", wanted.bridge, wanted.target, error)
             return
         if not self._is_allowed(wanted.bridge, remote):
-            allowed = f"{self._process.paths.rundir}/{f'{wanted.bridge}.' * is_passive(remote)}*"
-            log.error("bridge %s: ignoring controller %s, because only the sockets %s are allowed", wanted.bridge, wanted.target, allowed)
+            start = f"{self._process.paths.rundir}/{f'{wanted.bridge}.' * is_passive(remote)}"
+            log.error("bridge %s: ignoring controller %s, whose real path does not begin with %s", wanted.bridge, wanted.target, start)
             return
         if is_passive(remote):
             self._listen(wanted.bridge, wanted.target, remote)
@@ -143,15 +143,15 @@ class Sessions:
         self._sessions[wanted.bridge, wanted.target] = (link, session)
 
     def _is_allowed(self, bridge: str, remote: str) -> bool:
-        """Whether a controller's Unix socket is in the run directory and, if the switch creates it, named after the bridge. Otherwise
-        a client of the database could use or replace any socket of the host.
+        """Whether a controller's Unix socket is under the run directory and, if the switch creates it, its path there begins with the
+        bridge's name. Otherwise a client of the database could use or replace any socket of the host.
         """
         scheme, _, file = remote.partition(":")
         if scheme not in ("unix", "punix") or "no-self-confinement" in self._process.options:
             return True
         rundir = self._process.paths.rundir
-        folder, name = os.path.split(in_folder(rundir, file))
-        return os.path.realpath(folder) == os.path.realpath(rundir) and (scheme == "unix" or name.startswith(f"{bridge}."))
+        start = os.path.join(os.path.realpath(rundir), "" if scheme == "unix" else f"{bridge}.")
+        return os.path.realpath(in_folder(rundir, file)).startswith(start)
 
     def disconnect(self, bridge: str, target: str) -> None:
         listener = self._listeners.pop((bridge, target), None)

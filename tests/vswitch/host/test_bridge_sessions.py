@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import select
 import socket
 
 import pytest
@@ -70,5 +71,38 @@ def test_database_values_change_no_file_outside_the_run_directory(tmp_path, comm
         host.vsctl("--no-wait", *command.format(other=other).split())
         host.vsctl("add-br", "br1")
         assert [(path.name, path.is_file()) for path in other.iterdir()] == [("x.mgmt", True)]
+    finally:
+        host.end()
+
+
+def test_controller_socket_can_be_in_a_subdirectory_but_not_outside_the_run_directory(tmp_path):
+    host, other = Host(tmp_path / "a"), tmp_path / "other"
+    other.mkdir()
+    try:
+        host.boot()
+        (host.folder / "br0.d").mkdir()
+        (host.folder / "directory").symlink_to(other)
+        (host.folder / "link").symlink_to(other / "c")
+        with socket.socket(socket.AF_UNIX) as inside, socket.socket(socket.AF_UNIX) as outside:
+            for listener, path in ((inside, host.folder / "br0.d/c"), (outside, other / "c")):
+                listener.bind(str(path))
+                listener.listen()
+            leaving = [f"unix:{host.folder}/{name}" for name in ("directory/c", "link", "br0.d/../../other/c")]
+            staying = [f"unix:{host.folder}/br0.d/c", f"punix:{host.folder}/br0.d/listener"]
+            host.vsctl("add-br", "br0", "--", "set-controller", "br0", *leaving, *staying)
+            assert (host.folder / "br0.d/listener").is_socket()
+            inside.settimeout(PATIENCE_S)
+            inside.accept()[0].close()
+            assert not select.select([outside], [], [], 0)[0]
+    finally:
+        host.end()
+
+
+def test_ovs_vsctl_reports_a_bridge_that_the_switch_ignores(tmp_path):
+    host = Host(tmp_path / "a")
+    try:
+        host.boot()
+        done = host.run("ovs-vsctl", "--timeout=120", "add-br", "a/b")
+        assert done.returncode == 65 and "Error detected while setting up 'a/b'.  See ovs-vswitchd log" in done.stderr
     finally:
         host.end()
