@@ -183,6 +183,8 @@ class Control:
             start(daemon, self.settings, self.ovn)
             if daemon.name == SOUTHBOUND_SERVER:
                 invitation_server.resume(self.ovn)
+            for line in service.revocation_faults(daemon) if daemon.name.startswith("ovsdb-server") else ():
+                warn(f"Warning: {daemon.name}: {line}")
         return 0
 
     def _need_switch_access(self) -> None:

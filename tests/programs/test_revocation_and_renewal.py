@@ -186,8 +186,9 @@ def test_revoked_host_stays_refused_when_the_revocation_list_disappears(tmp_path
         backup = file.rename(tmp_path / "backup")
         assert central.accepts(staying) and not central.accepts(leaving)
         assert log.read_text().count(f"|ERR|{file} is missing") == 1
-        central.must("stop_sb_ovsdb")
-        central.start_server("sb")
+        assert f"{file} is missing" in central.must("status_sb_ovsdb") and f"{file} is missing" in central.ctl("status_northd").stderr
+        restarted = central.run("ovn-ctl", "restart_sb_ovsdb", "--no-monitor")
+        assert restarted.returncode == 0 and restarted.stderr.count(f"{file} is missing") == 1
         assert not central.accepts(staying) and not central.accepts(leaving)
         assert log.read_text().count(f"|ERR|{file} is missing") == 2
         assert "is missing" in central.refusal("remove-host", "staying")

@@ -14,6 +14,7 @@ from pyovn.core.tls_settings import EXPIRY_WARNING_S
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
 from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer, Note
 from pyovn.diagnostics.why.words import command, counted, some_of, vsctl
+from pyovn.runtime.certificates import revocation_file, revocation_marker
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 
@@ -336,8 +337,9 @@ def _relay_files(node: Node) -> dict[str, str]:
 
 
 def certificates(node: Node) -> Iterator[Finding]:
-    """Check that each certificate file has a certificate that does not expire soon."""
+    """Check that each certificate file has a certificate that does not expire soon, and that no mandatory revocation list is missing."""
     for path, options in _options_by_certificate(node).items():
+        yield from _missing_revocations(node, path) if "ca-cert" in options else ()
         try:
             end_s = node.system.certificate_end(path)
         except CannotCheck:
@@ -360,6 +362,14 @@ def certificates(node: Node) -> Iterator[Finding]:
                 yield Note(f"the first of the CA certificates in {path} {state}", evidence, fix)
             else:
                 yield Finding(f"the certificate {path} {state}", evidence, _renewal(node, path, has_expired=days <= 0))
+
+
+def _missing_revocations(node: Node, ca_cert: str) -> Iterator[Finding]:
+    file = revocation_file(ca_cert)
+    if node.system.exists(marker := revocation_marker(file)) and not node.system.exists(file):
+        problem = f"the revocation list {file} is missing, so a server that starts without it refuses all TLS clients"
+        fix = command("cp", "BACKUP", file) + "  # an empty file instead accepts all revoked certificates again"
+        yield Finding(problem, f"{marker} shows that certificates have been revoked", fix)
 
 
 def _renewal(node: Node, path: str, *, has_expired: bool) -> str:

@@ -12,11 +12,12 @@ from collections.abc import Callable, Container, Iterable, Iterator
 
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.units import WATCHDOG_S
-from pyovn.core.management import CHASSIS_FAILED, CHASSIS_READY, CHASSIS_STATUS, EXPIRING, LEFT_OUT, REMOTE_ERRORS
+from pyovn.core.management import CHASSIS_FAILED, CHASSIS_READY, CHASSIS_STATUS, EXPIRING, LEFT_OUT, REMOTE_ERRORS, REVOCATION_FILE
 from pyovn.core.paths import lock_file_of
 from pyovn.programs.client.blocking import CallError, ConnectError, connect
 from pyovn.programs.services.commands import ServiceError, program, run
 from pyovn.programs.services.database_files import prepare_file, upgrade_cluster
+from pyovn.runtime.certificates import read_revocations
 from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.process.descriptors import pidfd_open
 from pyovn.runtime.process.notify import notify
@@ -215,8 +216,8 @@ def report(daemons: Iterable[Daemon], say: Callable[[str], object]) -> int:
 
 
 def _troubles(daemon: Daemon) -> Iterator[str]:
-    """Status lines for a running daemon: its datapath, failed listeners, refused rows, expiring certificates and lost
-    database connections.
+    """Status lines for a running daemon: its datapath, failed listeners, refused rows, expiring certificates, a missing
+    revocation list and lost database connections.
     """
     try:
         # Upstream's daemons lack some of these commands, so ask only for those that are listed.
@@ -227,12 +228,25 @@ def _troubles(daemon: Daemon) -> Iterator[str]:
             yield from (f"{line}; it keeps trying" for line in ask(daemon, REMOTE_ERRORS).splitlines())
         for command in (LEFT_OUT, EXPIRING):
             yield from ask(daemon, command).splitlines() if command in known else ()
+        yield from revocation_faults(daemon) if REVOCATION_FILE in known else ()
         if CHASSIS_STATUS in known and (chassis := ask(daemon, CHASSIS_STATUS).strip()).startswith(CHASSIS_FAILED):
             yield f"this host is unusable: {chassis.removeprefix(CHASSIS_FAILED)}"
         for database in _unreached(daemon, known):
             yield f"it has no connection to the {database} database, and keeps trying; see {daemon.log}"
     except ServiceError as error:
         yield f"it does not answer ({error})"
+
+
+def revocation_faults(server: Daemon) -> list[str]:
+    """A line about a running server's revocation list, if that is damaged, or is mandatory and missing."""
+    # Upstream's server lacks the command, and a list that this user may not read is not a fault.
+    with contextlib.suppress(ServiceError, OSError):
+        try:
+            if file := ask(server, REVOCATION_FILE).strip():
+                read_revocations(file)
+        except ValueError as error:
+            return [f"it refuses all TLS clients if it has started without a valid revocation list: {error}"]
+    return []
 
 
 def _unreached(daemon: Daemon, known: Container[str]) -> list[str]:

@@ -120,6 +120,15 @@ def test_certificate_is_reported_30_days_before_it_expires(system, end, fault):
     assert (status, f"fault: the certificate /host.pem {fault}" in text) == (int(bool(fault)), bool(fault))
 
 
+@pytest.mark.parametrize(("suffixes", "status"), [("", 0), ("has-revocations revoked", 0), ("has-revocations", 1)])
+def test_missing_revocation_list_is_a_fault_if_it_is_mandatory(system, suffixes, status):
+    system.arguments = ["ovn-controller", "--ca-cert=/ca.pem"]
+    system.replies["end of /ca.pem"] = "Mar  1 00:00:00 2027 GMT"
+    system.files += [f"/ca.pem.{suffix}" for suffix in suffixes.split()]
+    found, text = run(system)
+    assert (found, "fault: the revocation list /ca.pem.revoked is missing" in text) == (status, bool(status))
+
+
 @pytest.mark.parametrize(("option", "count", "status"), [("ca-cert", 1, 1), ("ca-cert", 2, 0), ("certificate", 2, 1)])
 def test_expired_ca_is_only_a_note_if_its_file_has_other_certificates(system, option, count, status):
     system.arguments = ["ovn-controller", f"--{option}=/some.pem"]
