@@ -79,3 +79,13 @@ class Identity:
 
     def withdraw_deleted(self, now: float) -> None:
         """Stop using a key or certificate whose file has been missing for some seconds. Must be called periodically to detect this."""
+
+
+def revocation_file(ca_cert: str) -> str:
+    """The path of the revocation list that belongs to a CA's certificate."""
+    return f"{ca_cert}.revoked"
+
+
+def revocation_marker(file: str) -> str:
+    """The path of the file which records that the revocation list `file` must exist."""
+    return f"{file.removesuffix('.revoked')}.has-revocations"

@@ -17,6 +17,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from pyovn.core.tls_settings import revocation_marker
+
 
 class Certificate(NamedTuple):
     """The name, serial number and validity period (in Unix time) of a certificate."""
@@ -51,16 +53,6 @@ class Revocation(NamedTuple):
 
     until: int
     kept: tuple[str, ...] = ()
-
-
-def revocation_file(ca_cert: str | Path) -> str:
-    """The path of the revocation list that belongs to a CA's certificate."""
-    return f"{ca_cert}.revoked"
-
-
-def revocation_marker(file: str) -> str:
-    """The path of the file which records that the revocation list `file` must exist."""
-    return f"{file.removesuffix('.revoked')}.has-revocations"
 
 
 def mark_revocations(file: str) -> None:

@@ -12,7 +12,8 @@ from collections.abc import Collection, Mapping
 from pathlib import Path
 from tempfile import NamedTemporaryFile, TemporaryDirectory
 
-from pyovn.runtime.certificates import Certificate, is_revoked, read_certificate, read_revocations, revocation_file
+from pyovn.core.tls_settings import revocation_file
+from pyovn.runtime.certificates import Certificate, is_revoked, read_certificate, read_revocations
 
 AUTHORITIES = {"controller": "controllerca", "switch": "switchca"}
 DAYS = "3650"
@@ -309,7 +310,7 @@ def verify(name: str, pki: Path, kind: str) -> str:
     ca_cert, file = authority_of(pki, kind) / "cacert.pem", f"{name}-cert.pem"
     output = openssl("verify", "-CAfile", str(ca_cert), file)
     try:
-        revocations = read_revocations(revocation_file(ca_cert))
+        revocations = read_revocations(revocation_file(str(ca_cert)))
     except ValueError as error:
         raise PkiError(str(error)) from None
     if is_revoked(certificate := read_certificate(file), revocations):

@@ -11,18 +11,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pyovn.cli.services.settings import Folders
+from pyovn.core.tls_settings import revocation_file, revocation_marker
 from pyovn.programs.services.commands import ServiceError
 from pyovn.runtime import pki
-from pyovn.runtime.certificates import (
-    Certificate,
-    Revocation,
-    format_revocations,
-    is_revoked,
-    read_certificate,
-    read_revocations,
-    revocation_file,
-    revocation_marker,
-)
+from pyovn.runtime.certificates import Certificate, Revocation, format_revocations, is_revoked, read_certificate, read_revocations
 
 HOSTS, CENTRAL = "switch", "controller"
 """The kinds of CA as ovs-pki names them: "switch" signs the hosts' certificates, and "controller" the central node's."""
@@ -56,7 +48,7 @@ class Authorities:
     @property
     def revocation_file(self) -> str:
         """The path of the list of revoked certificates."""
-        return revocation_file(self.ca_cert(HOSTS))
+        return revocation_file(str(self.ca_cert(HOSTS)))
 
     def revocations(self) -> dict[str, Revocation]:
         """The entries of the revocation list, by host name."""

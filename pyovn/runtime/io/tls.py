@@ -14,17 +14,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from pyovn.core.tls_settings import Identity, TlsSettings
-from pyovn.runtime.certificates import (
-    Certificate,
-    Revocation,
-    is_revoked,
-    mark_revocations,
-    read_certificate,
-    read_revocations,
-    revocation_file,
-    revocation_marker,
-)
+from pyovn.core.tls_settings import Identity, TlsSettings, revocation_file, revocation_marker
+from pyovn.runtime.certificates import Certificate, Revocation, is_revoked, mark_revocations, read_certificate, read_revocations
 from pyovn.runtime.process.descriptors import memfd_create
 
 log = logging.getLogger("stream_ssl")
