@@ -53,6 +53,10 @@ UNHEARD = Bfd(DOWN, 0, 0, 0, 0, 1)
 DEFAULT_TERMS = Terms()
 
 
+def _ignore() -> None:
+    """The default of `Session.on_change`. Unlike a lambda, it can be pickled."""
+
+
 @dataclass(slots=True, eq=False)
 class Session:
     """The local end of a BFD session."""
@@ -63,7 +67,7 @@ class Session:
     diagnostic: int = NO_DIAGNOSTIC
     remote: Bfd = UNHEARD
     """The peer's last packet."""
-    on_change: Callable[[], None] = lambda: None
+    on_change: Callable[[], None] = _ignore
     """Called when a state or diagnostic of either end changes."""
     next_at: float = 0.0
     sent_at: float = 0.0
@@ -92,9 +96,9 @@ class Session:
         if (packet.state, packet.diagnostic) != before:
             self.on_change()
 
-    def tick(self, now: float) -> None:
+    def tick(self, now: float, *, may_expire: bool = True) -> None:
         """Send a packet if one is due, and take the session down if the detection time has expired (RFC 5880, 6.8.4)."""
-        if now >= self.expires_at:
+        if may_expire and now >= self.expires_at:
             self.expires_at = NEVER
             self.remote = UNHEARD
             self._become(DOWN, EXPIRED, now)

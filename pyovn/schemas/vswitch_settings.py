@@ -167,6 +167,11 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     flow_limit = Number("flow-limit", 0, _UINT32, 200_000, readers=(SWITCH,))
     """The maximum number of megaflows. At the limit, packets that match no megaflow stay on the slow path."""
 
+    stall_limit = Number("stall-limit", 0, 3600, 30, readers=(SWITCH,), only_here=True)
+    """Seconds for which BFD and LACP continue while ovs-vswitchd makes no progress. With 0, they run in its main loop instead of a
+    separate process.
+    """
+
     bundle_idle_timeout = Number("bundle-idle-timeout", 1, _UINT32, 10, readers=(SWITCH,))
     """Seconds after which an OpenFlow bundle without new messages is discarded."""
 

@@ -45,7 +45,7 @@ from pyovn.vswitch.effects import (
     Unsent,
     UseDatapath,
 )
-from pyovn.vswitch.model import bonds, liveness, mac_learning
+from pyovn.vswitch.model import bonds, mac_learning
 from pyovn.vswitch.model.bonds import Bond
 from pyovn.vswitch.model.bridge import mac_of, ports_of
 from pyovn.vswitch.model.changes import BOND_CHANGED, MAC_LEARNED, invalidate
@@ -160,7 +160,7 @@ class Switch:
         elif isinstance(data, DevicesChanged):
             interfaces.try_again(self.applied)
         elif isinstance(data, DeviceChanged):
-            interfaces.changed(self.applied, interface, data)
+            interfaces.changed(self.applied, interface, data, now)
         else:
             raise AssertionError(f"{data!r} is neither a packet nor a device event")
 
@@ -186,7 +186,6 @@ class Switch:
         """Run the timers of BFD, LACP, spanning trees and bonds."""
         if self.ofproto.liveness.looks_for_data(now):
             self._count(now)
-        liveness.tick(self.ofproto.liveness, partial(send_own, self.ofproto, now), now)
         link_protocols.tick(self.applied, now)
         bonds.tick(self.ofproto.bonds, self._bond_changed, partial(send_own, self.ofproto, now), now)
 
@@ -251,7 +250,7 @@ class Switch:
         is_sweeping = ofproto.changes.revalidated != ofproto.changes.version
         if self.agent.is_behind or is_sweeping or self.applied.steps or (self.applied.is_outdated and self.store.synced):
             return 0.0
-        protocols = () if ofproto.awaits_flows else (ofproto.liveness.at, ofproto.bonds.at, link_protocols.due(self.applied))
+        protocols = () if ofproto.awaits_flows else (ofproto.bonds.at, link_protocols.due(self.applied))
         parts = (self.userspace.due(), ofproto.rounds.at, *protocols)
         rules_at = ofproto.rules_at if ofproto.rounds.counted >= self._expiry_round else NEVER
         exports = (exporter.due() for exporter in ofproto.exporters.values())

@@ -67,7 +67,8 @@ def _statistics(name: str, aggregator: Aggregator) -> Iterator[str]:
 
 
 def _asked(switch: Switch, words: list[str]) -> dict[str, Aggregator]:
-    every = {name: aggregator for state in switch.applied.bridges.values() for name, aggregator in state.aggregators.items()}
+    switch.ofproto.liveness.refresh()
+    every = {name: bond.aggregator for (_, name), bond in switch.ofproto.liveness.sessions.lacp.items()}
     if words and words[0] not in every:
         raise CommandRefused("no such lacp object")
     return {name: every[name] for name in words or sorted(every)}

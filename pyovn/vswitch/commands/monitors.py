@@ -4,16 +4,21 @@ from __future__ import annotations
 
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.model import liveness
-from pyovn.vswitch.model.bfd_monitor import Monitor
+from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.switch import Switch
 
 
 def show_bfd(switch: Switch, words: list[str], now: float) -> str:
     """`bfd/show [INTERFACE]`: print the BFD state of an interface, or of all interfaces."""
-    monitors = {port.name: monitor for port, monitor in switch.ofproto.liveness.monitors.items()}
+    switch.ofproto.liveness.refresh()
     if words:
-        return liveness.show(_monitor(switch, words[0]), now)
-    return "".join(f"---- {name} ----\n{liveness.show(monitors[name], now)}" for name in sorted(monitors))
+        return _shown(_port(switch, words[0]), now)
+    return "".join(f"---- {name} ----\n{_shown(port, now)}" for name, port in sorted(switch.ofproto.liveness.ports.items()))
+
+
+def _shown(port: BridgePort, now: float) -> str:
+    assert port.monitor is not None
+    return liveness.show(port.monitor, now)
 
 
 def set_forwarding(switch: Switch, words: list[str], now: float) -> str:
@@ -22,18 +27,15 @@ def set_forwarding(switch: Switch, words: list[str], now: float) -> str:
     word = words[-1].lower()
     if word not in overrides:
         raise CommandRefused("unknown fault string")
-    for monitor in [_monitor(switch, words[0])] if len(words) > 1 else list(switch.ofproto.liveness.monitors.values()):
-        monitor.override = overrides[word]
-        monitor.note(now)
+    for port in [_port(switch, words[0])] if len(words) > 1 else list(switch.ofproto.liveness.ports.values()):
+        liveness.set_override(switch.ofproto.liveness, port, overrides[word], now)
     return "OK"
 
 
-def _monitor(switch: Switch, interface: str) -> Monitor:
-    ingress = switch.ofproto.ingress_ports.get(interface)
-    monitor = ingress.port.monitor if ingress else None
-    if monitor is None:
+def _port(switch: Switch, interface: str) -> BridgePort:
+    if interface not in switch.ofproto.liveness.ports:
         raise CommandRefused("no such bfd object")
-    return monitor
+    return switch.ofproto.liveness.ports[interface]
 
 
 COMMANDS = (

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
 
-from pyovn.packet import lacp
 from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import InterfaceConfig, PortConfig
 from pyovn.vswitch.config.addresses import bridge_mac
 from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState
 from pyovn.vswitch.config.interfaces import port_state_changed
 from pyovn.vswitch.config.wanted import mac_number
-from pyovn.vswitch.lacp.aggregator import Aggregator, LacpConfig, LinkConfig
+from pyovn.vswitch.lacp.aggregator import LacpConfig, LinkConfig
+from pyovn.vswitch.model.link_sessions import EndLacp, SetLacp
+from pyovn.vswitch.model.liveness import tell
 from pyovn.vswitch.model.port import BridgePort
 
 log = logging.getLogger("lacp")
@@ -26,13 +26,17 @@ def configure(applied: AppliedConfig, state: BridgeState, now: float) -> None:
     for entry in state.with_lacp.values():
         members.setdefault(entry.wanted.owner.name, []).append(entry)
     before, state.aggregators = state.aggregators, {}
+    liveness = applied.ofproto.liveness
     for name, entries in members.items():
         config = _config(state, entries[0].wanted.owner)
         # An interface whose device is gone keeps its port number, so the aggregation key of the other members does not change.
         key = min((entry.number for entry in entries if entry.number), default=0)
-        aggregator = state.aggregators[name] = before.get(name) or Aggregator(config)
-        aggregator.configure(config, {entry.port.name: _link(entry.wanted.row, entry.port, key) for entry in entries if entry.port}, now)
-    for name in sorted({name for aggregator in before.values() for name in aggregator.ports} - state.with_lacp.keys()):
+        links = {entry.port.name: _link(entry.wanted.row, entry.port, key) for entry in entries if entry.port}
+        macs = {entry.port.name: entry.port.mac for entry in entries if entry.port}
+        state.aggregators[name] = tuple(links)
+        liveness.version += 1
+        tell(liveness, SetLacp((state.bridge.name, name), liveness.version, config, links, macs), now)
+    for name in sorted({name for links in before.values() for name in links} - state.with_lacp.keys()):
         if name in state.ports:
             _set(applied, state, state.ports[name], may_enable=None, is_current=None)
 
@@ -51,24 +55,24 @@ def _link(row: db.Interface, port: BridgePort, key: int) -> LinkConfig:
     return LinkConfig(key, number, InterfaceConfig.lacp_port_priority(other), port.is_operational)
 
 
-def receive_frame(state: BridgeState, port: BridgePort, frame: bytes, now: float) -> None:
-    """Pass a received LACP frame to its port's aggregator."""
-    if entry := state.with_lacp.get(port.name):
-        state.aggregators[entry.wanted.owner.name].receive(port.name, frame, now)
+def end_unused(applied: AppliedConfig, now: float) -> None:
+    """End the aggregators that no bridge has any more."""
+    for bridge, name in list(applied.ofproto.liveness.sessions.lacp):
+        if bridge not in applied.bridges or name not in applied.bridges[bridge].aggregators:
+            tell(applied.ofproto.liveness, EndLacp((bridge, name)), now)
 
 
-def tick(applied: AppliedConfig, state: BridgeState, now: float) -> Iterator[tuple[BridgePort, bytes]]:
-    """Run the aggregators, and update ports and bonds. Yields the frames to send."""
-    for name, aggregator in state.aggregators.items():
-        aggregator.tick(now)
+def follow(applied: AppliedConfig) -> None:
+    """Update ports and bonds from the state of their aggregators."""
+    sessions = applied.ofproto.liveness.sessions
+    sessions.changed_lacp.clear()
+    for (bridge, name), session in sessions.lacp.items():
+        state, aggregator = applied.bridges[bridge], session.aggregator
         for member, link in aggregator.ports.items():
             _set(applied, state, state.ports[member], may_enable=aggregator.may_enable(member), is_current=link.is_current)
         bond = applied.ofproto.bonds.every.get(name)
         if bond is not None and bond.has_partner != aggregator.is_negotiated:
             bond.has_partner, applied.ofproto.bonds.at = aggregator.is_negotiated, 0.0
-        for member, pdu in aggregator.take():
-            port = applied.ofproto.ingress_ports[member].port
-            yield port, lacp.build(pdu, port.mac)
 
 
 def _set(applied: AppliedConfig, state: BridgeState, entry: PortState, *, may_enable: bool | None, is_current: bool | None) -> None:

@@ -13,7 +13,6 @@ from pyovn.openflow import ports as of
 from pyovn.schemas.vswitch_settings import PortConfig
 from pyovn.vswitch.config.wanted import WantedBridge, WantedPort, is_universal
 from pyovn.vswitch.effects import Examined
-from pyovn.vswitch.lacp.aggregator import Aggregator
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort, Kind
@@ -83,8 +82,8 @@ class BridgeState:
     """Whether the bridge accepts OpenFlow connections."""
     names: dict[str, list[str]] = field(default_factory=dict)
     """The interface names of each `Port` row, keyed by the row's uuid."""
-    aggregators: dict[str, Aggregator] = field(default_factory=dict)
-    """The LACP aggregators, keyed by the name of the `Port` row."""
+    aggregators: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    """The members of each LACP aggregator, keyed by the name of the `Port` row."""
     tree: SpanningTree | None = None
     tree_members: dict[str, TreeMember] = field(default_factory=dict)
     has_new_links: bool = False

@@ -11,12 +11,13 @@ from pyovn.openflow import ports as of
 from pyovn.openflow.message import PortReason
 from pyovn.schemas.vswitch_settings import PortIds
 from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, is_in_tree, note, note_links
+from pyovn.vswitch.config.bfd_settings import read_config
 from pyovn.vswitch.config.wanted import WantedPort
 from pyovn.vswitch.datapath.interface import Datapath, DatapathError
 from pyovn.vswitch.effects import CloseDevice, DeviceChanged, DeviceOpened, Examined, OpenDevice, SetDevice, ShapeDevice
 from pyovn.vswitch.model import bonds, liveness, mac_learning, port_numbers
 from pyovn.vswitch.model.bonds import BondConfig
-from pyovn.vswitch.model.bridge import Bridge, has_rules, mac_of, port_of, ports_of
+from pyovn.vswitch.model.bridge import Bridge, mac_of, port_of, ports_of
 from pyovn.vswitch.model.changes import MAC_LEARNED, PORT_TOGGLED, invalidate
 from pyovn.vswitch.model.ofproto import Ofproto, add_port, received_by, remove_port
 from pyovn.vswitch.model.port import BridgePort, Kind
@@ -140,7 +141,7 @@ def was_shaped(applied: AppliedConfig, interface: str, error: str) -> None:
         entry.unshaped, applied.unreported[interface] = error, None
 
 
-def changed(applied: AppliedConfig, interface: str, device: DeviceChanged) -> None:
+def changed(applied: AppliedConfig, interface: str, device: DeviceChanged, now: float) -> None:
     """Handle a change of a device's MAC address, MTU or link state."""
     for state, entry in applied.entries(interface):
         if entry.port is None:
@@ -154,6 +155,7 @@ def changed(applied: AppliedConfig, interface: str, device: DeviceChanged) -> No
         applied.ofproto.bonds.at = 0.0
         note(applied, state, entry)
         if (port.mac, port.up, port.admin_up) != before:
+            liveness.follow_port(applied.ofproto.liveness, port, now)
             invalidate(applied.ofproto.changes, ports_of(state.bridge))
             invalidate(applied.ofproto.changes, port_of(state.bridge, port.number))
             port_changed(applied.agent, state.bridge, port, PortReason.MODIFY)
@@ -222,11 +224,10 @@ def _configure_monitor(applied: AppliedConfig, bridge: Bridge, port: BridgePort,
         port_state_changed(applied, bridge, port)
         note_links(applied, applied.bridges[bridge.name])
 
-    liveness.configure(applied.ofproto.liveness, port, wanted.row.bfd, turned, now)
-    if port.monitor is not None and PortIds.ovn_chassis_id in wanted.owner.external_ids:
-        # Hold BFD down while the bridge has no flows: other hosts send traffic to an OVN gateway as soon as BFD is up, and the bridge
-        # would drop it.
-        port.monitor.is_held = lambda: not has_rules(bridge)
+    # Hold BFD down while the bridge has no flows: other hosts send traffic to an OVN gateway as soon as BFD is up, and the bridge would
+    # drop it.
+    gate = bridge if PortIds.ovn_chassis_id in wanted.owner.external_ids else None
+    liveness.configure(applied.ofproto.liveness, port, read_config(wanted.row.bfd), turned, now, gate=gate)
     invalidate(applied.ofproto.changes, received_by(port))
     invalidate(applied.ofproto.changes, port_of(bridge, port.number))
 
@@ -276,6 +277,7 @@ def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: 
         if not _add(applied, state, entry, port):
             _leave(applied, state, entry)
             return
+        liveness.follow_port(applied.ofproto.liveness, port, now)
     if old.vlan != wanted.vlan:
         port.vlan = wanted.vlan
         invalidate(applied.ofproto.changes, ports_of(state.bridge))
@@ -344,7 +346,7 @@ def _leave(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None
         remove_port(applied.ofproto, state.bridge, port)
     port_numbers.leave(state.numbers, port.number)
     configure_bonds(applied, state)
-    liveness.forget(applied.ofproto.liveness, port)
+    liveness.forget(applied.ofproto.liveness, port, applied.now)
     log.info("bridge %s: deleted interface %s on port %d", state.bridge.name, port.name, port.number)
     if applied.ofproto.underlay is not None:
         forget_device(applied.ofproto.underlay, port.name)

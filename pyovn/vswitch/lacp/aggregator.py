@@ -54,9 +54,11 @@ class Aggregator:
         """Pass a received frame to the link named `port`. The caller must call `tick` afterwards."""
         self.ports[port].receive(data, now)
 
-    def tick(self, now: float) -> None:
+    def tick(self, now: float, heard_until: float = NEVER) -> None:
+        """Run the timers. A partner does not time out after `heard_until`, because later frames may not have been passed on yet."""
         for port in self.ports.values():
-            port.tick(now)
+            if port.current_while <= heard_until:
+                port.tick(now)
         self._select()
         self._out += ((name, pdu) for name, port in self.ports.items() for pdu in port.transmit(now))
 

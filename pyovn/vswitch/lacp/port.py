@@ -83,7 +83,7 @@ class AggregationPort:
         if not _is_same_port(before, admin):
             self._set_partner_state(clear=SYNCHRONIZATION)
         if (before.state ^ admin.state) & TIMEOUT and self.is_current:
-            self.current_while = now + self._timeout_time
+            self.current_while = now + self.timeout_time
         if port_enabled == (self.receive_state is not Receive.PORT_DISABLED):
             return
         self.statistics.carrier_changes += self.last_sent is not None
@@ -108,7 +108,7 @@ class AggregationPort:
             self.statistics.rx_pdus += 1
             self._update_ntt(pdu)
             self._record_pdu(pdu)
-            self.receive_state, self.current_while = Receive.CURRENT, now + self._timeout_time
+            self.receive_state, self.current_while = Receive.CURRENT, now + self.timeout_time
 
     def tick(self, now: float) -> None:
         """Run the timer of the Receive machine."""
@@ -125,7 +125,7 @@ class AggregationPort:
         """The PDUs to send now."""
         pdus: list[Lacpdu | Marker] = [*self.responses]
         self.responses.clear()
-        if now >= self._transmit_at:
+        if now >= self.transmit_at:
             self.last_sent, self.ntt = self.actor, False
             self.sent_at.append(now)
             self.statistics.tx_pdus += 1
@@ -134,10 +134,10 @@ class AggregationPort:
 
     def due(self) -> float:
         """The time at which `tick` or `transmit` must run next."""
-        return min(self.current_while, self._transmit_at)
+        return min(self.current_while, self.transmit_at)
 
     @property
-    def _transmit_at(self) -> float:
+    def transmit_at(self) -> float:
         """The next transmission time, from the Periodic Transmission machine and the Transmit machine's rate limit. An unknown partner is
         polled at the actor's own rate."""
         if self.receive_state is Receive.PORT_DISABLED or not (self.admin.state | self.partner.state) & ACTIVITY:
@@ -147,7 +147,7 @@ class AggregationPort:
         return max(self.sent_at[-1] + pause, self.sent_at[0] + FAST_PERIODIC_TIME, 0.0)
 
     @property
-    def _timeout_time(self) -> float:
+    def timeout_time(self) -> float:
         return SHORT_TIMEOUT_TIME if self.admin.state & TIMEOUT else LONG_TIMEOUT_TIME
 
     def _expire(self, now: float) -> None:

@@ -1,23 +1,29 @@
-"""The BFD session of one interface: its configuration, and whether the session allows the interface to forward."""
+"""The BFD session of one interface: its configuration, its frames, and whether it allows the interface to forward."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass
-from ipaddress import AddressValueError, IPv4Address
+from ipaddress import IPv4Address
 from typing import NamedTuple
 
 from pyovn.core.machine import NEVER
-from pyovn.core.number import whole_number
-from pyovn.packet import bfd, slot
-from pyovn.packet.bfd_session import NO_DIAGNOSTIC, PATH_IS_DOWN, Session
-from pyovn.packet.ethernet import mac_from_text
-from pyovn.packet.flow import ETH_IPV4, UDP
-from pyovn.schemas.vswitch_settings import BFDConfig
+from pyovn.packet import bfd, ethernet, ipv4, slot, udp
+from pyovn.packet.bfd_session import CONCATENATED, NO_DIAGNOSTIC, PATH_IS_DOWN, Session, Terms
+from pyovn.packet.ethernet import Ethernet
+from pyovn.packet.flow import ETH_IPV4, UDP, parse_flow
+from pyovn.packet.ipv4 import Ipv4
+from pyovn.packet.malformed import Malformed
+from pyovn.packet.udp import Udp
 
 DESTINATION_MAC = 0x0023_2000_0001
 SOURCE_IP, DESTINATION_IP = int(IPv4Address("169.254.1.1")), int(IPv4Address("169.254.1.0"))
-MAX_MULTIPLIER = 255
+INTERNETWORK_CONTROL, HOPS = 0xC0, 255
+FIRST_SOURCE_PORT, SOURCE_PORTS = 49152, 16384
+CONTROL_AT_LEAST = 100
+"""With `forwarding_if_rx`, the number of receive intervals that may pass without a control packet."""
+MIN_SILENCE_S = 2.0
+"""The minimum time without data before `decay_min_rx` slows a session down, or `forwarding_if_rx` stops counting the data."""
 
 
 class Config(NamedTuple):
@@ -38,71 +44,29 @@ class Config(NamedTuple):
     oam: bool = False
 
 
-def read_config(bfd_column: Mapping[str, str]) -> Config | None:
-    """Parse an interface's `bfd` column; None unless BFD is enabled. Invalid values are ignored."""
-    if bfd_column.get("enable") != "true":
-        return None
-
-    def milliseconds(key: str, default: int) -> int:
-        return 1000 * max(1, _number(bfd_column.get(key, ""), default))
-
-    min_rx = milliseconds(BFDConfig.min_rx, 1000)
-    decay = 1000 * _number(bfd_column.get(BFDConfig.decay_min_rx, ""), 0)
-    multiplier = _number(bfd_column.get("mult", ""), 3)
-    return Config(
-        milliseconds(BFDConfig.min_tx, 100), min_rx, decay if decay >= min_rx else 0,
-        multiplier if 0 < multiplier <= MAX_MULTIPLIER else 3,
-        BFDConfig.cpath_down(bfd_column), BFDConfig.forwarding_if_rx(bfd_column), BFDConfig.check_tnl_key(bfd_column),
-        _mac(bfd_column, BFDConfig.bfd_local_src_mac, 0), _mac(bfd_column, BFDConfig.bfd_local_dst_mac, DESTINATION_MAC),
-        _mac(bfd_column, BFDConfig.bfd_remote_dst_mac, 0),
-        _ip(bfd_column, BFDConfig.bfd_src_ip, SOURCE_IP), _ip(bfd_column, BFDConfig.bfd_dst_ip, DESTINATION_IP),
-        bfd_column.get("oam") == "true",
-    )  # fmt: skip
-
-
-def _number(text: str, default: int) -> int:
-    return whole_number(text, default)
-
-
-def _mac(column: Mapping[str, str], key: str, default: int) -> int:
-    try:
-        return mac_from_text(column[key]) or default
-    except (KeyError, ValueError):
-        return default
-
-
-def _ip(column: Mapping[str, str], key: str, default: int) -> int:
-    try:
-        return int(IPv4Address(column[key]))
-    except (KeyError, AddressValueError):
-        return default
-
-
 @dataclass(slots=True, eq=False)
-class Monitor:
+class InterfaceSession:
+    """The state of an interface's BFD session. It holds only data, so it can move between processes."""
+
+    name: str
     config: Config
     session: Session
-    on_change: Callable[[], object]
-    on_turn: Callable[[], None]
-    """Called when the port becomes usable or unusable."""
-    is_held: Callable[[], bool] | None = None
-    """Returns whether the session must be held down. While it is, the peer's packets are ignored."""
+    mac: int = 0
+    bridge: str = ""
+    """The bridge without whose flows the session is held down, if any."""
+    override: bool | None = None
+    """An operator's setting of `forwarding`, which overrides the session."""
+    version: int = 0
+    """The version of the settings above."""
     forwarding: bool = False
     flaps: int = 0
     logged: tuple[int, int] = (bfd.DOWN, NO_DIAGNOSTIC)
-    """The state and the diagnostic that the log last reported."""
-    override: bool | None = None
-    """An operator's setting of `forwarding`, which overrides the session."""
+    """The state and the diagnostic that were last reported for the log."""
     control_packets: int = 0
     """The number of received control packets."""
     data_until: float = -1.0
     """The time until which received data counts as proof that the peer is alive."""
     control_until: float = -1.0
-    now: float = 0.0
-    """The time of the last packet or timer that the session processed."""
-    at: float = NEVER
-    """The session's next deadline."""
-    looked_at: float = 0.0
     seen: int = 0
     """The number of data packets that the port had received at the last check."""
     busy_at: float = 0.0
@@ -110,23 +74,87 @@ class Monitor:
     idle: bool = False
     """Whether no data has arrived for long enough to apply `decay_min_rx`."""
 
-    def changed(self) -> None:
-        """Handle a state change of the session: update `forwarding`, and report the new status."""
-        self.note(self.now)
-        self.on_change()
+    def configure(self, config: Config, now: float) -> None:
+        if config.decay_min_rx_us != self.config.decay_min_rx_us:
+            self.idle, self.busy_at = False, now
+        self.config = config
+        self._offer(now)
 
-    def note(self, now: float) -> None:
-        """Recompute `forwarding`. If it changes, count a flap and call both callbacks."""
+    def receive(self, frame: bytes, now: float) -> None:
+        """Handle a frame for which `is_control_frame` holds."""
+        try:
+            datagram = ipv4.parse(ethernet.parse(frame).payload)
+            packet = bfd.parse(udp.parse(datagram.payload).payload)
+        except Malformed:
+            return
+        # Drop packets with a lower TTL, which cannot come from a direct neighbor (RFC 5881, 5).
+        if datagram.ttl == HOPS:
+            self.control_packets += 1
+            self.control_until = now + CONTROL_AT_LEAST * self.config.min_rx_us / 1e6
+            self.session.receive(packet, now)
+
+    def count_data(self, rx_packets: int, now: float) -> None:
+        """Tell from the port's counter whether data has arrived. The counter may lag behind the control packets."""
+        config, session, data = self.config, self.session, rx_packets - self.control_packets
+        came, self.seen = data > self.seen, max(data, self.seen)
+        if came:
+            self.data_until = now + max(session.detection_s, config.multiplier * config.min_rx_us / 1e6, MIN_SILENCE_S)
+        if came or session.state != bfd.UP:
+            self.busy_at = now
+        self.idle = now - self.busy_at >= max(config.decay_min_rx_us / 1e6, MIN_SILENCE_S)
+        self._offer(now)
+
+    def _offer(self, now: float) -> None:
+        config = self.config
+        min_rx = config.decay_min_rx_us if self.idle and config.decay_min_rx_us else config.min_rx_us
+        self.session.offer(Terms(config.min_tx_us, min_rx, config.multiplier, CONCATENATED if config.path_down else NO_DIAGNOSTIC), now)
+
+    def update_forwarding(self, now: float) -> None:
+        """Recompute `forwarding`, and count a flap if it changes."""
         session = self.session
         alive = session.forwarding or (
             self.config.data_is_life and now < min(self.data_until, self.control_until) and session.remote.diagnostic not in PATH_IS_DOWN
         )
         alive = alive if self.override is None else self.override
-        if alive is not self.forwarding:
-            self.forwarding = alive
-            self.flaps += 1
-            self.on_change()
-            self.on_turn()
+        self.flaps += alive is not self.forwarding
+        self.forwarding = alive
+
+    @property
+    def transmit_at(self) -> float:
+        """The time of the next periodic packet."""
+        return self.session.next_at if self.session.remote.min_rx_us else NEVER
+
+    def take_frames(self) -> list[bytes]:
+        """The Ethernet frames to send."""
+        return [self._frame_of(packet) for packet in self.session.take()]
+
+    def _frame_of(self, packet: bfd.Bfd) -> bytes:
+        config = self.config
+        source = FIRST_SOURCE_PORT + self.session.discriminator % SOURCE_PORTS
+        datagram = udp.build(Udp(source, bfd.PORT, bfd.build(packet)), config.src_ip, config.dst_ip)
+        inner = Ipv4(config.src_ip, config.dst_ip, ipv4.UDP, datagram, HOPS, INTERNETWORK_CONTROL)
+        return ethernet.build(Ethernet(config.local_dst_mac, config.local_src_mac or self.mac, ethernet.TYPE_IPV4, ipv4.build(inner)))
+
+
+@dataclass(slots=True, eq=False)
+class Monitor:
+    """A port's view of its BFD session."""
+
+    config: Config
+    state: InterfaceSession
+    """The session's last known state."""
+    on_turn: Callable[[], None]
+    """Called when the port becomes usable or unusable."""
+    forwarding: bool = False
+
+
+def is_control_frame(config: Config, frame: bytes, tunnel_key: int) -> bool:
+    """Like `is_control`, for a frame that has not been parsed."""
+    if frame[12:14] != b"\x08\0" or frame[23:24] != b"\x11":
+        return False
+    flow = parse_flow(frame)
+    flow[slot.TUN_ID] = tunnel_key
+    return is_control(config, flow.__getitem__)
 
 
 def is_control(config: Config, read: Callable[[int], int]) -> bool:

@@ -1,4 +1,4 @@
-"""BFD on interfaces, independent of the flow tables.
+"""The switch's side of BFD and LACP: it configures `LinkSessions`, passes frames to them, and applies the state of BFD to the ports.
 
 `Interface.bfd` configures a session, and `Interface.bfd_status` reports its state (ovs-vswitchd.conf.db(5)). Only the packets of
 configured sessions are intercepted; all others go through the tables.
@@ -7,201 +7,190 @@ configured sessions are intercepted; all others go through the tables.
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
-from functools import partial
-from heapq import heappop, heappush
 from math import ceil
-from zlib import crc32
 
 from pyovn.core.machine import NEVER
-from pyovn.packet import bfd, ethernet, ipv4, slot, udp
-from pyovn.packet.bfd_session import CONCATENATED, DIAGNOSTICS, NO_DIAGNOSTIC, STATES, Session, Terms
-from pyovn.packet.ethernet import Ethernet
-from pyovn.packet.flow import parse_flow
-from pyovn.packet.ipv4 import Ipv4
-from pyovn.packet.malformed import Malformed
-from pyovn.packet.udp import Udp
-from pyovn.vswitch.model.bfd_monitor import Monitor, is_control, read_config
+from pyovn.packet import bfd
+from pyovn.packet.bfd_session import DIAGNOSTICS, STATES
+from pyovn.vswitch.model.bfd_monitor import Config, Monitor, is_control_frame
+from pyovn.vswitch.model.bridge import Bridge, has_rules
+from pyovn.vswitch.model.link_sessions import Counted, EndBfd, Hold, LinkSessions, Message, Received, SetBfd, State, Transition
 from pyovn.vswitch.model.port import BridgePort
 
 log = logging.getLogger("bfd")
 
-INTERNETWORK_CONTROL, HOPS = 0xC0, 255
-FIRST_SOURCE_PORT, SOURCE_PORTS = 49152, 16384
-CONTROL_AT_LEAST = 100
-"""With `forwarding_if_rx`, the number of receive intervals that may pass without a control packet."""
-MIN_SILENCE_S = 2.0
-"""The minimum time without data before `decay_min_rx` slows a session down, or `forwarding_if_rx` stops counting the data."""
-
 LOOK_INTERVAL_S = 0.1
-MAX_SESSIONS = 100
-"""The maximum number of BFD sessions that run in one event loop iteration."""
 
 
 @dataclass(slots=True, eq=False)
 class Liveness:
-    """The BFD sessions of all bridges, keyed by port."""
+    """The BFD sessions and LACP aggregators of all bridges."""
 
-    monitors: dict[BridgePort, Monitor] = field(default_factory=dict)
-    ports: dict[Monitor, BridgePort] = field(default_factory=dict)
-    looking: set[Monitor] = field(default_factory=set)
-    """The BFD sessions that poll their port's counters, for `forwarding_if_rx` or `decay_min_rx`."""
-    queue: list[tuple[float, str, int, Monitor]] = field(default_factory=list)
-    """A heap of the sessions' deadlines. Only the entry that equals a session's `Monitor.at` is valid."""
+    sessions: LinkSessions = field(default_factory=LinkSessions)
+    """While another process runs the sessions, this is a copy: it has the same settings and the reported states, but runs no timers."""
+    outbox: list[Message] | None = None
+    """The messages for that process; None while the sessions run here."""
+    refresh: Callable[[], None] = lambda: None
+    """Brings the timers and counters of the copy up to date."""
+    stall_limit_s: int = 0
+    """`other_config:stall-limit`."""
+    version: int = 0
+    """The version of the latest settings of any session."""
+    ports: dict[str, BridgePort] = field(default_factory=dict)
+    """The ports with a BFD session, by name."""
+    gates: dict[str, Bridge] = field(default_factory=dict)
+    """The bridges that hold BFD sessions down while they have no flows, by name."""
+    looking: dict[str, BridgePort] = field(default_factory=dict)
+    """The ports whose counters are polled, for `forwarding_if_rx` or `decay_min_rx`."""
+    looked_at: float = 0.0
     news: dict[str, None] = field(default_factory=dict)
     """The names of the interfaces whose `bfd_status` must be updated in the database."""
 
     @property
     def at(self) -> float:
-        """The next deadline of any session."""
-        return self.queue[0][0] if self.queue else NEVER
+        """The time at which `tick` must run next."""
+        return min(self.sessions.due() if self.outbox is None else NEVER, self.looked_at + LOOK_INTERVAL_S if self.looking else NEVER)
 
     def looks_for_data(self, now: float) -> bool:
-        """Whether a BFD session is about to read its port's counters, to see whether data has arrived."""
-        return now >= self.at and any(now >= _next_look(monitor) for monitor in self.looking)
+        """Whether `tick` is about to read the counters of ports, to see whether data has arrived."""
+        return bool(self.looking) and now >= self.looked_at + LOOK_INTERVAL_S
 
 
-def configure(liveness: Liveness, port: BridgePort, bfd_column: Mapping[str, str], on_turn: Callable[[], None], now: float) -> None:
-    """Start, change or end the session of a port according to its interface's row."""
-    config = read_config(bfd_column)
-    if config is None:
-        if port.monitor is not None:
-            forget(liveness, port)
-            on_turn()
+def tell(liveness: Liveness, message: Message, now: float) -> None:
+    """Pass a message to the sessions, wherever they run."""
+    if liveness.outbox is not None:
+        liveness.outbox.append(message)
+    if liveness.outbox is None or not isinstance(message, Received | Counted):
+        liveness.sessions.receive(message, now)
+        _follow_sessions(liveness)
+
+
+def take_report(liveness: Liveness, states: Iterable[State], transitions: Iterable[Transition]) -> None:
+    """Apply what the other process has reported. A state with outdated settings is ignored, because a newer one follows."""
+    _log(transitions)
+    for state in states:
+        if liveness.sessions.is_current(state):
+            liveness.sessions.adopt(state, is_copy=True)
+    _follow_sessions(liveness)
+
+
+def _follow_sessions(liveness: Liveness) -> None:
+    """Apply the changes of BFD sessions to their ports. `config/aggregators.py` does the same for LACP."""
+    sessions = liveness.sessions
+    if not sessions.changed_bfd:
         return
-    if port.monitor is None:
-        session = Session(crc32(port.name.encode(), port.mac & 0xFFFFFFFF) | 1, next_at=now)
-        notify = partial(_report, liveness, port)
-        monitor = Monitor(config, session, notify, on_turn, now=now, looked_at=now, busy_at=now, seen=port.rx_packets)
-        session.on_change = monitor.changed
-        port.monitor = liveness.monitors[port] = monitor
-        liveness.ports[monitor] = port
-        notify()
-        on_turn()
-    if config.decay_min_rx_us != port.monitor.config.decay_min_rx_us:
-        port.monitor.idle, port.monitor.busy_at = False, now
-    port.monitor.config = config
-    port.monitor.session.offer(_terms(port.monitor), now)
-    port.monitor.note(now)
-    (liveness.looking.discard if _next_look(port.monitor) == NEVER else liveness.looking.add)(port.monitor)
-    _plan(liveness, port.monitor, now)
+    changed, transitions = sessions.changed_bfd, sessions.transitions
+    sessions.changed_bfd, sessions.transitions = {}, []
+    if liveness.outbox is None:
+        _log(transitions)
+    for name in changed:
+        liveness.news[name] = None
+        if name in liveness.ports and (monitor := liveness.ports[name].monitor) is not None:
+            monitor.state = sessions.bfd[name]
+            if monitor.forwarding is not monitor.state.forwarding:
+                monitor.forwarding = monitor.state.forwarding
+                monitor.on_turn()
 
 
-def _report(liveness: Liveness, port: BridgePort) -> None:
-    """Schedule the update of a session's `bfd_status`, and log a change of its state."""
-    liveness.news[port.name] = None
-    if (monitor := port.monitor) is None:
-        return
-    before, monitor.logged = monitor.logged, (monitor.session.state, monitor.session.diagnostic)
-    if before != monitor.logged:
-        log.info("%s: BFD state change: %s -> %s", port.name, _described(*before), _described(*monitor.logged))
+def _log(transitions: Iterable[Transition]) -> None:
+    for name, before, after in transitions:
+        log.info("%s: BFD state change: %s -> %s", name, _described(*before), _described(*after))
 
 
 def _described(state: int, diagnostic: int) -> str:
     return f'(bfd.SessionState: {STATES[state]}, bfd.LocalDiag: "{_diagnostic(diagnostic)}")'
 
 
-def forget(liveness: Liveness, port: BridgePort) -> None:
-    """End the session of a port, if it has one."""
-    port.monitor = None
-    if (monitor := liveness.monitors.pop(port, None)) is not None:
-        del liveness.ports[monitor]
-        liveness.looking.discard(monitor)
+def configure(
+    liveness: Liveness, port: BridgePort, config: Config | None, on_turn: Callable[[], None], now: float, *, gate: Bridge | None
+) -> None:
+    """Start, change or end the BFD session of a port. The session is held down while the bridge `gate` has no flows."""
+    if config is None:
+        if port.monitor is not None:
+            forget(liveness, port, now)
+            on_turn()
+        return
+    if gate is not None:
+        liveness.gates[gate.name] = gate
+    if port.name in liveness.ports and liveness.ports[port.name] is not port:
+        forget(liveness, liveness.ports[port.name], now)
+    override = None if port.monitor is None else port.monitor.state.override
+    liveness.version += 1
+    tell(liveness, SetBfd(port.name, liveness.version, config, port.mac, gate.name if gate else "", override, port.rx_packets), now)
+    liveness.looking.pop(port.name, None)
+    if config.data_is_life or config.decay_min_rx_us:
+        liveness.looking[port.name] = port
+    if port.monitor is None:
+        liveness.ports[port.name], port.monitor = port, Monitor(config, liveness.sessions.bfd[port.name], on_turn)
+        on_turn()
+    port.monitor.config = config
+
+
+def follow_port(liveness: Liveness, port: BridgePort, now: float) -> None:
+    """Update a port's BFD session, if it has one, after a change of its MAC address or tunnel."""
+    if port.monitor is not None:
+        set_override(liveness, port, port.monitor.state.override, now)
+
+
+def set_override(liveness: Liveness, port: BridgePort, override: bool | None, now: float) -> None:
+    """Decide for a port's BFD session whether the port may forward; None leaves it to the session."""
+    state = liveness.sessions.bfd[port.name]
+    liveness.version += 1
+    tell(liveness, SetBfd(port.name, liveness.version, state.config, port.mac, state.bridge, override, port.rx_packets), now)
+
+
+def forget(liveness: Liveness, port: BridgePort, now: float) -> None:
+    """End the BFD session of a port, if it has one."""
+    if port.monitor is not None:
+        port.monitor = None
+        del liveness.ports[port.name]
+        liveness.looking.pop(port.name, None)
         liveness.news[port.name] = None
+        tell(liveness, EndBfd(port.name), now)
+    if not liveness.ports:
+        liveness.gates.clear()
 
 
-def _plan(liveness: Liveness, monitor: Monitor, at: float) -> None:
-    if at < monitor.at and monitor in liveness.ports:
-        monitor.at = at
-        heappush(liveness.queue, (at, liveness.ports[monitor].name, id(monitor), monitor))
-
-
-def _terms(monitor: Monitor) -> Terms:
-    config = monitor.config
-    min_rx = config.decay_min_rx_us if monitor.idle and config.decay_min_rx_us else config.min_rx_us
-    return Terms(config.min_tx_us, min_rx, config.multiplier, CONCATENATED if config.path_down else NO_DIAGNOSTIC)
+def follow_flows(liveness: Liveness, now: float) -> None:
+    """Tell the sessions if a bridge has received its first flow, or lost its last."""
+    if liveness.gates:
+        empty = frozenset(name for name, bridge in liveness.gates.items() if not has_rules(bridge))
+        if empty != liveness.sessions.held:
+            tell(liveness, Hold(empty), now)
 
 
 def receive_frame(liveness: Liveness, monitor: Monitor, frame: bytes, tunnel_key: int, now: float) -> bool:
     """Handle a frame that arrives on a port with a BFD session. Returns whether the frame was a BFD packet for that session."""
-    config = monitor.config
-    if frame[12:14] != b"\x08\0" or frame[23:24] != b"\x11":
+    if not is_control_frame(monitor.config, frame, tunnel_key):
         return False
-    flow = parse_flow(frame)
-    flow[slot.TUN_ID] = tunnel_key
-    if not is_control(config, flow.__getitem__):
-        return False
-    if monitor.is_held is not None and monitor.is_held():
-        return True
-    if flow[slot.NW_TTL] != HOPS:
-        # Drop packets with a lower TTL, which cannot come from a direct neighbor (RFC 5881, 5).
-        return True
-    try:
-        packet = bfd.parse(udp.parse(ipv4.parse(ethernet.parse(frame).payload).payload).payload)
-    except Malformed:
-        return True
-    monitor.control_packets += 1
-    monitor.now = now
-    monitor.control_until = now + CONTROL_AT_LEAST * config.min_rx_us / 1e6
-    monitor.session.receive(packet, now)
-    _plan(liveness, monitor, monitor.session.due())
+    follow_flows(liveness, now)
+    tell(liveness, Received(monitor.state.name, "bfd", frame), now)
     return True
 
 
-def tick(liveness: Liveness, send: Callable[[BridgePort, bytes, bool], None], now: float) -> None:
-    """Run the sessions that are due: `send(port, frame, oam)` sends a frame, bypassing the tables."""
-    for _turn in range(MAX_SESSIONS):
-        if now < liveness.at:
-            return
-        at, _, _, monitor = heappop(liveness.queue)
-        if at != monitor.at or (port := liveness.ports.get(monitor)) is None:
-            continue
-        monitor.now, monitor.at = now, NEVER
-        _look_for_data(port, monitor, now)
-        monitor.session.tick(now)
-        for packet in monitor.session.take():
-            send(port, build_frame(port, monitor, packet), monitor.config.oam)
-        _plan(liveness, monitor, min(monitor.session.due(), _next_look(monitor)))
-
-
-def _next_look(monitor: Monitor) -> float:
-    """The time of the next check whether the port has received data; `NEVER` if no BFD setting needs this."""
-    return monitor.looked_at + LOOK_INTERVAL_S if monitor.config.data_is_life or monitor.config.decay_min_rx_us else NEVER
-
-
-def _look_for_data(port: BridgePort, monitor: Monitor, now: float) -> None:
-    if now < _next_look(monitor):
-        return
-    config, session, data = monitor.config, monitor.session, port.rx_packets - monitor.control_packets
-    came, monitor.seen = data > monitor.seen, data
-    monitor.looked_at = now
-    if came:
-        monitor.data_until = now + max(session.detection_s, config.multiplier * config.min_rx_us / 1e6, MIN_SILENCE_S)
-    if came or session.state != bfd.UP:
-        monitor.busy_at = now
-    monitor.idle = now - monitor.busy_at >= max(config.decay_min_rx_us / 1e6, MIN_SILENCE_S)
-    session.offer(_terms(monitor), now)
-    monitor.note(now)
-
-
-def build_frame(port: BridgePort, monitor: Monitor, packet: bfd.Bfd) -> bytes:
-    """The Ethernet frame of a control packet."""
-    config = monitor.config
-    source = FIRST_SOURCE_PORT + monitor.session.discriminator % SOURCE_PORTS
-    datagram = udp.build(Udp(source, bfd.PORT, bfd.build(packet)), config.src_ip, config.dst_ip)
-    inner = Ipv4(config.src_ip, config.dst_ip, ipv4.UDP, datagram, HOPS, INTERNETWORK_CONTROL)
-    return ethernet.build(Ethernet(config.local_dst_mac, config.local_src_mac or port.mac, ethernet.TYPE_IPV4, ipv4.build(inner)))
+def tick(liveness: Liveness, now: float) -> list[tuple[str, bytes]]:
+    """Run the sessions that are due, if they run here. Returns the frames to send, each with the name of its interface."""
+    if now < liveness.at:
+        return []
+    if liveness.looks_for_data(now):
+        liveness.looked_at = now
+        tell(liveness, Counted({name: port.rx_packets for name, port in liveness.looking.items()}), now)
+    if liveness.outbox is None:
+        liveness.sessions.tick(now)
+        _follow_sessions(liveness)
+    return liveness.sessions.take()
 
 
 def status(monitor: Monitor | None) -> dict[str, str]:
     """The contents of `Interface.bfd_status`; empty without a session."""
     if monitor is None:
         return {}
-    session = monitor.session
+    session = monitor.state.session
     return {
         "diagnostic": _diagnostic(session.diagnostic),
-        "flap_count": str(monitor.flaps),
+        "flap_count": str(monitor.state.flaps),
         "forwarding": _bool(monitor.forwarding),
         "remote_diagnostic": _diagnostic(session.remote.diagnostic),
         "remote_state": STATES[session.remote.state],
@@ -219,7 +208,7 @@ def _bool(value: bool) -> str:
 
 def show(monitor: Monitor, now: float) -> str:
     """A session as `bfd/show` prints it."""
-    session, remote = monitor.session, monitor.session.remote
+    session, remote = monitor.state.session, monitor.state.session.remote
 
     def from_now(at: float) -> str:
         return f"now {0 if at == NEVER else round((at - now) * 1000):+d}ms"
