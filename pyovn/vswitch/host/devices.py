@@ -162,6 +162,15 @@ class PacketPort:
                 frames.append(_tagged(received, tag))
         return frames
 
+    def arrival(self, header: bytes, frame: bytes, auxdata: bytes) -> bytes | OffloadedFrame | None:
+        """What `read` returns for a frame that another process has read from the socket; None if `read` skips it."""
+        received = parse_arrival(header, frame)
+        auxdata = bytes(socket.CMSG_LEN(0)) + auxdata
+        if not auxdata[_STATUS_AT] & _VLAN_VALID:
+            return received
+        tag = _tag_of(auxdata)
+        return None if int.from_bytes(tag) & TYPE_AND_VLAN_ID in self.ignored_tags else _tagged(received, tag)
+
     def dropped(self) -> int:
         return socket_drops(self._sock)
 

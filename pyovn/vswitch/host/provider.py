@@ -9,6 +9,7 @@ from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.linux.netdev import LinkState
 from pyovn.vswitch.datapath.interface import Datapath
 from pyovn.vswitch.effects import Effect
+from pyovn.vswitch.host.link_worker import LinkWorker
 from pyovn.vswitch.host.rx import Intake
 from pyovn.vswitch.model.ofproto import Ofproto, tunnels_from
 from pyovn.vswitch.switch import Switch
@@ -25,6 +26,8 @@ class ProviderContext(NamedTuple):
     """Call this with a port's name and the reason when its device has disappeared."""
     renew: Callable[[], None]
     """Call this when the datapath was damaged externally. The provider is then closed, and a new one takes over its kernel state."""
+    links: LinkWorker
+    """Offer this the sockets on which frames of BFD and LACP arrive."""
 
 
 def tunnel_name(ofproto: Ofproto, remote: int) -> str | None:

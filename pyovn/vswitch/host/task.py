@@ -43,6 +43,7 @@ from pyovn.vswitch.host.choice import has_leftovers, open_provider
 from pyovn.vswitch.host.collectors import Collectors
 from pyovn.vswitch.host.dummy.devices import Dummies
 from pyovn.vswitch.host.host_claim import RETRY_S, HostClaim
+from pyovn.vswitch.host.link_worker import LinkWorker
 from pyovn.vswitch.host.netdev_status import Survey
 from pyovn.vswitch.host.provider import Provider, ProviderContext
 from pyovn.vswitch.host.rx import Intake
@@ -78,7 +79,9 @@ class SwitchTask:
         self._dummies = dummies
         self._now = process.loop.now
         self._intake = Intake(process.loop, switch, self._carry_out)
-        self._around = ProviderContext(process.loop, switch, self._intake, self._lose, self._renew)
+        is_real = dummies is None and process.loop.player is None and process.loop.recorder is None
+        self._links = LinkWorker(process.loop, switch, is_enabled=is_real)
+        self._around = ProviderContext(process.loop, switch, self._intake, self._lose, self._renew, self._links)
         self._provider: Provider | None = None
         self._chosen = UseDatapath("")
         self._against_module = "--disable-system" if "disable-system" in process.options else ""
@@ -105,6 +108,7 @@ class SwitchTask:
             self.switch.may_lead = not (store.synced and store.has_lock) or self._claim.take("".join(store.rows(OpenvSwitch)))
         self._intake.turn(now)
         self.switch.tick(now)
+        self._links.turn(now)
         has_output, self.switch.has_output = self.switch.has_output, False
         has_news = self._carry_out() or has_output
         if self._claim.is_held and not self.switch.leads:
@@ -122,10 +126,12 @@ class SwitchTask:
             return 0.0
         if not self.switch.may_lead:
             return self._now() + RETRY_S
-        return min(self.switch.due(), self._intake.due(), self._sessions.due(), NEVER if self._provider is None else self._provider.due())
+        provider_due = NEVER if self._provider is None else self._provider.due()
+        return min(self.switch.due(), self._intake.due(), self._sessions.due(), self._links.due(), provider_due)
 
     def close(self) -> None:
         """Close the provider and all sockets. Unless the exit is final, created devices and their addresses stay for the next process."""
+        self._links.close()
         if self._provider is not None:
             self._provider.close(is_final=self.is_final)
         self._intake.close()

@@ -11,6 +11,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from itertools import groupby
 from typing import NamedTuple
 
+from pyovn.runtime.linux.udp import Datagram as UdpDatagram
 from pyovn.runtime.linux.udp import SendOptions, UdpError, UdpPort, open_gre, open_udp, path
 from pyovn.vswitch.effects import Datagram, Udp, Unsent
 from pyovn.vswitch.host.shaping import priority_of
@@ -38,6 +39,11 @@ class Receiver(NamedTuple):
             Datagram(_number(source), _number(destination), version, number, payload, tos, ttl, size, device)
             for payload, source, _, destination, tos, ttl, size, device in port.read()
         ]
+
+    def arrival(self, read: UdpDatagram) -> Datagram:
+        """What `read` returns for a datagram that another process has read from the socket."""
+        ends = _number(read.source), _number(read.destination), self.version, self.number
+        return Datagram(*ends, read.payload, read.tos, read.ttl, read.size, read.device)
 
     def dropped(self) -> int:
         return self.port.dropped()

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import logging
+import os
 from collections import defaultdict
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 
@@ -18,9 +20,14 @@ from pyovn.vswitch.datapath.ebpf.leftovers import Leftovers
 from pyovn.vswitch.effects import CloseUdp, Effect, OpenUdp, Transmit, Udp, Unsent
 from pyovn.vswitch.host.devices import PacketPort, transmit
 from pyovn.vswitch.host.host_devices import HostDevices
+from pyovn.vswitch.host.link_messages import Format, Stray
+from pyovn.vswitch.host.link_worker import Inlet
 from pyovn.vswitch.host.provider import ProviderContext
+from pyovn.vswitch.host.rx import Source
 from pyovn.vswitch.host.steering import link_protocols
-from pyovn.vswitch.host.tunnel_sockets import TunnelSockets
+from pyovn.vswitch.host.tunnel_sockets import Receiver, TunnelSockets
+from pyovn.vswitch.model.bfd_monitor import is_control_frame
+from pyovn.vswitch.tunnel.arrivals import arrival_of
 
 BATCHES = counter("netdev_sent")
 
@@ -45,6 +52,9 @@ class UserspaceProvider:
         """The tunnel UDP ports that could not be opened, and are retried."""
         self._urgent: dict[str, PacketPort] = {}
         """For each port that runs BFD, LACP or a spanning tree, the separate socket that receives these frames."""
+        self._links = context.links
+        self._inlets: dict[Source, Inlet] = {}
+        """The sockets for BFD, LACP and spanning trees, which the link process may borrow."""
         self._retry_at, self._check_at = NEVER, 0.0
         self._leftovers = leftovers
         leftovers.remove_tunnel_devices()
@@ -73,7 +83,7 @@ class UserspaceProvider:
         if name in self._devices.open:
             self._intake.remove(self._devices.open[name].io)
         if (urgent := self._urgent.pop(name, None)) is not None:
-            self._intake.remove(urgent)
+            self._stop_reading(urgent)
             urgent.close()
         self._devices.remove(name, delete=delete)
 
@@ -92,7 +102,7 @@ class UserspaceProvider:
                 self._listen(effect.port)
             elif type(effect) is CloseUdp:
                 self._taken.discard(effect.port)
-                self._tunnels.close_port(effect.port, self._intake.remove)
+                self._tunnels.close_port(effect.port, self._stop_reading)
             else:
                 others.append(effect)
         unsent, devices = self._tunnels.send(datagrams) if datagrams else [], self._devices.open
@@ -106,7 +116,10 @@ class UserspaceProvider:
     def _listen(self, port: int) -> None:
         try:
             for receiver in self._tunnels.open(port):
-                self._intake.add(receiver, is_urgent=receiver.is_urgent)
+                if receiver.is_urgent:
+                    self._read_urgently(receiver, None, Format.TUNNEL, partial(self._serve_datagram, receiver))
+                else:
+                    self._intake.add(receiver)
             self._taken.discard(port)
         except UdpError as error:
             if port not in self._taken:
@@ -135,7 +148,37 @@ class UserspaceProvider:
             with suppress(OSError):
                 urgent = self._urgent[name] = io.split(link_protocols(are_wanted=False), link_protocols(are_wanted=True))
                 urgent.ignored_tags = io.ignored_tags
-                self._intake.add(urgent, name, is_urgent=True)
+                self._read_urgently(urgent, name, Format.DEVICE, partial(self._serve_frame, urgent, name))
+
+    def _read_urgently(self, source: Source, name: str | None, kind: Format, serve: Callable[[Stray, float], str | None]) -> None:
+        def lend() -> int:
+            descriptor = os.dup(source.fileno())
+            self._intake.remove(source)
+            return descriptor
+
+        read_here = partial(self._intake.add, source, name, is_urgent=True)
+        read_here()
+        self._inlets[source] = Inlet(kind, lend, read_here, serve)
+        self._links.add_inlet(self._inlets[source])
+
+    def _stop_reading(self, source: Source) -> None:
+        if source in self._inlets:
+            self._links.remove_inlet(self._inlets.pop(source))
+        self._intake.remove(source)
+
+    def _serve_frame(self, urgent: PacketPort, name: str, stray: Stray, now: float) -> str:
+        header, auxdata = stray.received
+        if (frame := urgent.arrival(header, stray.frame, auxdata)) is not None:
+            self._switch.receive(name, frame, now)
+        return name
+
+    def _serve_datagram(self, receiver: Receiver, stray: Stray, now: float) -> str | None:
+        datagram = receiver.arrival(stray.received)
+        self._switch.receive(None, datagram, now)
+        arrival = arrival_of(self.datapath.tunnels_from, self.datapath.arrivals, datagram)
+        if arrival is None or arrival.port.monitor is None:
+            return None
+        return arrival.port.name if is_control_frame(arrival.port.monitor.config, stray.frame, arrival.got.key) else None
 
     def due(self) -> float:
         return min(self._retry_at, self._devices.users.due())
@@ -143,5 +186,5 @@ class UserspaceProvider:
     def close(self, *, is_final: bool) -> None:
         for name in list(self._devices.open):
             self.close_device(name, delete=is_final)
-        self._tunnels.close(self._intake.remove)
+        self._tunnels.close(self._stop_reading)
         self._devices.close(is_final=is_final)

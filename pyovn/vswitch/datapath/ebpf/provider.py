@@ -17,6 +17,7 @@ from pyovn.vswitch.datapath.ebpf.connections import SLOT_SIZE, pack
 from pyovn.vswitch.datapath.ebpf.datapath import EbpfDatapath
 from pyovn.vswitch.datapath.ebpf.kernel import UPCALL_TAP_NAME, Kernel, Upcall
 from pyovn.vswitch.datapath.ebpf.leftovers import Leftovers
+from pyovn.vswitch.datapath.ebpf.link_inlet import link_inlet
 from pyovn.vswitch.datapath.ebpf.ports import Ports
 from pyovn.vswitch.datapath.ebpf.program.counters import COUNTERS, Reason
 from pyovn.vswitch.datapath.ebpf.program.upcall import SENDERS
@@ -82,6 +83,8 @@ class EbpfProvider:
             self._switch.ofproto, self._loop.now(), self.datapath.inherited_flows if self.datapath.inherited else None
         )
         self._intake.watch(kernel.upcall_tap.fileno(), self._read)
+        self._links, self._inlet = context.links, link_inlet(kernel, context.links)
+        self._links.add_inlet(self._inlet)
 
     def _flow_slots(self) -> int:
         """The size that the flow table needs: 25% above `flow-limit`, because a deleted flow's entry cannot be reused for some seconds."""
@@ -97,6 +100,8 @@ class EbpfProvider:
             self._intake.forget(self._kernel.upcall_tap.fileno())
             self._kernel.renew_upcall_tap()
             self._ports.follow_upcall_tap()
+            self._links.remove_inlet(self._inlet)
+            self._links.add_inlet(self._inlet)
             self._intake.watch(self._kernel.upcall_tap.fileno(), self._read)
 
     def _serve(self, upcall: Upcall, now: float) -> None:
@@ -187,6 +192,7 @@ class EbpfProvider:
     def close(self, *, is_final: bool) -> None:
         self._tracker.default_max, self._tracker.fragments.in_kernel = entry.MAX_CONNECTIONS, 0
         self._takeover.close()
+        self._links.remove_inlet(self._inlet)
         self._tracker.limits.clear()
         _copy_limits(self.datapath.connections, self._switch.userspace.connections)
         self._intake.forget(self._kernel.upcall_tap.fileno())

@@ -24,7 +24,7 @@ from pyovn.vswitch.datapath.ebpf.program.rewrite import lacks_sctp_ports, retag,
 from pyovn.vswitch.datapath.ebpf.program.settings import BY_DAEMON, PORTS, SETTINGS
 from pyovn.vswitch.datapath.ebpf.program.skb import Skb
 from pyovn.vswitch.datapath.ebpf.program.tuples import has_ports
-from pyovn.vswitch.datapath.ebpf.program.upcall import send_up
+from pyovn.vswitch.datapath.ebpf.program.upcall import divert, send_up
 from pyovn.vswitch.datapath.ebpf.program.validation import validate
 
 MAX_ACTIONS, CHANGES = 1 << 17, 4
@@ -219,7 +219,8 @@ def _finish_frame(skb: Skb, packet: Packet) -> bool:
 def _upcall(skb: Skb, packet: Packet, reason: int, index: int) -> int:
     if not _finish_frame(skb, packet):
         return drop(Reason.DROP_REWRITE_FAILED)
-    send_up(skb, packet, reason, index)
+    if reason != Reason.UPCALL_PROTOCOL or not divert(skb, packet, ACTIONS[index].number):
+        send_up(skb, packet, reason, index)
     return GO_ON
 
 

@@ -57,6 +57,9 @@ DESTINATIONS = Array("backlogs", Backlog, 1 << 14)
 """The upcall backlog of each destination, indexed by `_destination_of`."""
 URGENT = Array("urgent", Backlog, 1)
 """The backlog that is used instead of the port's for `Reason.UPCALL_PROTOCOL`."""
+DIVERTED = Array("diverted", Atomic, 1)
+"""The generation of the flows whose frames `divert` takes, or 0."""
+_INGRESS = 1
 _NEXT = Array("next_upcall", Atomic, 2)
 
 
@@ -93,6 +96,24 @@ def send_up(skb: Skb, packet: Packet, reason: int, action: int) -> None:
         _charge(backlog, ticket, -1)
         ticket.taken.value = 0
     _count_lost(packet.current.key, Reason.LOST_QUEUE_FULL)
+
+
+def divert(skb: Skb, packet: Packet, userdata: int) -> bool:
+    """Send a frame of BFD, LACP or STP to the link process instead of ovs-vswitchd, if there is one. Returns whether it was sent.
+
+    The frame enters the upcall TAP device with the userdata as its mark. A packet socket takes a copy there, and the program then drops
+    it, because it has no VLAN tag.
+    """
+    if skb.vlan_present or DIVERTED[0].value != packet.current.key.generation:
+        return False
+    mark = skb.mark
+    skb.mark = userdata
+    failed = skb.clone_redirect(SETTINGS[0].upcall_tap, _INGRESS)
+    skb.mark = mark
+    if failed:
+        return False
+    count(Reason.UPCALL_PROTOCOL)
+    return True
 
 
 @separate
