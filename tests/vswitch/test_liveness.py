@@ -12,7 +12,7 @@ from pyovn.ovsdb.operation import Update, by_uuid
 from pyovn.packet import bfd, ethernet, ipv4, udp
 from pyovn.packet.bfd import Bfd
 from pyovn.schemas import vswitch as db
-from pyovn.vswitch.config.bfd_settings import read_config
+from pyovn.vswitch.config.bfd_column import read_config
 from pyovn.vswitch.effects import Datagram, Effect, Transmit, Udp
 from pyovn.vswitch.model.bfd_monitor import Config
 from pyovn.vswitch.tunnel.encap import decode_geneve

@@ -11,7 +11,7 @@ from pyovn.openflow import ports as of
 from pyovn.openflow.message import PortReason
 from pyovn.schemas.vswitch_settings import PortIds
 from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, is_in_tree, note, note_links
-from pyovn.vswitch.config.bfd_settings import read_config
+from pyovn.vswitch.config.bfd_column import read_config
 from pyovn.vswitch.config.wanted import WantedPort
 from pyovn.vswitch.datapath.interface import Datapath, DatapathError
 from pyovn.vswitch.effects import CloseDevice, DeviceChanged, DeviceOpened, Examined, OpenDevice, SetDevice, ShapeDevice
