@@ -77,6 +77,12 @@ class Refresh(NamedTuple):
     """Report all sessions now, with their timers and counters."""
 
 
+class Crashed(NamedTuple):
+    """The last message of a link process that ends with an exception."""
+
+    error: str
+
+
 class Stray(NamedTuple):
     """A packet that the link process leaves to the main loop, because it does not know its origin, or has no session for it."""
 

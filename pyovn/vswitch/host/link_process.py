@@ -21,6 +21,7 @@ from pyovn.runtime.process.title import set_title
 from pyovn.vswitch.host.link_messages import (
     REPORT_INTERVAL_S,
     CloseInlet,
+    Crashed,
     DeviceRoute,
     Identified,
     NoRoute,
@@ -50,8 +51,14 @@ def main(channel: int, parent_stat: int) -> None:
     # These signals often go to a whole process group or service. Leave it to ovs-vswitchd to end this process.
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.SIG_IGN)
-    with suppress(ConnectionError, ProcessLookupError):
-        LinkProcess(ChildChannel(socket.socket(fileno=channel)), parent_stat).run()
+    to_parent = ChildChannel(socket.socket(fileno=channel))
+    try:
+        LinkProcess(to_parent, parent_stat).run()
+    except Exception as error:
+        # This is also the normal end: the channel raises an exception when ovs-vswitchd has gone.
+        with suppress(OSError):
+            to_parent.send(Crashed(repr(error)))
+            to_parent.flush()
     os._exit(0)
 
 

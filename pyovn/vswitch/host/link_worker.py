@@ -32,7 +32,7 @@ from pyovn.runtime.process.child_channel import ChildChannel
 from pyovn.vswitch.config.link_protocols import send_frame
 from pyovn.vswitch.datapath.actions import SlowPath
 from pyovn.vswitch.datapath.upcalls import to_userspace
-from pyovn.vswitch.host.link_messages import CloseInlet, Format, Identified, OpenInlet, Progress, Refresh, Report, Stray
+from pyovn.vswitch.host.link_messages import CloseInlet, Crashed, Format, Identified, OpenInlet, Progress, Refresh, Report, Stray
 from pyovn.vswitch.host.link_routes import SentRoutes
 from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.link_sessions import Counted, Hold, Message, Received
@@ -251,10 +251,13 @@ class LinkWorker:
         if (child := self._child) is None:
             return False
         try:
-            reports = [message for message in child.channel.receive() if isinstance(message, Report)]
+            messages = child.channel.receive()
         except OSError:
             self._fail(child, "has ended")
             return False
+        for crash in (message for message in messages if isinstance(message, Crashed)):
+            log.error("the process for BFD and LACP has failed: %s", crash.error)
+        reports = [message for message in messages if isinstance(message, Report)]
         for report in reports:
             child.reported_at, child.deadline = report.at, NEVER
             self._apply(child, report, self._loop.now())
@@ -304,5 +307,7 @@ def _spawn() -> tuple[subprocess.Popen[bytes], ChildChannel]:
     with ours, theirs, open("/proc/self/stat", "rb") as stat:
         descriptors = theirs.fileno(), stat.fileno()
         command = [sys.executable, "-S", "-P", "-c", _PROGRAM, packages, *map(str, descriptors)]
-        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, pass_fds=descriptors)
+        # Do not share standard error: it may still be a pipe whose reader waits for `--detach` to close it.
+        nothing = subprocess.DEVNULL
+        process = subprocess.Popen(command, stdin=nothing, stdout=nothing, stderr=nothing, pass_fds=descriptors)
         return process, ChildChannel(socket.socket(fileno=ours.detach()))

@@ -11,6 +11,6 @@ A `Port` row has one aggregator. If its links lead to several partners, those wi
 With one aggregator there is nothing to wait for, so the Mux machine has no WAITING state, and its control of collecting and distributing is
 coupled. Timers are deadlines.
 
-`config/aggregators.py` connects this to the database and the ports. It tells `model/bonds.py` which members may be enabled, and
-`xlate/output.py` distributes connections among the enabled members.
+`model/link_sessions.py` runs the aggregators, and `config/aggregators.py` connects them to the database and the ports. It tells
+`model/bonds.py` which members may be enabled, and `xlate/output.py` distributes connections among the enabled members.
 """
