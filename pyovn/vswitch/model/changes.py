@@ -224,7 +224,9 @@ def follow(
     if route is None:
         route = changes.routes[partitions] = Route(partitions)
         for partition in partitions:
-            _inner(_inner(changes.routes_by_table, partition.table), partition.metadata)[route] = None
+            if not partition.routes:
+                partition.routes = _inner(_inner(changes.routes_by_table, partition.table), partition.metadata)
+            partition.routes[route] = None
     route.followers[follower] = None
     return route
 

@@ -8,12 +8,14 @@ from typing import Final, final
 from librt.vecs import append, vec
 from mypy_extensions import i64, u64
 
-from pyovn.vswitch.model.bits import Terms, Unrepresentable, is_pipeline
+from pyovn.packet import slot
+from pyovn.vswitch.model.bits import WIDTHS, Terms, Unrepresentable, is_pipeline
 from pyovn.vswitch.model.prefixes import Prefixes
 from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.words.packet import HIGH, ONES, Words, high_word, mask_word, value_word
 
 _MIX: Final[u64] = 0x9E37_79B9_7F4A_7C15
+_ONLY_METADATA: Final[Terms] = ((slot.METADATA, WIDTHS[slot.METADATA]),)
 _NO_KEY: Final = vec[u64]()
 _NO_RULES: Final[list[Rule]] = []
 
@@ -47,15 +49,19 @@ class _Plan:
         self.stages = vec[_Stage]()
         self.terms = vec[_Term]()
         place = prefixes = 0
+        first: i64 = 0
         for masks, tracked in stages:
-            first = len(self.terms)
             for at, mask in masks:
                 self.terms = append(self.terms, _Term(at, mask_word(at, mask), place, False))
                 if HIGH[at]:
                     self.terms = append(self.terms, _Term(at, high_word(mask), place, True))
                 place += 1
             prefixes += len(tracked)
+            if masks == _ONLY_METADATA and place == 1 and len(stages) > 1:
+                # A partition has only subtables with flows for its `metadata`, so this stage would never end a probe.
+                continue
             self.stages = append(self.stages, _Stage(self.terms[first:], prefixes))
+            first = len(self.terms)
 
 
 @lru_cache(maxsize=4096)

@@ -125,6 +125,8 @@ class Words:
         terms: list[tuple[int, int]] = []
         for at in range(i64(slot.SLOTS)):
             high = HIGH[at]
+            if not read[at] and not high:
+                continue
             low_bits = read[at] & _WIDTHS[at]
             high_bits: u64 = read[high] if high else 0
             if at >= slot.TUN_METADATA0 and low_bits & _TOP_BIT:

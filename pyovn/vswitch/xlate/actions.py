@@ -22,19 +22,17 @@ from pyovn.vswitch.model.frozen_state import is_header
 from pyovn.vswitch.model.meters import CONTROLLER_METER
 from pyovn.vswitch.xlate import learning, output, sampling, selection, steps, tags, tracking
 from pyovn.vswitch.xlate.context import (
-    MAX_PUSHES,
     ActionFrame,
-    Excess,
     OnCopy,
     Xlate,
     caution,
     commit,
     consult,
     depend,
-    exceed,
     freeze,
     frozen,
     peek,
+    push,
     put,
     read,
     recirculate,
@@ -45,6 +43,7 @@ from pyovn.vswitch.xlate.context import (
     write,
 )
 from pyovn.vswitch.xlate.hashing import named_hash
+from pyovn.vswitch.xlate.loads import Link
 from pyovn.vswitch.xlate.pipeline import go_to, look_up, performs, run_apart
 from pyovn.vswitch.xlate.prerequisites import PORT_FIELDS, PORTS, has_header
 
@@ -113,7 +112,7 @@ def _resubmit(xlate: Xlate, action: act.Resubmit, frame: ActionFrame) -> None:
     if action.ct:
         tracking.look_up_original(xlate, table, in_port, frame)
     elif action.port == ports.IN_PORT:
-        steps.resubmit(xlate, table, frame)
+        steps.resubmit(xlate, Link(None, table), frame)
     else:
         look_up(xlate, table, in_port, frame)
 
@@ -155,9 +154,7 @@ def _delete_field(xlate: Xlate, action: act.DeleteField, frame: ActionFrame) -> 
 
 @performs(act.Push)
 def _push(xlate: Xlate, action: act.Push, frame: ActionFrame) -> None:
-    xlate.stack.append((read(xlate, action.source), action.source.bits))
-    if len(xlate.stack) > MAX_PUSHES:
-        exceed(xlate, Excess.STACK)
+    push(xlate, read(xlate, action.source), action.source.bits)
 
 
 @performs(act.Pop)

@@ -218,6 +218,13 @@ def store(xlate: Xlate, at: int, value: int, mask: int) -> None:
     xlate.flow.store(at, value, mask)
 
 
+def push(xlate: Xlate, value: int, bits: int) -> None:
+    """Put a value of this many bits on the stack."""
+    xlate.stack.append((value, bits))
+    if len(xlate.stack) > MAX_PUSHES:
+        exceed(xlate, Excess.STACK)
+
+
 def commit(xlate: Xlate) -> None:
     """Emit a `SetFields` action for the pending writes, if any."""
     pending = xlate.flow.pending

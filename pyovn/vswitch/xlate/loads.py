@@ -16,6 +16,8 @@ from pyovn.openflow.fields import Field
 from pyovn.packet import slot
 from pyovn.vswitch.datapath.megaflow import UNKNOWN
 from pyovn.vswitch.model.bits import REGISTERS_END, WIDTHS
+from pyovn.vswitch.model.bridge import Bridge, table_of
+from pyovn.vswitch.model.classifier import Partition, partition_of
 from pyovn.vswitch.model.rule import Rule
 
 NO_TABLE: Final = -1
@@ -53,11 +55,19 @@ class Loads:
 
 @final
 class Link:
-    """The loads of a flow, and the table to which it resubmits. That is `NO_TABLE` if the flow does anything else."""
+    """Loads, followed by a resubmit to a table. That is `NO_TABLE` for a flow that does anything else."""
 
     def __init__(self, loads: Loads | None, table: int) -> None:
         self.loads = loads
         self.table = table
+        self._last: Partition | None = None
+
+    def partition(self, bridge: Bridge, metadata: int) -> Partition:
+        """The partition of the next look-up. Most flows match one `metadata`, so it is the same as last time, unless that has no flows."""
+        last = self._last
+        if last is None or last.metadata is None or last.metadata != metadata or not last.counts:
+            last = self._last = partition_of(table_of(bridge, self.table), metadata)
+        return last
 
 
 _NO_LINK: Final = Link(None, NO_TABLE)

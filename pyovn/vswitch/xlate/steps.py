@@ -1,4 +1,4 @@
-"""Prepared forms of the actions that OVN's flows use most: loading and moving registers, `resubmit` and `clone`.
+"""Prepared forms of the actions that OVN's flows use most: loading, moving, pushing and popping fields, `resubmit` and `clone`.
 
 A flow's actions are prepared when a packet first hits the flow. The prepared forms give the same result as `actions.py`; traces use
 `actions.py`, and the tests compare the two.
@@ -10,15 +10,13 @@ from typing import Final, final
 
 from pyovn.openflow import action as act
 from pyovn.openflow.action import Action, Actions
-from pyovn.openflow.fields import Subfield
+from pyovn.openflow.fields import Need, Subfield
 from pyovn.packet import slot
-from pyovn.vswitch.model.bridge import table_of
-from pyovn.vswitch.model.classifier import partition_of
 from pyovn.vswitch.model.frozen_state import NO_FLOW
 from pyovn.vswitch.model.rule import Rule
-from pyovn.vswitch.xlate.context import MAX_DEPTH, ActionFrame, OnCopy, Step, Xlate
+from pyovn.vswitch.xlate.context import MAX_DEPTH, ActionFrame, OnCopy, Step, Xlate, push
 from pyovn.vswitch.xlate.list_fields import ListFields
-from pyovn.vswitch.xlate.loads import NO_TABLE, Load, Loads, is_load, is_register, link_of, loads_of, parts_of, table_to_resubmit_to
+from pyovn.vswitch.xlate.loads import NO_TABLE, Link, Load, Loads, is_load, is_port, link_of, loads_of, parts_of, table_to_resubmit_to
 from pyovn.vswitch.xlate.pipeline import PERFORM, begin_flow, look_up, run_apart
 from pyovn.vswitch.xlate.shortcuts import replay_segment
 
@@ -26,26 +24,26 @@ _MAX_CHAIN: Final = 256
 """The maximum number of look-ups in a chain: each goes to a later table, and table ids have 8 bits."""
 
 
-def resubmit(xlate: Xlate, number: int, frame: ActionFrame) -> None:
+def resubmit(xlate: Xlate, link: Link, frame: ActionFrame) -> None:
     """Execute `resubmit(,TABLE)`, and follow in one loop the chain of flows that only load registers and resubmit."""
-    flow = xlate.flow
+    flow, number = xlate.flow, link.table
     depth = frame.depth + (1 if number <= frame.table else 0)
     is_usual = xlate.events is None and not flow[slot.NW_FRAG] and not xlate.bridge.is_alone and not xlate.is_unparsed
     if not is_usual or frame.depth == NO_FLOW or depth >= MAX_DEPTH or xlate.budget < _MAX_CHAIN:
         look_up(xlate, number, flow[slot.IN_PORT], frame)
         return
     before = len(xlate.partitions)
-    rule = _follow_chain(xlate, number)
+    rule = _follow_chain(xlate, link)
     xlate.budget -= len(xlate.partitions) - before
     if rule is not None:
         begin_flow(xlate, rule, depth, frame.reason)
 
 
-def _follow_chain(xlate: Xlate, number: int) -> Rule | None:
+def _follow_chain(xlate: Xlate, link: Link) -> Rule | None:
     """Returns the first flow that does more than load registers and resubmit, or None on a miss."""
     flow, bridge = xlate.flow, xlate.bridge
     while True:
-        partition = partition_of(table_of(bridge, number), flow[slot.METADATA])
+        partition = link.partition(bridge, flow[slot.METADATA])
         if isinstance(flow, ListFields):
             segment = replay_segment(xlate, flow, partition)
             if segment.last is not None:
@@ -62,16 +60,15 @@ def _follow_chain(xlate: Xlate, number: int) -> Rule | None:
             return rule
         if link.loads is not None:
             flow.load(link.loads)
-        number = link.table
 
 
 @final
 class _Resubmit(Step):
     def __init__(self, table: int) -> None:
-        self._table = table
+        self._link = Link(None, table)
 
     def run(self, xlate: Xlate, frame: ActionFrame) -> None:
-        resubmit(xlate, self._table, frame)
+        resubmit(xlate, self._link, frame)
 
 
 @final
@@ -88,18 +85,69 @@ class _Load(Step):
 
 
 @final
-class _Move(Step):
-    """A move from a part of one register to a part of another."""
+class _Part:
+    """The bits of a subfield in one entry of `PacketFields`. They begin at bit `offset` there, and at bit `position` of the subfield."""
 
-    def __init__(self, source: Load, target: Load) -> None:
-        self._source = source
-        self._source_offset = (source.mask & -source.mask).bit_length() - 1
-        self._target = target
-        self._target_offset = (target.mask & -target.mask).bit_length() - 1
+    def __init__(self, load: Load, position: int) -> None:
+        self.at = load.at
+        self.mask = load.mask
+        self.offset = (load.mask & -load.mask).bit_length() - 1
+        self.position = position
+
+
+def _parts(bits: Subfield) -> list[_Part]:
+    parts, position = [], 0
+    for load in reversed(parts_of(bits.field, 0, bits.mask)):
+        parts.append(_Part(load, position))
+        position += load.mask.bit_count()
+    return parts
+
+
+def _read(xlate: Xlate, parts: list[_Part]) -> int:
+    value = 0
+    for part in parts:
+        xlate.flow.consult(part.at, part.mask)
+        if bits := xlate.flow[part.at] & part.mask:
+            value |= bits >> part.offset << part.position
+    return value
+
+
+def _write(xlate: Xlate, parts: list[_Part], value: int) -> None:
+    for part in parts:
+        xlate.flow.store(part.at, value >> part.position << part.offset if value else 0, part.mask)
+
+
+@final
+class _Move(Step):
+    def __init__(self, action: act.Move) -> None:
+        self._source = _parts(action.source)
+        self._target = _parts(action.target)
 
     def run(self, xlate: Xlate, frame: ActionFrame) -> None:
-        value = (xlate.flow[self._source.at] & self._source.mask) >> self._source_offset
-        xlate.flow.store(self._target.at, value << self._target_offset, self._target.mask)
+        _write(xlate, self._target, _read(xlate, self._source))
+
+
+@final
+class _Push(Step):
+    def __init__(self, action: act.Push) -> None:
+        self._source = _parts(action.source)
+        self._bits = action.source.bits
+
+    def run(self, xlate: Xlate, frame: ActionFrame) -> None:
+        push(xlate, _read(xlate, self._source), self._bits)
+
+
+@final
+class _Pop(Step):
+    def __init__(self, action: act.Pop) -> None:
+        self._target = _parts(action.target)
+        self._underflow = _Other(action)
+
+    def run(self, xlate: Xlate, frame: ActionFrame) -> None:
+        if xlate.stack:
+            _write(xlate, self._target, xlate.stack.pop()[0])
+        else:
+            self._underflow.run(xlate, frame)
 
 
 @final
@@ -148,14 +196,20 @@ def _step(action: Action) -> Step:
         return _Resubmit(table)
     if type(action) is act.Clone:
         return _Clone(action.actions)
-    if type(action) is act.Move:
-        source, target = _in_one_register(action.source), _in_one_register(action.target)
-        if source is not None and target is not None:
-            return _Move(source, target)
+    if type(action) is act.Move and _is_always_there(action.source) and _is_always_there(action.target):
+        return _Move(action)
+    if type(action) is act.Push and _is_plain(action.source):
+        return _Push(action)
+    if type(action) is act.Pop and _is_plain(action.target):
+        return _Pop(action)
     return _Other(action)
 
 
-def _in_one_register(bits: Subfield) -> Load | None:
-    """The field index and mask of a subfield; None unless it lies within one register."""
-    parts = parts_of(bits.field, 0, bits.mask)
-    return parts[0] if len(parts) == 1 and is_register(parts[0].at) else None
+def _is_plain(bits: Subfield) -> bool:
+    """Whether the bits are stored as they are. Port numbers are converted, and writing a VLAN tag also marks it as present."""
+    field = bits.field
+    return field.slot != slot.VLAN_TCI and not (is_port(field.slot) and field.bits != 16)
+
+
+def _is_always_there(bits: Subfield) -> bool:
+    return bits.field.need is Need.NONE and _is_plain(bits)

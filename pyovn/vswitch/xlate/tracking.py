@@ -6,7 +6,6 @@ from functools import lru_cache
 from ipaddress import ip_address
 
 from pyovn.openflow import action as act
-from pyovn.openflow.fields import Subfield
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4
 from pyovn.vswitch.conntrack.table import NEW
@@ -25,7 +24,7 @@ _HELPERS = {21: "ftp", 69: "tftp"}
 
 def through_tracker(xlate: Xlate, action: act.Ct) -> None:
     """Send the packet through connection tracking; a tracked copy continues in the given table."""
-    zone = read(xlate, action.zone) if isinstance(action.zone, Subfield) else action.zone
+    zone = action.zone if isinstance(action.zone, int) else read(xlate, action.zone)
     mark, label = _marks(xlate, action)
     if action.alg:
         peek(xlate, slot.NW_PROTO)
@@ -58,14 +57,13 @@ def _marks(xlate: Xlate, action: act.Ct) -> tuple[tuple[int, int] | None, tuple[
     """The mark and label set by `exec`, as (value, mask)."""
     marks: dict[int, tuple[int, int]] = {}
     for part in action.actions:
+        if type(part) is act.Nat:
+            continue
         if isinstance(part, act.SetField):
             at, value, mask = part.field.slot, part.value, part.mask
-        elif not isinstance(part, act.Nat):
-            target = getattr(part, "target", None)
-            source = getattr(part, "source", None)
-            if target is None or source is None:
-                continue
-            at, value, mask = target.field.slot, read(xlate, source) << target.offset, target.mask
+        elif isinstance(part, act.Move):
+            target = part.target
+            at, value, mask = target.field.slot, read(xlate, part.source) << target.offset, target.mask
         else:
             continue
         old_value, old_mask = marks.get(at, (0, 0))

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import cache
+
 from pyovn.core.coverage import counter
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, PacketFields
@@ -9,10 +12,11 @@ from pyovn.vswitch.datapath.actions import without_final_copy
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bits import Unrepresentable
-from pyovn.vswitch.model.frozen_state import FROM_THE_START
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState
 from pyovn.vswitch.model.ofproto import Ofproto, received_by
 from pyovn.vswitch.xlate import actions
 from pyovn.vswitch.xlate.context import Excess, Xlate, depend
+from pyovn.vswitch.xlate.fields import Fields
 from pyovn.vswitch.xlate.ingress import is_discarded, to_protocol
 from pyovn.vswitch.xlate.list_fields import ListFields
 from pyovn.vswitch.xlate.output import arrive
@@ -39,13 +43,19 @@ def translate(ofproto: Ofproto, point: RecircPoint, flow: PacketFields, *, expla
     if explain:
         return _translate(Xlate(ofproto, state, ListFields(state, flow, is_plain=True), None), point, flow)
     if ofproto.uses_words:
-        from pyovn.vswitch.words.fields import WordFields
-
         try:
-            return _translate(Xlate(ofproto, state, WordFields(state, flow), prepare), point, flow)
+            return _translate(Xlate(ofproto, state, _word_fields()(state, flow), prepare), point, flow)
         except Unrepresentable:
             FALLBACKS.count += 1
     return _translate(Xlate(ofproto, state, ListFields(state, flow), prepare), point, flow)
+
+
+@cache
+def _word_fields() -> Callable[[FrozenState, PacketFields], Fields]:
+    """Import `words/` on first use, because only compiled installations have the library that it needs."""
+    from pyovn.vswitch.words.fields import WordFields
+
+    return WordFields
 
 
 def _translate(xlate: Xlate, point: RecircPoint, flow: PacketFields) -> tuple[Megaflow, Xlate]:

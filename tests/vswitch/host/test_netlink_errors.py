@@ -2,7 +2,6 @@
 
 import errno
 import os
-from struct import Struct
 
 import pytest
 
@@ -44,7 +43,7 @@ def kernel(monkeypatch):
 
 def put(table):
     megaflow = Megaflow(RecircPoint(FrozenState("br0", (), (), ()), 0), [], (), ())
-    table.put(KernelFlow(megaflow, attribute(1, b"\1"), "p1", KernelMask(attribute(1, b"\xff"), Struct("4x1s"), 0xFF)), b"")
+    table.put(KernelFlow(megaflow, attribute(1, b"\1"), "p1", KernelMask(attribute(1, b"\xff"), [(4, b"\xff")])), b"")
     table.flush()
     return megaflow
 

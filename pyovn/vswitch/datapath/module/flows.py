@@ -82,7 +82,7 @@ class FlowTable:
         tool deleted it from the kernel.
         """
         megaflow = flow.megaflow
-        masked = blake2b(flow.mask.attributes + flow.mask.apply(flow.key), digest_size=12).digest()
+        masked = blake2b(flow.mask.apply(flow.key), digest_size=12).digest()
         ufid = _MAGIC + bytes((self.generation,)) + masked
         if ufid in self.flows and self.flows[ufid].megaflow is not megaflow:
             return

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import lru_cache
+from hashlib import blake2b
 from operator import itemgetter
 from struct import Struct
-from typing import Any, Literal, NamedTuple, final
+from typing import Any, Literal, final
 
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_NONE, LABELS, TAGS, PacketFields, empty_flow
@@ -67,17 +68,27 @@ class _Reader:
             flow[self._slots[place]] = int.from_bytes(value, self._order) if isinstance(value, bytes) else value
 
 
-class KernelMask(NamedTuple):
-    """A mask for the flow keys that have one layout of attributes (`KeyShape`)."""
+@final
+class KernelMask:
+    """A mask for the flow keys that have one layout of attributes (`KeyShape`). `matched` has the offset and the mask of each run of
+    matched bytes.
+    """
 
-    attributes: bytes
-    masked_attributes: Struct
-    bits: int
+    def __init__(self, attributes: bytes, matched: list[tuple[int, bytes]]) -> None:
+        self.attributes = attributes
+        codes, end = "=", 0
+        for start, bits in matched:
+            codes, end = f"{codes}{start - end}x{len(bits)}s", start + len(bits)
+        self._unpack = Struct(codes).unpack_from
+        self._bits = int.from_bytes(b"".join([bits for _, bits in matched]))
+        self._size = sum([len(bits) for _, bits in matched])
+        self._prefix = blake2b(attributes, digest_size=16).digest()
 
     def apply(self, key: bytes) -> bytes:
-        """The masked key, which is the same for all packets of a flow, even if they differ in attributes that the mask lacks."""
-        masked = b"".join(self.masked_attributes.unpack_from(key))
-        return (int.from_bytes(masked) & self.bits).to_bytes(len(masked))
+        """The masked key, which is the same for all packets of a flow, even if they differ in attributes that the mask lacks. It begins
+        with a digest of the mask.
+        """
+        return self._prefix + (int.from_bytes(b"".join(self._unpack(key))) & self._bits).to_bytes(self._size)
 
 
 @final
@@ -149,17 +160,19 @@ def kernel_mask(shape: KeyShape, bits: tuple[tuple[int, int], ...], is_first_pas
     if not is_matchable(shape.example, wanted):
         return None
     mask = mask_for(shape.example, wanted, is_first_pass=is_first_pass)
-    codes, joined, at = "=", b"", 0
-    for start, value in _masked_attributes(shape.example, 0, len(shape.example), mask, (Key.ENCAP, Key.TUNNEL)):
-        codes, joined, at = codes + f"{start - at}x{len(value)}s", joined + value, start + len(value)
-    return KernelMask(mask, Struct(codes), int.from_bytes(joined))
+    return KernelMask(mask, list(_masked_attributes(shape.example, 0, len(shape.example), mask, (Key.ENCAP, Key.TUNNEL))))
 
 
 def _masked_attributes(key: bytes, first: int, last: int, mask: bytes, nested: tuple[int, ...]) -> Iterator[tuple[int, bytes]]:
-    """The offset and mask of each attribute that is matched. Its header is included, because a flag is only a header."""
+    """The offset and mask of the matched bytes of each attribute. In a tunnel, they include the header, because its attributes are
+    optional, and a flag is only a header.
+    """
     masks = dict(attributes(mask))
     for kind, start, end in attribute_spans(key, first, last):
         if kind in masks and kind in nested:
             yield from _masked_attributes(key, start, end, masks[kind], nested if kind == Key.ENCAP else ())
-        elif kind in masks:
+        elif kind in masks and not nested:
             yield start - _HEADER, b"\xff" * _HEADER + masks[kind]
+        elif kind in masks and any(masks[kind]):
+            bits = masks[kind].lstrip(b"\0")
+            yield start + len(masks[kind]) - len(bits), bits.rstrip(b"\0")
