@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.vswitch.datapath.ebpf.kernel import RELEASE
 from pyovn.vswitch.datapath.ebpf.leftovers import UPCALL_TAP_NAMES, Leftovers
 from pyovn.vswitch.datapath.ebpf.provider import EbpfProvider
 from pyovn.vswitch.datapath.module.families import Families
@@ -60,8 +61,15 @@ def _open_own(context: ProviderContext, refusal: str) -> tuple[Provider, str]:
         try:
             return EbpfProvider(context, leftovers), ""
         except (OSError, NetdevError) as error:
-            refusal = f"the kernel does not accept the eBPF programs ({error})"
+            refusal = ebpf_refusal(error, RELEASE)
     return UserspaceProvider(context, leftovers), refusal
+
+
+def ebpf_refusal(error: Exception, release: list[int]) -> str:
+    """The reason why eBPF has failed. An older kernel is tried all the same, because distributions backport features."""
+    if release < [6, 1]:
+        return f"eBPF needs Linux 6.1 or later, and this is {release[0]}.{release[1]} ({error})"
+    return f"the kernel does not accept the eBPF programs ({error})"
 
 
 def _module(wanted: UseDatapath, context: ProviderContext, present: Provider | None) -> Provider | str:

@@ -28,6 +28,7 @@ class ProviderContext(NamedTuple):
     """Call this when the datapath was damaged externally. The provider is then closed, and a new one takes over its kernel state."""
     links: LinkWorker
     """Offer this the sockets on which frames of BFD and LACP arrive."""
+    rundir: str
 
 
 def tunnel_name(ofproto: Ofproto, remote: int) -> str | None:

@@ -81,7 +81,7 @@ class SwitchTask:
         self._intake = Intake(process.loop, switch, self._carry_out)
         is_real = dummies is None and process.loop.player is None and process.loop.recorder is None
         self._links = LinkWorker(process.loop, switch, is_enabled=is_real)
-        self._around = ProviderContext(process.loop, switch, self._intake, self._lose, self._renew, self._links)
+        self._around = ProviderContext(process.loop, switch, self._intake, self._lose, self._renew, self._links, process.paths.rundir)
         self._provider: Provider | None = None
         self._chosen = UseDatapath("")
         self._against_module = "--disable-system" if "disable-system" in process.options else ""

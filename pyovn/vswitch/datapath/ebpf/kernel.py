@@ -18,7 +18,6 @@ from itertools import compress, count
 from struct import Struct
 from typing import Any, NamedTuple
 
-from pyovn.ebpf.compiler import compile_program
 from pyovn.ebpf.language import Map, offsetof
 from pyovn.packet import offload as offloads
 from pyovn.packet.offload import HEADER_SIZE, Offload
@@ -26,6 +25,7 @@ from pyovn.runtime.linux import bpf, ingress_programs, netdev
 from pyovn.runtime.linux.bpf_loader import Maps
 from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.vswitch.datapath.ebpf import keys
+from pyovn.vswitch.datapath.ebpf.compiled_programs import compiled
 from pyovn.vswitch.datapath.ebpf.fragments import KernelFragments
 from pyovn.vswitch.datapath.ebpf.program import programs, upcall, upkeep
 from pyovn.vswitch.datapath.ebpf.program.actions import ACTIONS
@@ -45,7 +45,7 @@ from pyovn.vswitch.datapath.ebpf.program.settings import (
     Port,
     Role,
 )
-from pyovn.vswitch.datapath.ebpf.program.skb import SHOT, Skb
+from pyovn.vswitch.datapath.ebpf.program.skb import Skb
 from pyovn.vswitch.host.devices import open_tap
 
 UPCALL_TAP_NAME = "ovs-uplink"
@@ -89,8 +89,10 @@ class Upcall(NamedTuple):
 class Kernel:
     """The loaded eBPF programs and their maps. Raises `OSError` or `NetdevError` if the kernel rejects the programs."""
 
-    def __init__(self, connection_slots: int, flow_slots: int) -> None:
-        """Load the programs. Existing maps are reused, unless their table of connections or of flows is too small."""
+    def __init__(self, connection_slots: int, flow_slots: int, rundir: str = "") -> None:
+        """Load the programs, which are cached in `rundir`. Existing maps are reused, unless their table of connections or of flows is too
+        small.
+        """
         if platform.machine() not in ("x86_64", "aarch64"):
             raise NetdevError(f"the memory ordering of {platform.machine()} is not supported")
         if "PREEMPT_RT" in platform.version() and RELEASE >= [6, 12]:
@@ -101,7 +103,7 @@ class Kernel:
             self.upcall_tap = open_tap(UPCALL_TAP_NAME)
             opened.callback(lambda: self.upcall_tap.close())
             self.maps = opened.enter_context(closing(self._inherit(connection_slots, flow_slots)))
-            self.program, self.upkeep = (self._load(each, opened) for each in (programs.receive, upkeep.upkeep))
+            self.program, self.upkeep = (self._load(each, rundir, opened) for each in (programs.receive, upkeep.upkeep))
             self.settings, self.ports, self.devices = self.maps.array(SETTINGS)[0], self.maps.array(PORTS), self.maps.hash(DEVICES)
             self._upcalls, self._executions = self.maps.array(upcall.UPCALLS), self.maps.array(upcall.EXECUTIONS)
             self.fragments = KernelFragments(self.maps)
@@ -140,8 +142,8 @@ class Kernel:
         lengths |= {CONNECTION_INDEX: buckets_for(slots), FLOW_INDEX: flow_slots // ENTRIES_IN_USE, STATISTICS: SHARDS * flow_slots}
         return Maps(prefix, inherited, lengths | {SOURCE_INDEX: source_buckets_for(slots), ACTIONS: max(ACTIONS.length, flow_slots)})
 
-    def _load(self, main: Callable[[Skb], int], opened: ExitStack) -> int:
-        program = self.maps.load(compile_program(main, SHOT))
+    def _load(self, main: Callable[[Skb], int], rundir: str, opened: ExitStack) -> int:
+        program = self.maps.load(compiled(main, rundir))
         opened.callback(os.close, program)
         return program
 

@@ -63,7 +63,7 @@ class EbpfProvider:
         self._leftovers, self._renew = leftovers, context.renew
         tracker = self._tracker = context.switch.userspace.conntrack
         self._chosen_max = tracker.chosen_max
-        kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS), self._flow_slots())
+        kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS), self._flow_slots(), context.rundir)
         self._ports, self._tunnels = Ports(kernel, context), Tunnels(kernel, context)
         self.datapath = EbpfDatapath(kernel, self._ports, self._tunnels)
         slots = leftovers.take_connections(is_wanted=kernel.has_new_table)
