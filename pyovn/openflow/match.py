@@ -191,13 +191,25 @@ _NEEDS = {
     slot.ARP_SHA: (Need.ARP, Need.ND_SOLICIT), slot.ARP_THA: (Need.ARP, Need.ND_ADVERT),
 }  # fmt: skip
 """The prerequisites of each slot that holds a protocol header field. A match may use the slot if it meets at least one of them."""
+_MAX_UNMET = 1 << 10
+_unmet: dict[tuple[int, int, tuple[int, int] | None], frozenset[int]] = {}
+"""A cache of the slots whose prerequisites are not met, keyed by Ethernet type, IP protocol, and the type and code of ICMPv6."""
 
 
 def normalized(match: Match) -> Match:
     """Remove the conditions whose prerequisites the match does not meet, such as a TCP port without an IP protocol."""
-    kept = [term for term in match.terms if term[0] not in _NEEDS or _meets_any(match, _NEEDS[term[0]])]
-    return match if len(kept) == len(match.terms) else Match(tuple(kept))
-
-
-def _meets_any(match: Match, needs: tuple[Need, ...]) -> bool:
-    return meets(match, needs[0]) or any(meets(match, need) for need in needs[1:])
+    needy = [term for term in match.terms if term[0] in _NEEDS]
+    if not needy:
+        return match
+    protocol = match.at(slot.NW_PROTO)
+    icmp = (match.at(slot.TP_SRC), match.at(slot.TP_DST)) if protocol == 58 else None
+    key = match.at(slot.ETH_TYPE), protocol, icmp
+    unmet = _unmet.get(key)
+    if unmet is None:
+        if len(_unmet) >= _MAX_UNMET:
+            _unmet.clear()
+        unmet = _unmet[key] = frozenset(at for at, needs in _NEEDS.items() if not any(meets(match, need) for need in needs))
+    for term in needy:
+        if term[0] in unmet:
+            return Match(tuple([kept for kept in match.terms if kept[0] not in unmet]))
+    return match

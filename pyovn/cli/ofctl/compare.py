@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from struct import error
+
 from pyovn.cli.ofctl.changes import deliver, read_lines
 from pyovn.cli.ofctl.flows import flow_of, flows_to_send
 from pyovn.core.value import replace
-from pyovn.openflow.message_registry import decode, encode
+from pyovn.openflow.error import OpenFlowError
+from pyovn.openflow.message_registry import decode, encode, find_form
+from pyovn.openflow.messages.flow_entries import flow_entries
 from pyovn.openflow.messages.flow_mods import FlowCommand, FlowMod
 from pyovn.openflow.messages.flow_parts import ALL_TABLES
 from pyovn.openflow.messages.flow_stats import FlowStatsReply, FlowStatsRequest
@@ -45,23 +49,50 @@ def _details(flow: FlowMod, names: Names) -> str:
 
 
 def _on_switch(client: OpenFlowClient, chosen: int) -> list[FlowMod]:
+    if client.version >= OF13:
+        return [flow for data in client.replies(FlowStatsRequest()) for flow in _flows_of(client, data)]
     replies = client.ask(FlowStatsRequest(is_plain=bool(chosen & PLAIN)), FlowStatsReply)
+    return [flow for reply in replies for flow in _additions(reply)]
+
+
+def _flows_of(client: OpenFlowClient, data: bytes) -> list[FlowMod]:
+    """Decode a part of a reply quickly. Anything unusual goes to the general decoder, which also reports errors."""
+    try:
+        if find_form(data)[0].name == "OFPST_FLOW reply":
+            return [entry.decoded() for entry in flow_entries(data)]
+    except (OpenFlowError, error):
+        pass
+    return _additions(client.decode(data, FlowStatsReply))
+
+
+def _additions(reply: FlowStatsReply) -> list[FlowMod]:
     kept = ("match", "actions", "table", "priority", "cookie", "idle_timeout", "hard_timeout", "importance")
-    return [FlowMod(**{name: getattr(flow, name) for name in kept}) for reply in replies for flow in reply.flows]
+    return [FlowMod(**{name: getattr(flow, name) for name in kept}) for flow in reply.flows]
 
 
 def _without_equals(wanted: list[FlowMod], here: list[FlowMod]) -> tuple[list[FlowMod], list[FlowMod]]:
     """Remove the flows that are in both lists. Comparing `FlowMod` values is much faster than comparing their texts. Of several flows
     with the same table, priority and match, only the last is kept.
     """
-    indexes = [{(each.table % ALL_TABLES, each.priority, each.match): each for each in flows} for flows in (wanted, here)]
-    equal = {key for key, flow in indexes[0].items() if key in indexes[1] and _compared(flow) == _compared(indexes[1][key])}
-    left, right = ([flow for key, flow in flows.items() if key not in equal] for flows in indexes)
-    return left, right
+    left, right = ({(each.table % ALL_TABLES, each.priority, each.match.terms): each for each in flows} for flows in (wanted, here))
+    # Many flows share their actions, so compare each pair of tuples once.
+    same_actions: dict[tuple[int, int], bool] = {}
+    different = []
+    for key, flow in left.items():
+        other = right.get(key)
+        if other is not None and _settings(flow) == _settings(other):
+            pair = id(flow.actions), id(other.actions)
+            if pair not in same_actions:
+                same_actions[pair] = flow.actions == other.actions
+            if same_actions[pair]:
+                del right[key]
+                continue
+        different.append(flow)
+    return different, list(right.values())
 
 
-def _compared(flow: FlowMod) -> tuple[object, ...]:
-    return flow.cookie, flow.idle_timeout, flow.hard_timeout, flow.importance, flow.actions
+def _settings(flow: FlowMod) -> tuple[int, ...]:
+    return flow.cookie, flow.idle_timeout, flow.hard_timeout, flow.importance
 
 
 def diff_flows(call: OfctlCall) -> int:

@@ -8,7 +8,7 @@ from functools import cached_property
 
 from pyovn.cli.ofctl.call import OfctlCall
 from pyovn.cli.ofctl.client import Refusal
-from pyovn.openflow.action import Group, Meter
+from pyovn.openflow.action import Actions, Group, Meter
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message_registry import Message
 from pyovn.openflow.messages.flow_mods import FlowMod
@@ -29,20 +29,24 @@ class SwitchInventory:
 
     def __init__(self, call: OfctlCall) -> None:
         self._call = call
+        self._passed: dict[int, Actions] = {}
+        """The actions that have passed the check, by `id`. Many flows share their actions."""
 
     def check(self, flow: FlowMod, line: str) -> None:
         """Raise a `PlacedError` if the flow on this line uses a group, meter or tunnel option that the switch lacks."""
-        for action in nested(flow.actions):
+        actions = () if id(flow.actions) in self._passed else flow.actions
+        for action in nested(actions):
             if type(action) is Group and self._groups is not None and action.group_id not in self._groups:
                 raise _missing(line, "group", OpenFlowError(Fault.OFPBAC_BAD_OUT_GROUP, f"group {action.group_id} does not exist"))
             if type(action) is Meter and self._meters is not None and action.meter_id not in self._meters:
                 raise _missing(line, "meter", OpenFlowError(Fault.OFPMMFC_INVALID_METER, f"meter {action.meter_id} does not exist"))
-        for index, bits in options_of(flow.match, flow.actions):
+        for index, bits in options_of(flow.match, actions):
             try:
                 if self._options is not None:
                     check_option(self._options, index, bits)
             except OpenFlowError as problem:
                 raise _missing(line, f"tun_metadata{index}", problem) from None
+        self._passed[id(flow.actions)] = flow.actions
 
     @cached_property
     def _groups(self) -> dict[int, Any] | None:

@@ -8,7 +8,7 @@ from pyovn.openflow import ports
 from pyovn.openflow.actions.instruction import INSTRUCTION_ORDER
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import FIELDS, Need, Subfield
-from pyovn.openflow.match import ANY, CT_INVALID, meets
+from pyovn.openflow.match import ANY, CT_INVALID, PREREQUISITE_SLOTS, meets
 from pyovn.openflow.text.action_text import format_action
 from pyovn.openflow.text.tokens import split_pair
 from pyovn.openflow.versions import OF10, OF15
@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from pyovn.openflow.action import Action, Actions
     from pyovn.openflow.match import Match
 
+CHECKED_SLOTS = PREREQUISITE_SLOTS | {slot.NW_FRAG}
+"""The slots of a match that `Consistency` reads."""
 _INSTRUCTIONS = ("meter", "apply_actions", "clear_actions", "write_actions", "write_metadata", "goto_table")
 _APPLY = 1
 _LAST_METER = 0xFFFF0000

@@ -31,7 +31,8 @@ _COMMANDS = ("ADD", "MOD", "MOD_STRICT", "DEL", "DEL_STRICT")
 _EMERGENCY = 4
 """OpenFlow 1.0's flag for the emergency flow table, which Open vSwitch does not have."""
 _FLAGS = {OF10: 3, OF11: 3, OF12: 7, OF13: 31, OF14: 31, OF15: 31}
-_QUICK = Struct(">BBHIQQBBHHHIIIHH")
+FLOW_MOD_TYPE, FLOW_MOD_HEAD = 14, Struct(">BBHIQQBBHHHIIIHH")
+"""The message type, and the fields before the match in OpenFlow 1.3 and later."""
 
 
 class FlowCommand(IntEnum):
@@ -113,10 +114,10 @@ def _write_cookie10(members: Members, version: int) -> None:
 def _encode(m: FlowMod, version: int, xid: int) -> bytes:
     body = encode_match(m.match, version) + encode_instructions(m.actions, version)
     port = m.out_port
-    head = _QUICK.pack(
-        version, 14, _QUICK.size + len(body), xid, m.cookie, m.cookie_mask, m.table, m.command, m.idle_timeout, m.hard_timeout, m.priority,
-        NO_BUFFER if m.buffer_id is None else m.buffer_id, port if port < ports.MAX else port + 0xFFFF0000, m.out_group, m.flags,
-        m.importance if version >= OF14 else 0,
+    head = FLOW_MOD_HEAD.pack(
+        version, FLOW_MOD_TYPE, FLOW_MOD_HEAD.size + len(body), xid, m.cookie, m.cookie_mask, m.table, m.command, m.idle_timeout,
+        m.hard_timeout, m.priority, NO_BUFFER if m.buffer_id is None else m.buffer_id, port if port < ports.MAX else port + 0xFFFF0000,
+        m.out_group, m.flags, m.importance if version >= OF14 else 0,
     )  # fmt: skip
     return head + body
 

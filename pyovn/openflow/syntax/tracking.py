@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from pyovn.core.value import replace
 from pyovn.openflow.action import THIS_TABLE, Ct, CtClear, Nat
 from pyovn.openflow.fields import parse_subfield
 from pyovn.openflow.ports import format_table, parse_table
 from pyovn.openflow.text.action_text import Keyword, Keywords, bare_word, format_actions, parse_actions, syntax
+from pyovn.openflow.text.memo import cached_parser
 from pyovn.openflow.text.tokens import pairs, parse_number, require
 from pyovn.openflow.text.value_text import parse_ipv4, parse_ipv6
 from pyovn.packet.address import format_ipv4, format_ipv6
@@ -56,14 +56,24 @@ def _show_ct(action: Ct, names: Names) -> str:
     return f"ct({','.join(parts + last)})"
 
 
+@cached_parser
+def _ct_settings(given: tuple[tuple[str, str], ...], names: Names) -> Ct:
+    """A `ct` action without nested actions. Flows share these settings, even if each has its own NAT address."""
+    action: Ct = _CT.parse(given, names)
+    require(action.commit or not action.force, '"force" flag requires "commit" flag.')
+    return action
+
+
+_exec = cached_parser(parse_actions)
+
+
 def _ct(text: str, names: Names) -> Action:
     given = pairs(text)
-    action: Ct = _CT.parse((pair for pair in given if pair[0] not in ("nat", "exec")), names)
-    require(action.commit or not action.force, '"force" flag requires "commit" flag.')
+    bare = _ct_settings(tuple([pair for pair in given if pair[0] not in ("nat", "exec")]), names)
     inside: Actions = ()
     for word, argument in given:
-        inside += (_nat(argument, names),) if word == "nat" else parse_actions(argument, names) if word == "exec" else ()
-    return replace(action, actions=inside)
+        inside += (_nat(argument, names),) if word == "nat" else _exec(argument, names) if word == "exec" else ()
+    return Ct(bare.commit, bare.force, bare.zone, bare.table, bare.alg, inside)
 
 
 _NAT = Keywords(Nat(), 'invalid key "{}" in "nat" argument', *(Keyword(word, word) for word in ("persistent", "hash", "random")))
@@ -77,6 +87,7 @@ def _show_nat(action: Nat, names: Names) -> str:
     return f"nat({','.join((first, *_NAT.parts(action, names)))})" if action.kind else "nat"
 
 
+@cached_parser
 def _nat(text: str, names: Names) -> Action:
     given = dict(pairs(text))
     ranges = [(kind, given.pop(kind)) for kind in ("src", "dst") if kind in given]
@@ -86,14 +97,15 @@ def _nat(text: str, names: Names) -> Action:
     require(not (action.hash and action.random), 'Both "hash" and "random" are not allowed.')
     kind, span = ranges[0] if ranges else ("", "")
     try:
-        return replace(_with_range(action, span) if span else action, kind=kind)
+        return Nat(kind, *(_range(span) if span else ("", "", 0, 0)), action.persistent, action.hash, action.random)
     except ValueError:
         raise ValueError(f'invalid nat range "{span}"') from None
 
 
-def _with_range(action: Nat, text: str) -> Nat:
-    """Parse a NAT range into `action`: `A` or `A-B`, optionally followed by `:p` or `:p-q`. IPv6 addresses are in brackets if
-    ports follow."""
+def _range(text: str) -> tuple[str, str, int, int]:
+    """The first and last address and port of a NAT range: `A` or `A-B`, optionally followed by `:p` or `:p-q`. IPv6 addresses are in
+    brackets if ports follow.
+    """
     is_ipv6 = text.count(":") > 1
     head, _, tail = text.partition("]:" if is_ipv6 else ":")
     parse, show = (parse_ipv6, format_ipv6) if is_ipv6 else (parse_ipv4, format_ipv4)
@@ -101,7 +113,7 @@ def _with_range(action: Nat, text: str) -> Nat:
     numbers = [parse_number(part, 16) for part in tail.split("-", 1)] if tail else [0]
     require(addresses[0] <= addresses[-1] and numbers[0] <= numbers[-1], "the end of the range is lower than its start")
     last_address = show(addresses[1]) if addresses[1:] else ""
-    return replace(action, address=show(addresses[0]), last_address=last_address, port=numbers[0], last_port=sum(numbers[1:]))
+    return show(addresses[0]), last_address, numbers[0], sum(numbers[1:])
 
 
 syntax(Ct, _show_ct, ct=_ct)

@@ -10,7 +10,8 @@ from pyovn.openflow import ports
 from pyovn.openflow.action import Action, Output
 from pyovn.openflow.actions.registry import registered
 from pyovn.openflow.ports import parse_port
-from pyovn.openflow.text.tokens import each_pair, parse_number, require
+from pyovn.openflow.text.memo import cached_parser
+from pyovn.openflow.text.tokens import PlacedError, parse_number, require, split_list, split_pair
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -117,13 +118,18 @@ def parse_actions(text: str, names: Names = None) -> Actions:
         require(depth < MAX_NESTED, "Action nested too deeply")
         depth += 1 - piece.count(")")
     require(not depth, f"{text}: unbalanced parentheses")
-    actions: list[Action] = []
-    if text.strip(", \t\r\n").lower() != "drop":
-        each_pair(text, lambda word, argument: actions.append(_parse_action(word, argument, names)))
+    actions = []
+    for offset, part in split_list(text) if text.strip(", \t\r\n").lower() != "drop" else ():
+        try:
+            actions.append(_parse_action(part, names))
+        except ValueError as problem:
+            raise PlacedError(problem, offset) from None
     return tuple(actions)
 
 
-def _parse_action(word: str, argument: str, names: Names) -> Action:
+@cached_parser
+def _parse_action(text: str, names: Names) -> Action:
+    word, argument = split_pair(text)
     is_port = word.isdecimal() or (word.upper() in ports.RESERVED and word.lower() != "controller")
     if parser := None if is_port else registered(_PARSERS, word.lower(), _not_imported):
         return parser(argument, names)

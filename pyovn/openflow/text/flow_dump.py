@@ -18,6 +18,7 @@ from pyovn.openflow.messages.flow_stats import FlowStatsReply, format_flow_stats
 from pyovn.openflow.ports import format_table
 from pyovn.openflow.text.action_text import format_action, format_actions
 from pyovn.openflow.text.match_text import DEFAULT_PRIORITY, condition_style, format_conditions
+from pyovn.openflow.text.memo import MAX_KEPT, Memo
 from pyovn.openflow.text.message_text import format_duration
 from pyovn.openflow.versions import OF10, OF12, OF13, OF14, OF15
 from pyovn.openflow.wire.layout import ONES64
@@ -27,7 +28,6 @@ from pyovn.packet import slot
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
-    from typing import Any
 
     from pyovn.openflow.message_registry import WireForm
     from pyovn.openflow.ports import Names
@@ -35,7 +35,6 @@ if TYPE_CHECKING:
     Conditions = tuple[tuple[int, str], ...]
     """The formatted conditions of a match, as (sort key, text). The sort key gives the order in which conditions are printed."""
 
-_MAX_KEPT = 1 << 13
 _NICIRA, _STANDARD = Struct(">HBx8sH4sHHHQQQ"), Struct(">HBx8sH8s2xQQQ2xH")
 _HEAD15, _COUNTERS15 = Struct(">H2xBxH8sQ2xH"), Struct(">II8sII4xIQIQ4x")
 _TWO_WORDS, _FOUR_SHORTS = Struct(">II"), Struct(">4H")
@@ -48,20 +47,6 @@ _APPLY_ACTIONS = b"\0\4"
 
 class _Unusual(Exception):
     """Raised when the optimized code cannot handle a reply, so that the general decoder is used instead."""
-
-
-class _Memo(dict):  # type: ignore[type-arg]
-    """A bounded cache of a function's results: `memo[x]` calls the function if `x` is missing."""
-
-    def __init__(self, make: Callable[[Any], object]) -> None:
-        super().__init__()
-        self._make = make
-
-    def __missing__(self, key: object) -> object:
-        if len(self) >= _MAX_KEPT:
-            self.clear()
-        found = self[key] = self._make(key)
-        return found
 
 
 def _reader(header: bytes) -> Callable[[bytes], Conditions]:
@@ -98,18 +83,18 @@ class FlowPrinter:
     def __init__(self, version: int, names: Names = None, *, stats: bool = True) -> None:
         self._version, self._names, self._stats = version, names, stats
         self._entries: dict[bytes, Conditions] = {}
-        self._readers, self._lists = _Memo(_reader), _Memo(self._list)
-        self._together = _Memo(lambda key: self._conditions(*key))
-        self._actions = _Memo(lambda data: format_action(decode_action(data, version), names))
-        self._durations = _Memo(lambda data: format_duration(*_TWO_WORDS.unpack(data)))
-        self._tables = _Memo(lambda table: format_table(table, names))
+        self._readers, self._lists = Memo(_reader), Memo(self._list)
+        self._together = Memo(lambda key: self._conditions(*key))
+        self._actions = Memo(lambda data: format_action(decode_action(data, version), names))
+        self._durations = Memo(lambda data: format_duration(*_TWO_WORDS.unpack(data)))
+        self._tables = Memo(lambda table: format_table(table, names))
         kept = 8 if version >= OF14 else 6 if version == OF13 else 4
-        self._settings = _Memo(lambda data: format_settings(*_FOUR_SHORTS.unpack(data[:kept].ljust(8, b"\0"))))
+        self._settings = Memo(lambda data: format_settings(*_FOUR_SHORTS.unpack(data[:kept].ljust(8, b"\0"))))
 
     def lines(self, data: bytes) -> str:
         """A line for each flow of a message. A flow that cannot be decoded is reported, and the other flows are still printed."""
         form, start = find_form(data)
-        if len(self._entries) > _MAX_KEPT:
+        if len(self._entries) > MAX_KEPT:
             self._entries.clear()
         try:
             if self._version < OF12 and not form.vendor:

@@ -6,7 +6,7 @@ The output of `dump-flows` is accepted, too: its statistics are ignored. Each re
 from __future__ import annotations
 
 from pyovn.openflow.action import ClearActions, Clone, Meter, PushVlan, SetField, WriteActions, WriteMetadata
-from pyovn.openflow.actions.check import Consistency, check_structure
+from pyovn.openflow.actions.check import CHECKED_SLOTS, Consistency, check_structure
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.match import ETH_IPV6, Match, from_slots
 from pyovn.openflow.messages.flow_mods import FlowCommand, FlowMod
@@ -15,7 +15,8 @@ from pyovn.openflow.ports import parse_port, parse_table
 from pyovn.openflow.text.action_text import parse_actions
 from pyovn.openflow.text.flow_formats import ANY_FORMAT, FORMAT11, NXM, OXM, PLAIN, WITH_TABLES, formats_since
 from pyovn.openflow.text.match_text import add_condition
-from pyovn.openflow.text.tokens import PlacedError, each_pair, integer, parse_number, require
+from pyovn.openflow.text.memo import UNKNOWN_NAMES, Memo, NeedsNames, cached_parser
+from pyovn.openflow.text.tokens import PlacedError, each_pair, integer, parse_number, require, split_pair
 from pyovn.openflow.versions import OF10, OF11, OF12, OF13, OF15
 from pyovn.openflow.wire.layout import ONES32
 from pyovn.packet import slot
@@ -27,6 +28,8 @@ if TYPE_CHECKING:
 
     from pyovn.openflow.action import Actions
     from pyovn.openflow.ports import Names
+
+    Terms = tuple[tuple[int, int, int], ...]
 
 FLOW_COMMANDS = {command.name.lower(): command for command in FlowCommand}
 """The command keywords that can start a line in a file of flows."""
@@ -117,14 +120,14 @@ class _FlowReader:
     def __init__(self, command: FlowCommand, names: Names) -> None:
         self.command, self.names, self.formats = command, names, ANY_FORMAT
         self.slots: dict[int, tuple[int, int]] = {}
-        self.settings: dict[str, Any] = {"table": ALL_TABLES, "flags": 0}
+        self.settings: dict[str, Any] = {}
 
     def take(self, key: str, value: str) -> None:
         if add_condition(self.slots, key, value, self.names) or key in _IGNORED:
             return
         is_known = key in _KEYS[self.command] or key in ("table", "cookie")
         if is_known and key in FLOW_FLAGS:
-            self.settings["flags"] |= 1 << FLOW_FLAGS.index(key)
+            self.settings["flags"] = self.settings.get("flags", 0) | 1 << FLOW_FLAGS.index(key)
             self.formats &= formats_since(_FLAGS_SINCE[FLOW_FLAGS.index(key)])
             return
         require(value, f"field {key} missing value")
@@ -152,6 +155,74 @@ class _FlowReader:
         self.settings["cookie" if self.command is FlowCommand.ADD else "new_cookie"] = parse_number(value, 64)
 
 
+def _read_word(command: FlowCommand, word: str) -> tuple[Terms, dict[str, Any], int]:
+    """The meaning of one word before the actions: its terms, its settings and its flow formats. A term's mask can be 0."""
+    reader = _FlowReader(command, UNKNOWN_NAMES)
+    reader.take(*split_pair(word))
+    terms = tuple([(at, value, mask) for at, (value, mask) in reader.slots.items()])
+    return terms, reader.settings, reader.formats & match_formats(from_slots(reader.slots))
+
+
+_WORDS = Memo(lambda command: Memo(lambda word: _read_word(command, word)))
+
+
+def _read_head_quickly(head: str, command: FlowCommand) -> tuple[Match, dict[str, Any], int] | None:
+    """Like `_read_head`, but joins the cached meanings of the words. None if a word is invalid, has a name, or affects another word."""
+    if "(" in head or '"' in head or not head.isprintable():
+        return None
+    known, formats = _WORDS[command], ANY_FORMAT
+    terms: list[tuple[int, int, int]] = []
+    settings: dict[str, Any] = {}
+    for word in head.replace(",", " ").split():
+        try:
+            own_terms, own_settings, own_formats = known[word]
+        except (ValueError, NeedsNames):
+            return None
+        terms += own_terms
+        formats &= own_formats
+        if own_settings:
+            if "flags" in own_settings and "flags" in settings:
+                return None
+            settings |= own_settings
+    terms.sort()
+    kept, previous, is_ipv6 = [], -1, False
+    for term in terms:
+        at, value, mask = term
+        if at == previous:
+            return None
+        previous = at
+        if mask:
+            kept.append(term)
+            is_ipv6 |= value == ETH_IPV6 and at == slot.ETH_TYPE
+    if is_ipv6 and kept[-1][0] >= slot.NW_SRC:
+        formats &= _EXTENSIBLE
+    return Match(tuple(kept)), settings, formats
+
+
+def _read_head(head: str, command: FlowCommand, names: Names) -> tuple[Match, dict[str, Any], int]:
+    """Parse the text before the actions: the match, the settings, and the flow formats that can express both."""
+    reader = _FlowReader(command, names)
+    each_pair(head, reader.take)
+    match = from_slots(reader.slots)
+    return match, reader.settings, reader.formats & match_formats(match)
+
+
+@cached_parser
+def _read_actions(text: str, names: Names) -> tuple[Actions, int]:
+    actions = parse_checked_actions(text, names, instructions=True)
+    return actions, action_formats(actions)
+
+
+@cached_parser
+def _read_tail(given: tuple[str, int, Terms], names: Names) -> tuple[Actions, int]:
+    """Parse a flow's actions, and check them against its table and the terms of its match. Also returns their flow formats."""
+    text, table, terms = given
+    actions, formats = _read_actions(text, names)
+    consistency = Consistency(Match(terms), table)
+    checked = consistency.checked(actions)
+    return checked, formats & (ANY_FORMAT if consistency.is_strict else PLAIN | NXM)
+
+
 def parse_flow(text: str, command: FlowCommand = FlowCommand.ADD, names: Names = None) -> tuple[FlowMod, int]:
     """Parse a flow. Returns the `FlowMod` and the flow formats that can express it. The table is `ALL_TABLES` if the text has none.
 
@@ -161,15 +232,14 @@ def parse_flow(text: str, command: FlowCommand = FlowCommand.ADD, names: Names =
     head, tail = split_actions(text) if command < FlowCommand.DELETE else (text, "")
     if tail is None:
         raise PlacedError(ValueError("must specify an action"), len(text))
-    reader = _FlowReader(command, names)
-    each_pair(head, reader.take)
-    match, offset = from_slots(reader.slots), len(text) - len(tail)
-    consistency = Consistency(match, reader.settings["table"])
+    match, settings, formats = _read_head_quickly(head, command) or _read_head(head, command, names)
+    table, offset = settings.setdefault("table", ALL_TABLES), len(text) - len(tail)
     try:
-        actions = consistency.checked(parse_checked_actions(tail, names, instructions=True, offset=offset))
-        formats = reader.formats & match_formats(match) & action_formats(actions) & (ANY_FORMAT if consistency.is_strict else PLAIN | NXM)
-        if not formats:
+        actions, usable = _read_tail((tail, table, tuple([term for term in match.terms if term[0] in CHECKED_SLOTS])), names)
+        if not formats & usable:
             raise OpenFlowError(Fault.OFPBAC_MATCH_INCONSISTENT, "no flow format can express this flow")
+    except PlacedError as problem:
+        raise PlacedError(problem, offset + problem.offset) from None
     except OpenFlowError as problem:
         raise PlacedError(ValueError(f"actions are invalid with specified match ({problem.fault.name})"), offset) from problem
-    return FlowMod(match, actions, command, **reader.settings), formats
+    return FlowMod(match, actions, command, **settings), formats & usable
