@@ -9,6 +9,7 @@ import sys
 
 import pytest
 
+from pyovn.programs.services import saved_flows
 from tests.integration.needs import DEBIAN, OPEN_VSWITCH
 from tests.integration.test_ctl_commands import Machine
 from tests.waiting import PATIENCE_S, eventually
@@ -181,3 +182,38 @@ def test_interrupted_flow_restore_is_completed_by_the_next_start(host):
 def test_save_flows_refuses_a_directory_that_contains_other_files(host):
     done = host.ctl("save-flows", str(host.folder))
     assert (done.returncode, done.stderr) == (1, f"ovs-ctl: {host.folder} has other files\n")
+
+
+def test_flows_are_restored_from_messages_without_parsing_their_text(host, monkeypatch):
+    before = host.tables()
+    assert host.ctl("save-flows").returncode == 0
+    host.ofctl("del-flows br0")
+    parsed, parse = [], saved_flows.parse_flow
+    monkeypatch.setattr(saved_flows, "parse_flow", lambda line: parsed.append(line) or parse(line))
+    assert saved_flows.restore(str(host.folder), host.folder / "saved-flows") == []
+    assert host.tables() == before
+    assert sorted(parsed) == sorted((host.folder / "saved-flows/old.flows").read_text().splitlines())
+
+
+@pytest.mark.parametrize("change", ["earlier release", "damaged", "other version"])
+def test_flows_are_restored_from_text_if_their_messages_do_not_fit(host, change):
+    host.ofctl("del-groups br0")
+    before, file = host.tables(), host.folder / "saved-flows/br0.messages"
+    assert host.ctl("save-flows").returncode == 0
+    if change == "earlier release":
+        file.unlink()
+    elif change == "damaged":
+        file.write_bytes(file.read_bytes()[:-9])
+    else:
+        host.vsctl("set bridge br0 protocols=OpenFlow14")
+    assert host.ctl("stop").returncode == 0 and host.ctl("start").stderr == ""
+    host.vsctl("clear bridge br0 protocols")
+    assert host.tables()[0] == before[0]
+
+
+def test_refused_message_is_reported_with_the_text_of_its_flow(host):
+    assert host.ctl("save-flows").returncode == host.ctl("stop").returncode == 0
+    (host.folder / "saved-flows/br0.meters").write_text("")
+    done = host.ctl("start")
+    assert "actions=meter:4,group:1 (OFPMMFC_INVALID_METER)" in done.stderr and "1 not restored" in done.stderr
+    assert "conjunction(7,1/2)" in host.ofctl("dump-flows br0")

@@ -2,6 +2,7 @@
 ovs-vswitchd.
 
 The files use the syntax of `ovs-ofctl`. A shell script next to them can restore them after pyovn has been uninstalled.
+For speed, the flows are also saved as OpenFlow messages. These are used if the text is unchanged and the OpenFlow version is the same.
 """
 
 from __future__ import annotations
@@ -9,7 +10,8 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
+import zlib
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 from shlex import quote
@@ -21,6 +23,7 @@ from pyovn.core.value import replace
 from pyovn.openflow import message as of
 from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.message_registry import Message, encode
+from pyovn.openflow.messages.flow_entries import FlowEntry, flow_entries
 from pyovn.openflow.messages.session import FlowModTableId, SetFlowFormat
 from pyovn.openflow.text.flow_dump import FlowPrinter
 from pyovn.openflow.text.flow_parse import parse_flow
@@ -37,6 +40,10 @@ BATCH = 100
 _ADD_OR_MODIFY = "add_or_mod "
 _FLOWS, _FLOWS_10 = "flows", "flows10"
 """The file suffixes for the flows that are restored in the bridge's highest OpenFlow version, and for those restored in OpenFlow 1.0."""
+_MESSAGES = "messages"
+"""The suffix of the file that has a checksum, and then a flow_mod for each line of `_FLOWS`."""
+_FIRST_XID = 1 << 31
+"""The transaction id of the first of these messages. The client's own requests have lower ids."""
 _ADDED_MEANWHILE = "NXTTMFC_ALREADY_MAPPED", "OFPMMFC_METER_EXISTS"
 """The OpenFlow errors that are ignored, because they only mean that a controller has already added the entry during the restore."""
 _FAILURES = Unreachable, Refusal, OpenFlowError, OSError
@@ -95,6 +102,9 @@ def _save_bridge(rundir: str, bridge: str, directory: Path, describe: Callable[[
             return ""
         with closing(client):
             files = {suffix: list(dump(client)) for suffix, (dump, _) in _PARTS.items()}
+            replies = list(_flow_replies(client))
+        files[_FLOWS] = list(_flow_lines(replies, client.version))
+        entries = dict(zip(files[_FLOWS], (entry for data in replies for entry in flow_entries(data)))) if client.version >= OF13 else {}
         originals = _originals(rundir, bridge, files[_FLOWS], client.version)
         if any("push_vlan" in line for line in originals):
             pushing = set(_pushing_vlans(describe(bridge)))
@@ -102,9 +112,21 @@ def _save_bridge(rundir: str, bridge: str, directory: Path, describe: Callable[[
         files[_FLOWS], files[_FLOWS_10] = [line for line in files[_FLOWS] if line not in originals], list(originals.values())
         for suffix, lines in files.items():
             (directory / f"{bridge}.{suffix}").write_text("".join(f"{line}\n" for line in lines))
+        if entries:
+            _save_messages(directory / f"{bridge}.{_MESSAGES}", files[_FLOWS], entries, client.version)
     except _FAILURES as error:
         raise ServiceError(f"could not save the flows of {bridge} ({error})") from None
     return f"restore {quote(bridge)} {VERSION_NAMES[client.version]}\n"
+
+
+def _save_messages(file: Path, lines: list[str], entries: dict[str, FlowEntry], version: int) -> None:
+    flows = enumerate((entries[line] for line in lines), _FIRST_XID)
+    messages = b"".join(entry.addition(number, entry.flags & ~of.FlowFlag.CHECK_OVERLAP) for number, entry in flows)
+    file.write_bytes(_checksum(lines, messages, version) + messages)
+
+
+def _checksum(lines: list[str], messages: bytes, version: int) -> bytes:
+    return zlib.crc32(messages, zlib.crc32("\n".join(lines).encode(), version)).to_bytes(4)
 
 
 def _originals(rundir: str, bridge: str, lines: list[str], version: int) -> dict[str, str]:
@@ -123,7 +145,7 @@ def _originals(rundir: str, bridge: str, lines: list[str], version: int) -> dict
     with closing(client):
         return {
             line: flagged
-            for original in _dump_flows(client)
+            for original in _flow_lines(_flow_replies(client), OF10)
             for line, flagged in _converted(original, printer, version)
             if line in candidates and line.partition("actions=")[2] != original.partition("actions=")[2]
         }
@@ -174,6 +196,8 @@ def _restore_bridge(rundir: str, bridge: str, directory: Path) -> Iterator[str]:
             _clear(client)
             for suffix, (_, parse) in _PARTS.items():
                 yield from _send(client, _lines(directory / f"{bridge}.{suffix}"), parse)
+            lines = _lines(directory / f"{bridge}.{_FLOWS}")
+            yield from _send(client, _send_messages(client, directory / f"{bridge}.{_MESSAGES}", lines), _parse_flow)
         file = directory / f"{bridge}.{_FLOWS_10}"
         if file.exists() and (lines := _lines(file)) and (client := _connect(rundir, bridge, (OF10,))):
             with closing(client):
@@ -203,6 +227,27 @@ def _clear(client: OpenFlowClient) -> None:
     meters = [of.MeterMod(of.MeterCommand.DELETE, of.ALL_METERS)] if client.version >= OF13 else []
     flows, groups = of.FlowMod(command=of.FlowCommand.DELETE, table=of.ALL_TABLES), of.GroupMod(of.GroupCommand.DELETE, of.ALL_GROUPS)
     client.send_checked(flows, groups, *meters, of.TlvTableMod(of.TlvCommand.CLEAR))
+
+
+def _send_messages(client: OpenFlowClient, file: Path, lines: list[str]) -> list[str]:
+    """Send the flows from their saved messages. Returns the lines that must be sent as text: the refused ones, or all if the file is
+    missing or does not fit.
+    """
+    try:
+        content = file.read_bytes()
+    except OSError:
+        return lines
+    if content[:4] != _checksum(lines, content[4:], client.version):
+        return lines
+    refused, at = set(), 4
+    while at < len(content):
+        batch: list[bytes] = []
+        while at < len(content) and len(batch) < BATCH:
+            batch.append(content[at : (at := at + int.from_bytes(content[at + 2 : at + 4]))])
+        client.send(*batch)
+        client.ask(of.BarrierRequest(), of.BarrierReply)
+        refused |= {int.from_bytes(error[4:8]) for error in client.take_errors()}
+    return [line for number, line in enumerate(lines, _FIRST_XID) if number in refused]
 
 
 def _send(client: OpenFlowClient, lines: list[str], parse: Callable[[str], Message]) -> Iterator[str]:
@@ -239,11 +284,16 @@ def _dump_groups(client: OpenFlowClient) -> Iterator[str]:
     yield from (_ADD_OR_MODIFY + _text(client, of.GroupDescReply((group,))) for group in groups)
 
 
-def _dump_flows(client: OpenFlowClient) -> Iterator[str]:
-    printer = FlowPrinter(client.version, None, stats=False)
+def _flow_replies(client: OpenFlowClient) -> Iterator[bytes]:
     for data in client.replies(of.FlowStatsRequest()):
         if data[1] == ERROR_TYPE:
             raise Refusal(data)
+        yield data
+
+
+def _flow_lines(replies: Iterable[bytes], version: int) -> Iterator[str]:
+    printer = FlowPrinter(version, None, stats=False)
+    for data in replies:
         # Drop `check_overlap`. On restore, it would make ovs-vswitchd refuse this flow if an overlapping flow, originally added later,
         # is restored first.
         yield from map(str.strip, printer.lines(data).replace(" check_overlap ", " ").splitlines())
@@ -263,6 +313,7 @@ _PARTS: dict[str, tuple[Callable[[OpenFlowClient], Iterator[str]], Callable[[str
     "tlv": (_dump_tlv, lambda line: of.TlvTableMod(of.TlvCommand.ADD, parse_mappings(line))),
     "meters": (_dump_meters, parse_meter),
     "groups": (_dump_groups, lambda line: parse_group(line.removeprefix(_ADD_OR_MODIFY), of.GroupCommand.ADD_OR_MODIFY)[0]),
-    _FLOWS: (_dump_flows, _parse_flow),
 }
-"""For each file suffix, the functions that dump and parse its lines, in restore order: entries may refer to those of earlier files."""
+"""For each file suffix, the functions that dump and parse its lines, in restore order. The flows come last, because they
+refer to these entries.
+"""
