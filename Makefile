@@ -17,7 +17,7 @@ LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo quick test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools image check release-check check-compiled fuzz-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
+.PHONY: demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools image check release-check check-compiled fuzz-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -50,6 +50,11 @@ test-long: $(VENV)/.developing system
 test-reference: $(VENV)/.developing system
 	@test -d "$(PYOVN_REFERENCE)" || { echo "make: set PYOVN_REFERENCE to the directory where upstream OVN and Open vSwitch are installed" >&2; exit 1; }
 	$(PYTEST) $(TESTS) -m reference
+
+# Upstream's own test suites with our programs. OVS_TREE and OVN_TREE name trees that are already built, and UPSTREAM has further arguments.
+test-upstream: $(VENV)/.developing
+	$(BIN)/python -m compileall -q pyovn
+	$(BIN)/python -m tests.upstream $(OVS_TREE:%=--ovs %) $(OVN_TREE:%=--ovn %) $(UPSTREAM)
 
 # The switch's datapaths on a kernel with the openvswitch module: this machine's, or Debian's kernels in QEMU.
 test-kernels: $(VENV)/.developing system-kernels

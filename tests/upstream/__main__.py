@@ -1,0 +1,105 @@
+"""Run the test suites of built trees of Open vSwitch and OVN with pyovn's programs. Tests that already have a result do not run again."""
+
+import argparse
+import subprocess
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+from tests.upstream import catalog, sandbox
+from tests.upstream.results import EXPECTED, Results, expected_failures, is_unexpected
+from tests.upstream.table import table, write_to_manual
+
+
+def absolute(text):
+    return Path(text).absolute()
+
+
+def selection(text):
+    name, _, numbers = text.partition(":")
+    if name not in catalog.FILES:
+        raise argparse.ArgumentTypeError(f"{name} is not one of {', '.join(catalog.FILES)}")
+    return catalog.FILES[name], {int(number) for number in numbers.split(",") if number}
+
+
+def parse(arguments):
+    parser = argparse.ArgumentParser(prog="python -m tests.upstream", description=__doc__)
+    add = parser.add_argument
+    add("files", nargs="*", type=selection, metavar="FILE[:NUMBER,...]", help="the files or tests to run (default: all)")
+    add("--ovs", type=absolute, metavar="DIR", help="a built tree of Open vSwitch")
+    add("--ovn", type=absolute, metavar="DIR", help="a tree of OVN that was built with it")
+    add("--results", type=absolute, default="build/upstream", metavar="DIR", help="where results and logs are kept (default: %(default)s)")
+    add("--programs", type=absolute, default=Path(sys.executable).parent, metavar="DIR", help="the programs to test (default: %(default)s)")
+    add("--expected", type=Path, default=EXPECTED, metavar="FILE", help="the expected failures (default: %(default)s)")
+    add("--limit", type=float, default=300, metavar="SECONDS", help="the time limit of a test (default: %(default)s)")
+    add("--patience", type=int, default=30, metavar="SECONDS", help="how long a test waits for a condition (default: %(default)s)")
+    add("--again", choices=("unexpected", "all"), help="run the tests with an unexpected result again, or all tests")
+    add("--report", action="store_true", help="run nothing, and only report the results so far")
+    add("--write-manual", action="store_true", help="write the table of results into the manual")
+    options = parser.parse_args(arguments)
+    if options.write_manual and options.files:
+        parser.error("the manual's table covers all files, so --write-manual takes none")
+    return options
+
+
+def chosen_cases(options, trees):
+    chosen = {}
+    for file, numbers in options.files or [(file, ()) for file in catalog.FILES.values()]:
+        if reason := trees.lack(file) or sandbox.lack():
+            print(f"{file.name}: skipped, because {reason}")
+            continue
+        cases = [case for case in catalog.cases(trees, file) if not numbers or case.number in numbers]
+        if not cases or len(cases) < len(numbers):
+            sys.exit(f"{file.name}: the suite lacks some of the chosen tests, or has them as variants that are not run")
+        chosen.setdefault(file.name, []).extend(cases)
+    return chosen
+
+
+def is_due(result, again, expected):
+    if again == "unexpected":
+        return result is not None and is_unexpected(result, expected)
+    return again == "all" or result is None
+
+
+def commit_of(programs):
+    version = subprocess.run([programs / "pyovn", "--version"], capture_output=True, text=True, check=True).stdout
+    return version.partition("commit ")[2].partition("\n")[0]
+
+
+def run(cases, options, trees, results):
+    commit = commit_of(options.programs) if cases else ""
+    for case in cases:
+        result = sandbox.run(case, trees, options.programs, results.logs(case), limit=options.limit, patience=options.patience)
+        results.add(replace(result, commit=commit))
+        print(f"{case.number:5} {result.outcome:9} {result.seconds:5.1f} s  {case.name}", flush=True)
+
+
+def main(arguments):
+    options = parse(arguments)
+    trees = catalog.Trees(options.ovs, options.ovn)
+    results, expected = Results(options.results), expected_failures(options.expected)
+    chosen = chosen_cases(options, trees)
+    if not chosen:
+        return 0
+    cases = [case for of_file in chosen.values() for case in of_file]
+    if not options.report:
+        run([case for case in cases if is_due(results.latest.get(case.name), options.again, expected)], options, trees, results)
+    text = table(chosen, results, expected)
+    print(text, end="")
+    if options.write_manual:
+        write_to_manual(text)
+    status = 0
+    for case in cases:
+        result = results.latest.get(case.name)
+        if result and is_unexpected(result, expected):
+            logs = f" (logs in {results.logs(case)})" if result.outcome.is_failure else ""
+            print(f"unexpectedly {result.outcome}: {case.name}{logs}")
+            status = 1
+    return status
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main(sys.argv[1:]))
+    except KeyboardInterrupt:
+        sys.exit("interrupted; the same command resumes the run")

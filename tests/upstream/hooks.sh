@@ -1,0 +1,33 @@
+# The end of the `atlocal` file that a `testsuite` script reads at its start.
+
+# Skip the calls of `--version`, and the checks of the C library's allocator, which slow Python down.
+at_tested=
+unset MALLOC_PERTURB_ MALLOC_CHECK_
+
+# The script runs this variable at the start of each test, which is after it has defined its functions.
+at_traceon=replace_functions
+
+replace_functions () {
+    # Go on after a mismatch, so that a harmless one does not hide a later one. The test still fails.
+    at_fn_log_failure () {
+        echo "MISMATCH at $(cat "$at_check_line_file")"
+        echo 1 >"$at_status_file"
+        cat "$at_check_line_file" >>"$SCRATCH/mismatches"
+        test "$(wc -l <"$SCRATCH/mismatches")" -lt 12 || exit 1
+    }
+
+    # Poll more often than once a second, which is where the suites otherwise spend much of their time.
+    ovs_wait () {
+        local give_up=$((SECONDS + PATIENCE)) pause=0.05
+        until ovs_wait_cond; do
+            if test $SECONDS -ge $give_up; then
+                ovs_wait_failed
+                echo "MISMATCH at $1: waited in vain $2"
+                echo "$1" >>"$SCRATCH/mismatches"
+                exit 1
+            fi
+            sleep $pause
+            pause=0.2
+        done
+    }
+}

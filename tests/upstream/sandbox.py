@@ -1,0 +1,109 @@
+"""Runs one test of a `testsuite` script in namespaces of its own. No packet leaves them, and no process outlives the test."""
+
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import tempfile
+import time
+from functools import cache
+from pathlib import Path
+
+from tests.upstream.results import Outcome, Result
+
+HOOKS = Path(__file__).with_name("hooks.sh")
+PATH = f"/usr/sbin:/usr/bin:/sbin:/bin:{os.environ.get('PATH', '')}"
+"""The system's `python3` comes first, because it is the one that has scapy."""
+OVS_FOLDERS = ("utilities", "vswitchd", "ovsdb", "vtep")
+OVN_FOLDERS = ("controller-vtep", "northd", "utilities", "controller", "ic")
+UNSHARE = ("unshare", "--net", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc")
+# The last line keeps the shell as process 1, where it collects the daemons that have exited.
+INSIDE = """
+ip link set lo up && mount -t tmpfs none /run && mount -t sysfs none /sys || exit
+"$@"
+exit
+"""
+
+
+def unshare():
+    return [*UNSHARE] if os.geteuid() == 0 else [*UNSHARE, "--map-root-user"]
+
+
+@cache
+def lack():
+    """The reason why this machine cannot isolate a test, or the empty string."""
+    tried = subprocess.run([*unshare(), "bash", "-c", INSIDE, "-", "true"], env={"PATH": PATH}, capture_output=True, text=True)
+    return f"namespaces cannot be created: {tried.stderr.strip()}" if tried.returncode else ""
+
+
+@cache
+def settings(tree, ovs):
+    """The variables that a tree's `atconfig` and `atlocal` set, as shell commands. Reading these files takes longer than most tests."""
+    script = """
+        before=$(compgen -v)
+        . ./atconfig; . ./atlocal >/dev/null 2>&1
+        PYTHON3=python3 PYTHON=python3
+        at_srcdir=$abs_srcdir at_top_srcdir=$abs_top_srcdir at_top_build_prefix=$abs_top_builddir/
+        declare -p $(compgen -v | grep -vxF "$before" | grep -v '^BASH\\|^PIPESTATUS$\\|^before$')
+    """
+    environment = {"PATH": PATH, "ovs_srcdir": str(ovs)}
+    return subprocess.run(["bash", "-c", script], cwd=tree / "tests", env=environment, capture_output=True, text=True, check=True).stdout
+
+
+def write_wrappers(scratch, programs, names):
+    """Each wrapper leaves a mark, so that a test that uses only upstream's programs is not counted."""
+    (scratch / "bin").mkdir()
+    for name in names:
+        wrapper = scratch / "bin" / name
+        wrapper.write_text(f'#!/bin/sh\ntrue >>{shlex.quote(str(scratch))}/used\nexec {shlex.quote(str(programs / name))} "$@"\n')
+        wrapper.chmod(0o755)
+
+
+def search_path(scratch, trees, file):
+    folders = [scratch / "bin", *(trees.ovs / name for name in OVS_FOLDERS), trees.of(file) / "tests"]
+    if file.project == "ovn":
+        folders += [trees.ovn / name for name in OVN_FOLDERS]
+    return ":".join(map(str, folders))
+
+
+def outcome_of(output, number, scratch):
+    verdict = re.search(rf"^ *{number}: .* (ok|skipped \(.*\)|expected failure \(.*\))$", output, re.MULTILINE)
+    if not verdict or (scratch / "mismatches").exists():
+        return Outcome.FAILED
+    if verdict[1] != "ok":
+        return Outcome.SKIPPED
+    return Outcome.PASSED if (scratch / "used").exists() else Outcome.UNRELATED
+
+
+def keep_logs(scratch, suite, logs):
+    logs.mkdir(parents=True)
+    for folder in scratch.glob(f"{suite}.dir/[0-9]*"):
+        for log in folder.rglob("*.log"):
+            if log.is_file():
+                shutil.copy(log, logs / "-".join(log.relative_to(folder).parts))
+
+
+def run(case, trees, programs, logs, *, limit, patience):
+    """Run a test with the programs in the directory `programs`. If it fails, its logs are in the directory `logs` afterwards."""
+    file = case.file
+    shutil.rmtree(logs, ignore_errors=True)
+    with tempfile.TemporaryDirectory(prefix="at") as name:
+        scratch = Path(name)
+        write_wrappers(scratch, programs, file.programs)
+        (scratch / "atlocal").write_text(settings(trees.of(file), trees.ovs) + HOOKS.read_text())
+        environment = {"PATH": PATH, "HOME": name, "SCRATCH": name, "PATIENCE": str(patience), "ovs_srcdir": str(trees.ovs)}
+        suite = ["bash", trees.suite(file), f"AUTOTEST_PATH={search_path(scratch, trees, file)}", "--debug", str(case.number)]
+        command = [*unshare(), "bash", "-c", INSIDE, "-", *suite]
+        start = time.monotonic()
+        try:
+            done = subprocess.run(command, cwd=scratch, env=environment, stdin=subprocess.DEVNULL, capture_output=True, timeout=limit)
+            outcome = outcome_of(done.stdout.decode(errors="replace"), case.number, scratch)
+        except subprocess.TimeoutExpired:
+            outcome = Outcome.TIMED_OUT
+        seconds = round(time.monotonic() - start, 1)
+        mismatches = scratch / "mismatches"
+        places = mismatches.read_text().split() if mismatches.exists() else []
+        if outcome.is_failure:
+            keep_logs(scratch, file.suite, logs)
+    return Result(case.name, case.number, outcome, seconds, places)

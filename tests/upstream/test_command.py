@@ -1,0 +1,97 @@
+"""The command that runs upstream's suites, on a small imitation of a built tree."""
+
+from pathlib import Path
+
+import pytest
+
+from tests import leftovers
+from tests.upstream import catalog, sandbox
+from tests.upstream.__main__ import main
+from tests.upstream.results import Outcome, Results, expected_failures
+from tests.waiting import eventually
+
+SUITE = """
+at_help_all="1;learn.at:1;works -- ovn_monitor_all=yes;;
+2;learn.at:1;works -- ovn_monitor_all=no;;
+3;learn.at:5;differs twice;;
+4;learn.at:9;uses no switch;;
+5;learn.at:9;uses no switch;;
+6;bfd.at:1;hangs;;
+"
+at_groups_all=
+. ./atlocal
+PATH=${1#*=}:$PATH at_check_line_file=line at_status_file=status
+$at_traceon
+case $3 in
+2) ovs-vswitchd && test "$(ls /sys/class/net/lo)" && test -z "$(ip route)" || exit;;
+3) for line in 6 7; do echo learn.at:$line >line; at_fn_log_failure; done;;
+6) OVS_RUNDIR=$abs_srcdir setsid sleep 100 & sleep 100;;
+esac
+echo "  $3: title ok"
+"""
+
+
+@pytest.fixture
+def command(tmp_path):
+    if sandbox.lack():
+        pytest.skip(sandbox.lack())
+    files = {"tests/testsuite": SUITE, "tests/atconfig": f"abs_srcdir={tmp_path}/tests", "expected.toml": ""}
+    files |= dict.fromkeys(("tests/atlocal", "tests/testpki-cacert.pem", "vswitchd/ovs-vswitchd", "bin/ovs-vswitchd"), "#!/bin/sh\n")
+    files["bin/pyovn"] = "#!/bin/sh\necho commit 1234"
+    for name, text in files.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o755)
+    places = {"ovs": "", "programs": "bin", "results": "results", "expected": "expected.toml"}
+    return lambda *arguments: main([*(f"--{option}={tmp_path / place}" for option, place in places.items()), *arguments])
+
+
+def expect(folder, *titles):
+    names = [f"learn.at: {title}" for title in titles]
+    (folder / "expected.toml").write_text(f'[[failures]]\nclass = "internals"\nreason = "A log line."\ntests = {names}')
+
+
+def test_one_variant_runs_and_goes_on_after_a_mismatch(command, tmp_path):
+    assert command("learn.at") == 1
+    found = [(result.number, result.outcome, result.mismatches) for result in Results(tmp_path / "results").latest.values()]
+    assert found == [
+        (2, Outcome.PASSED, []),
+        (3, Outcome.FAILED, ["learn.at:6", "learn.at:7"]),
+        (4, Outcome.UNRELATED, []),
+        (5, Outcome.UNRELATED, []),
+    ]
+
+
+def test_only_the_expected_failures_may_fail_and_they_must(command, tmp_path, capsys):
+    expect(tmp_path, "differs twice")
+    assert command("learn.at") == 0
+    assert "| `learn.at` | 1 / 2 | 1 |" in capsys.readouterr().out
+    expect(tmp_path, "differs twice", "works")
+    assert command("learn.at") == 1
+    assert "unexpectedly passed: learn.at: works" in capsys.readouterr().out
+
+
+def test_a_run_resumes_and_repeats_only_what_is_asked(command, tmp_path):
+    command("learn.at:2")
+    command("learn.at")
+    command("learn.at", "--again=unexpected")
+    journal = (tmp_path / "results/results.jsonl").read_text()
+    assert (journal.count("works"), journal.count("differs twice")) == (1, 2)
+
+
+def test_a_test_that_hangs_is_ended_with_its_daemons(command, tmp_path):
+    assert command("bfd.at", "--limit=0.5") == 1
+    assert Results(tmp_path / "results").latest["bfd.at: hangs"].outcome is Outcome.TIMED_OUT
+    eventually(lambda: not list(leftovers.daemons(tmp_path)))
+
+
+def test_files_without_a_built_tree_are_skipped_with_the_reason(tmp_path, capsys):
+    assert main([f"--ovs={tmp_path}", f"--results={tmp_path}", "learn.at", "ovn.at"]) == 0
+    assert capsys.readouterr().out.splitlines() == [
+        f"learn.at: skipped, because {Path(tmp_path, 'vswitchd/ovs-vswitchd')} does not exist",
+        "ovn.at: skipped, because no built tree of OVN was given",
+    ]
+
+
+def test_the_expected_failures_are_in_files_that_run():
+    assert {name.partition(":")[0] for name in expected_failures()} <= set(catalog.FILES)
