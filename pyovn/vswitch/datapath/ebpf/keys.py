@@ -17,7 +17,7 @@ from pyovn.vswitch.datapath.interface import TunnelKey
 from pyovn.vswitch.model.bits import Terms
 from pyovn.vswitch.tunnel.encap import decode_geneve, encode_geneve
 
-SIZE = sizeof(Key)
+SIZE: int = sizeof(Key)
 EXACT = (1 << 8 * SIZE) - 1
 """The mask that matches every bit of the key."""
 _WORDS = Struct(f"={WORDS}q")
