@@ -38,6 +38,8 @@ from reference import resident_megabytes
 CLIENTS_PER_S, PAIRS_PER_S = 100, 100
 """The rates of the steady state: new external clients of each address family per second, and new exchanges between VMs per second."""
 SINGLE_CLIENTS = 100
+REPEATS = 3
+"""How often the later and the single misses are measured in one round."""
 TAGGED_OR_TUNNELLED = re.compile(r"vlan|tunnel\(|tnl_")
 UNCHANGED_FLOWS = 4000
 CLONE_NEWNET = 0x40000000
@@ -94,11 +96,21 @@ def first_packets(site: Site, asked: argparse.Namespace) -> dict[str, float]:
         "misses": cold.misses,
         "CPU for a first miss, µs": microseconds(cold, send(traffic())),
     }
-    site.purge()
+    singles, bursts, whole = [], [], []
     few = min(asked.clients, SINGLE_CLIENTS)
-    figures["CPU for a single miss, µs"] = microseconds(send(traffic(few), 1), send(traffic(few), 1))
-    site.purge()
-    return figures | {"CPU for a later miss, µs": microseconds(send(traffic()), send(traffic()))}
+    for _ in range(REPEATS):
+        site.purge()
+        singles.append(microseconds(send(traffic(few), 1), send(traffic(few), 1)))
+        site.purge()
+        later = send(traffic())
+        bursts.append(microseconds(later, send(traffic())))
+        whole.append(1e3 * later.cpu_s)
+    print(f"single misses: {singles}; later misses: {bursts}", file=sys.stderr, flush=True)
+    return figures | {
+        "CPU for a later miss, µs": median(bursts),
+        "CPU for a single miss, µs": median(singles),
+        "CPU for all later traffic, ms": median(whole),
+    }
 
 
 def unrelated_port(site: Site) -> dict[str, float]:
