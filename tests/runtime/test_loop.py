@@ -91,3 +91,61 @@ def test_callback_posted_from_another_thread_runs_in_the_loop_thread(loop: Loop)
 def test_stop_makes_the_event_loop_return(loop: Loop) -> None:
     loop.post(loop.stop)
     assert loop.run(timeout_s=120)
+
+
+class Turns:
+    """A task that only counts its turns."""
+
+    count = 0
+
+    def turn(self, now):
+        self.count += 1
+        return False
+
+    def due(self):
+        return NEVER
+
+
+@pytest.fixture
+def pipe():
+    ends = os.pipe()
+    yield ends
+    for end in ends:
+        os.close(end)
+
+
+def run_with_shortcut(loop, pipe, serve):
+    """Run a loop whose pipe has `serve` as its shortcut and five bytes to read, once the loop sleeps. Returns the task's turns."""
+    task = Turns()
+    loop.add(task)
+    loop.watch_read(pipe[0], lambda: None)
+    loop.add_shortcut(pipe[0], lambda now: serve(os.read(pipe[0], 1), now))
+    os.write(pipe[1], b"12345")
+    assert loop.run(timeout_s=10)
+    return task.count
+
+
+def test_shortcut_serves_its_descriptor_without_the_tasks(loop, pipe):
+    def serve(byte, now):
+        if byte == b"5":
+            loop.stop()
+        return NEVER
+
+    assert run_with_shortcut(loop, pipe, serve) == 2
+
+
+def test_tasks_run_when_a_shortcut_makes_them_due(loop, pipe):
+    def serve(byte, now):
+        if byte == b"5":
+            loop.stop()
+        return now if byte in b"13" else NEVER
+
+    assert run_with_shortcut(loop, pipe, serve) == 4
+
+
+def test_busy_shortcut_does_not_delay_a_timer(loop, pipe):
+    alarm = Alarm(loop.now() + 0.01, 1)
+    loop.add(Drive(alarm, lambda _: loop.stop()))
+
+    assert run_with_shortcut(loop, pipe, lambda byte, now: NEVER if os.write(pipe[1], byte) else now) <= 3
+    assert not alarm.left

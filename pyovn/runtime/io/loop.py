@@ -2,6 +2,9 @@
 
 After each wait, the loop calls every task's `turn` method, which does all work that needs no waiting. So a change that one task
 makes reaches the other tasks before the process sleeps again.
+
+Most packets concern no task but the one that reads them. So their descriptor can have a *shortcut*, which runs instead of the tasks
+while nothing else happens.
 """
 
 from __future__ import annotations
@@ -55,6 +58,7 @@ class Loop:
         self._writers: dict[int, Callable[[], None]] = {}
         self._masks: dict[int, int] = {}
         self._tasks: list[Task] = []
+        self._shortcuts: dict[int, Callable[[float], float]] = {}
         self._posted: list[Callable[[], None]] = []
         self._pipe = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
         self.watch_read(self._pipe[0], self._drain_pipe)
@@ -73,10 +77,18 @@ class Loop:
         _put(self._writers, fd, call)
         self._register(fd)
 
+    def add_shortcut(self, fd: int, serve: Callable[[float], float]) -> None:
+        """If the loop sleeps and only the watched `fd` wakes it, call `serve` instead of its callback and the tasks. `serve` takes the
+        time, and returns the time at which the tasks have to run because of its work.
+        """
+        if self._tape is None:
+            self._shortcuts[fd] = serve
+
     def forget(self, fd: int) -> None:
         """Stop watching `fd`; call this before closing it."""
         self.watch_read(fd, None)
         self.watch_write(fd, None)
+        self._shortcuts.pop(fd, None)
 
     def has_other_events(self, fd: int) -> bool:
         """Whether any descriptor other than `fd` is ready."""
@@ -172,16 +184,28 @@ class Loop:
     def _dispatch(self, wait_s: float) -> None:
         if self.recorder is not None:
             self.recorder.write("wait")
-        self._end_iteration()
-        ready = self._epoll.poll(wait_s)
-        self._begin_iteration()
-        for fd, events in ready:
+        for fd, events in self._wait(wait_s):
             if self.recorder is not None:
                 self.recorder.stamp()
             if events & ~select.EPOLLOUT and (read := self._readers.get(fd)) is not None:
                 read()
             if events & ~select.EPOLLIN and (write := self._writers.get(fd)) is not None:
                 write()
+
+    def _wait(self, wait_s: float) -> list[tuple[int, int]]:
+        """Wait for events, and serve those that have a shortcut. Returns the others, or none if the tasks are due."""
+        end = self.clock() + wait_s if self._shortcuts else 0.0
+        while True:
+            self._end_iteration()
+            ready = self._epoll.poll(wait_s)
+            self._begin_iteration()
+            if not wait_s or len(ready) != 1 or (serve := self._shortcuts.get(ready[0][0])) is None:
+                return ready
+            WAKEUPS.count += 1
+            end = min(end, serve(self.clock()))
+            wait_s = end - self.clock()
+            if wait_s <= 0 or not self._running:
+                return []
 
     def _begin_iteration(self) -> None:
         self._woke_at = time.monotonic()

@@ -183,6 +183,7 @@ class Intake:
         self._epoll.unregister(descriptor)
 
     def close(self) -> None:
+        self._loop.forget(self._epoll.fileno())
         self._epoll.close()
 
     def due(self) -> float:
@@ -206,6 +207,16 @@ class Intake:
                 count_lost(self._switch.ofproto, queue.name, max(0, queue.dropped - before))
             self._read_since_count.clear()
 
+    def serve_without_tasks(self, due: Callable[[], float]) -> None:
+        """Let packets be served without a turn of the loop's tasks. `due` gives the time at which those must run after the packets."""
+
+        def serve(now: float) -> float:
+            packet_ins, self._is_contested = self._switch.packet_ins, False
+            self._serve_until(now, now + STAY_S)
+            return due() if self._switch.packet_ins == packet_ins else 0.0
+
+        self._loop.add_shortcut(self._epoll.fileno(), serve)
+
     def _note_readable(self) -> None:
         self._is_readable = True
 
@@ -226,20 +237,21 @@ class Intake:
         """
         switch = self._switch
         packet_ins, looked_at = switch.packet_ins, now
-        stays = now < self._left_at + SLICE_S and not self._loop.is_busy
+        is_alone = not self._loop.is_busy
+        stays = is_alone and now < self._left_at + SLICE_S
         events, self._left_at = self._epoll.poll(0), now
         while events or self._waiting:
             for descriptor, _ in events:
                 if (read := self._readers.get(descriptor)) is not None:
                     read()
             now = self._left_at = self._serve_round(only_urgent=now >= end)
-            if now >= end or not (stays or self._waiting) or switch.packet_ins != packet_ins:
+            if now >= end or not (is_alone or self._waiting) or switch.packet_ins != packet_ins:
                 return
             if now >= looked_at + SLICE_S:
                 looked_at = now
                 if self._loop.has_other_events(self._epoll.fileno()):
                     return
-            events = self._epoll.poll(0 if self._waiting else SLICE_S)
+            events = self._epoll.poll(SLICE_S if stays and not self._waiting else 0)
 
     def _read_source(self, source: Source, queue: Queue) -> None:
         """Read a source into its queue. While the queue is not empty, further packets wait in the kernel."""

@@ -79,6 +79,7 @@ class SwitchTask:
         self._dummies = dummies
         self._now = process.loop.now
         self._intake = Intake(process.loop, switch, self._carry_out)
+        self._intake.serve_without_tasks(self.due)
         is_real = dummies is None and process.loop.player is None and process.loop.recorder is None
         self._links = LinkWorker(process.loop, switch, is_enabled=is_real)
         self._around = ProviderContext(process.loop, switch, self._intake, self._lose, self._renew, self._links, process.paths.rundir)
