@@ -52,7 +52,7 @@ COMPILED = {
         "shortcuts steps tags tracking translate",
         "vswitch/datapath": "counters learning megaflow megaflow_cache recirc revalidator upcalls",
         "vswitch/datapath/module": "actions datapath encoding flows key_shapes upcalls",
-        "vswitch/datapath/ebpf": "datapath keys tables",
+        "vswitch/datapath/ebpf": "datapath keys tables upcalls",
         "vswitch/host": "rx",
         "vswitch/conntrack": "entry prediction repetition validation",
         "vswitch/datapath/python": "exact_match headers rewriting",

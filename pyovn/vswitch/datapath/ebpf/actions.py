@@ -133,8 +133,7 @@ def _set(slots: tuple[tuple[int, int, int], ...], eth_type: int) -> Steps:
 def _choice(wanted: dp.Choice, eth_type: int) -> Steps:
     fields, hashed = keys.fields_for(eth_type), choice.Fields(crc32(f"({wanted.seed}, [".encode()))
     for location, at in zip(hashed.at, wanted.slots):
-        location.size = fields[at].ones.bit_length() // 8
-        location.offset = keys.SIZE - fields[at].shift // 8 - location.size
+        location.offset, location.size = fields[at].start, fields[at].end - fields[at].start
     steps = _before(Kind.HASH_FIELDS, (), len(wanted.slots), arguments=bytes(hashed))
     for at in range(0, len(wanted.bucket_ids), choice.BUCKETS_A_STEP):
         some = wanted.bucket_ids[at : at + choice.BUCKETS_A_STEP]

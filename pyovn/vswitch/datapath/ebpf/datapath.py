@@ -22,19 +22,30 @@ from typing import final
 from pyovn.core.coverage import counter
 from pyovn.openflow.message import MeterFlag
 from pyovn.packet import slot
-from pyovn.packet.flow import SCTP, empty_flow
+from pyovn.packet.flow import SCTP, PacketFields, empty_flow
 from pyovn.packet.fragmentation import fragment
 from pyovn.packet.offload import whole_frames
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.datapath.actions import DpAction, Output, TunnelOutput, flattened
 from pyovn.vswitch.datapath.ebpf import keys
-from pyovn.vswitch.datapath.ebpf.actions import UnsupportedError, encode
+from pyovn.vswitch.datapath.ebpf.actions import Step, UnsupportedError, encode
 from pyovn.vswitch.datapath.ebpf.connections import KernelConnections
-from pyovn.vswitch.datapath.ebpf.kernel import Kernel, Upcall
+from pyovn.vswitch.datapath.ebpf.kernel import Kernel
 from pyovn.vswitch.datapath.ebpf.ports import Ports
 from pyovn.vswitch.datapath.ebpf.program.counters import Reason
-from pyovn.vswitch.datapath.ebpf.tables import REST_S, Actions, ActionTable, FlowTable, FullError, KernelFlow, MasksFullError
+from pyovn.vswitch.datapath.ebpf.tables import (
+    REST_S,
+    Actions,
+    ActionTable,
+    FlowTable,
+    FullError,
+    KernelFlow,
+    MaskedKey,
+    MasksFullError,
+    masked,
+)
 from pyovn.vswitch.datapath.ebpf.tunnels import Tunnels
+from pyovn.vswitch.datapath.ebpf.upcalls import Upcall
 from pyovn.vswitch.datapath.inheritance import InheritedFlow
 from pyovn.vswitch.datapath.interface import DpPacket, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
@@ -51,13 +62,14 @@ RESERVED_MASKS, MAX_NARROWED = 32, 4096
 _COUNTED_AT_ONCE = 2000
 _TAG = keys.field("headers.inner_tag.tci")
 _FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
+_FOR_THE_SLOW_PATH = frozenset(map(int, (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE, Reason.UPCALL_PROTOCOL)))
 
 
 @final
 class _Handle:
     """`DpPacket.handle`: the flow key of an upcall."""
 
-    def __init__(self, key: int, mru: int) -> None:
+    def __init__(self, key: bytes, mru: int) -> None:
         self.key = key
         self.mru = mru
         self.placed: tuple[object, Actions] | None = None
@@ -66,11 +78,12 @@ class _Handle:
 
 @final
 class _Installed:
-    """The kernel's flows for one megaflow, by mask and masked key."""
+    """The kernel's flows for one megaflow, by their masked key."""
 
-    def __init__(self, megaflow: Megaflow) -> None:
+    def __init__(self, megaflow: Megaflow, eth_type: int) -> None:
         self.megaflow = megaflow
-        self.flows: dict[tuple[int, int], tuple[KernelFlow, Actions]] = {}
+        self.eth_type = eth_type
+        self.flows: dict[MaskedKey, tuple[KernelFlow, Actions]] = {}
         self.packets = self.octets = 0
         self.used = 0.0
         """The time of the last hit. With `packets` and `octets`, it is the usage that has not been reported to the revalidator yet."""
@@ -87,11 +100,12 @@ class EbpfDatapath:
     def __init__(self, kernel: Kernel, ports: Ports, tunnels: Tunnels) -> None:
         settings = kernel.settings
         self._kernel, self._ports, self._tunnels = kernel, ports, tunnels
+        self._upcalls = kernel.upcalls
         self.connections = KernelConnections(kernel)
         self.description = "eBPF"
         self._flows, self._actions = FlowTable(kernel.maps, settings.secret), ActionTable(kernel.maps)
         self._installed: dict[Megaflow, _Installed] = {}
-        self._narrowed: OrderedDict[KernelFlow, tuple[_Installed, tuple[int, int]]] = OrderedDict()
+        self._narrowed: OrderedDict[KernelFlow, tuple[_Installed, MaskedKey]] = OrderedDict()
         """The flows that were installed with a more specific mask than their megaflow's, oldest first, each with its key in
         `_Installed.flows`.
         """
@@ -104,7 +118,7 @@ class EbpfDatapath:
         # that it had inherited instead.
         settings.inherited_generation = (settings.inherited_generation or settings.generation) if self.inherited else 0
         settings.generation = settings.generation % 0xFFFF + 1
-        self._generation = settings.generation << keys.GENERATION.shift
+        self._generation: int = settings.generation
 
     def inherited_flows(self) -> Iterator[InheritedFlow]:
         """The kernel flows of a previous ovs-vswitchd that packets can still match."""
@@ -114,13 +128,13 @@ class EbpfDatapath:
                 ids, used = tuple(self._actions.recirc_ids(first_action)), self._flows.take_usage(flow)[2]
                 yield InheritedFlow(keys.RECIRC_ID.of(key), ids, used, partial(self._packet_of, key))
 
-    def _packet_of(self, key: int) -> DpPacket:
-        key = key & ~keys.GENERATION.bits | self._generation
+    def _packet_of(self, inherited: int) -> DpPacket:
+        key = keys.GENERATION.replaced(keys.stored(inherited), self._generation)
         flow = empty_flow()
-        for at, place in keys.fields_for(keys.ETH_TYPE.of(key)).items():
-            flow[at] = place.of(key)
+        for at, place in keys.fields_for(keys.ETH_TYPE.read(key)).items():
+            flow[at] = place.read(key)
         tunnel = keys.read_metadata(key, flow)
-        return DpPacket(b"", flow, self._kernel.names.get(keys.IN_PORT.of(key), ""), 0, 0, tunnel, _Handle(key, 0))
+        return DpPacket(b"", flow, self._kernel.names.get(keys.IN_PORT.read(key), ""), 0, 0, tunnel, _Handle(key, 0))
 
     def delete_inherited(self) -> Iterator[None]:
         """Deactivate the flows of a previous ovs-vswitchd at once. The returned iterator frees their table entries in steps."""
@@ -162,28 +176,29 @@ class EbpfDatapath:
         handle: _Handle = packet.handle
         key, recirc_id = handle.key, megaflow.point.recirc_id
         if packet.recirc_id != recirc_id or not packet.frame:
-            key = key & ~keys.RECIRC_ID.bits | recirc_id << keys.RECIRC_ID.shift
-        installed = self._installed.get(megaflow) or self._installed.setdefault(megaflow, _Installed(megaflow))
-        eth_type = keys.ETH_TYPE.of(key)
+            key = keys.RECIRC_ID.replaced(key, recirc_id)
+        eth_type = keys.ETH_TYPE.read(key)
+        installed = self._installed.get(megaflow) or self._installed.setdefault(megaflow, _Installed(megaflow, eth_type))
         mask = keys.mask_of(megaflow.mask, eth_type, not recirc_id, packet.tunnel is not None)
         try:
-            actions = self._install(installed, key, eth_type, mask)
+            actions = self._install(installed, key, mask)
             handle.placed = None if actions is None else (megaflow.metered_actions(), actions)
         except FullError:
             _count_full_table()
         except UnsupportedError:
             pass
 
-    def _install(self, installed: _Installed, key: int, eth_type: int, wanted: int) -> Actions | None:
+    def _install(self, installed: _Installed, key: bytes, wanted: int) -> Actions | None:
         """Add a kernel flow with the widest mask that fits, and return its actions. No mask fits only if a previous process's masks fill
         the list.
         """
-        for mask, reserve in _masks_for(wanted, key):
-            if (flow_key := (mask, key & mask)) in installed.flows:
+        for mask, reserve in _masks_for(wanted, installed.eth_type):
+            flow_key = masked(key, mask)
+            if flow_key in installed.flows:
                 return installed.flows[flow_key][1]
-            actions = self._place(installed.megaflow.metered_actions(), eth_type)
+            actions = self._place(installed.megaflow.metered_actions(), installed.eth_type)
             try:
-                flow = self._flows.put(key, mask, actions.first, reserve)
+                flow = self._flows.put(flow_key, actions.first, reserve)
             except MasksFullError:
                 continue
             installed.flows[flow_key] = flow, actions
@@ -193,7 +208,7 @@ class EbpfDatapath:
             return actions
         return None
 
-    def _add_narrowed(self, flow: KernelFlow, installed: _Installed, place: tuple[int, int]) -> None:
+    def _add_narrowed(self, flow: KernelFlow, installed: _Installed, place: MaskedKey) -> None:
         if not NARROWED.count:
             log.info("the eBPF datapath has too many masks, so some megaflows are cached for single addresses or connections")
         NARROWED.count += 1
@@ -202,7 +217,7 @@ class EbpfDatapath:
             owner, oldest = next(iter(self._narrowed.values()))
             self._delete_flow(owner, oldest)
 
-    def _delete_flow(self, installed: _Installed, place: tuple[int, int]) -> None:
+    def _delete_flow(self, installed: _Installed, place: MaskedKey) -> None:
         flow, actions = installed.flows.pop(place)
         self._flows.delete(flow)
         self._narrowed.pop(flow, None)
@@ -224,10 +239,10 @@ class EbpfDatapath:
         return [*(usage for usage in usages if usage.packets), *self.delete([old for old, _ in changes])]
 
     def _change(self, installed: _Installed, actions: Sequence[DpAction]) -> None:
-        for (mask, key), (flow, old) in installed.flows.items():
-            new = self._place(actions, keys.ETH_TYPE.of(key))
+        for flow_key, (flow, old) in installed.flows.items():
+            new = self._place(actions, installed.eth_type)
             self._flows.set_actions(flow, new.first)
-            installed.flows[mask, key] = flow, new
+            installed.flows[flow_key] = flow, new
             old.users -= 1
             new.users += 1
 
@@ -265,64 +280,74 @@ class EbpfDatapath:
         return usage
 
     def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
-        frame, handle = packet.frame, packet.handle or _Handle(0, 0)
+        frame = packet.frame
+        handle: _Handle = packet.handle or _Handle(b"", 0)
         if len(actions) == 1 and isinstance(only := actions[0], (Output, TunnelOutput)) and only.max_len:
             frame, actions = frame[: only.max_len], (only._replace(max_len=0),)
         try:
-            placed = handle.placed
-            first = (placed[1] if placed is not None and placed[0] is actions else self._place(actions, packet.flow[slot.ETH_TYPE])).first
+            if handle.placed is not None and handle.placed[0] is actions:
+                first, key = handle.placed[1].first, handle.key
+            else:
+                first, key = self._place(actions, packet.flow[slot.ETH_TYPE]).first, self._metadata(handle, packet.flow)
         except UnsupportedError:
             return False
         except FullError:
             _count_full_table()
             return True
         _count_sent(actions, 1, len(frame))
-        key = handle.key & _FROM_THE_KERNEL | self._generation | keys.metadata_of(packet.flow)
-        if first and not self._kernel.execute(frame, key, first, handle.mru):
+        if first and not self._upcalls.execute(frame, key, first, handle.mru):
             REFUSED.count += 1
         return True
 
-    def take(self, upcall: Upcall, now: float) -> Iterator[DpPacket]:
-        """Convert an upcall to packets for the slow path. Yields nothing if the upcall only asks ovs-vswitchd to execute an action."""
+    def _metadata(self, handle: _Handle, flow: PacketFields) -> bytes:
+        """The key of a packet that ovs-vswitchd has made or may have changed."""
+        kept = int.from_bytes(handle.key) & _FROM_THE_KERNEL
+        return keys.stored(kept | self._generation << keys.GENERATION.shift | keys.metadata_of(flow))
+
+    def take(self, upcall: Upcall, now: float) -> list[DpPacket]:
+        """Convert an upcall to packets for the slow path. There are none if the upcall only asks ovs-vswitchd to execute an action."""
         key, step, port = upcall.key, self._actions.steps.get(upcall.action), self._kernel.names.get(upcall.port)
         is_stale = upcall.action and (step is None or time.monotonic_ns() - upcall.sent_ns > REST_S * 1e9)
-        if is_stale or not upcall.frame or port is None or key & keys.GENERATION.bits != self._generation:
+        if is_stale or not upcall.frame or port is None or keys.GENERATION.read(key) != self._generation:
             STALE.count += 1
-            return
-        subject = step and step.subject
-        if upcall.reason is Reason.UPCALL_TAP and isinstance(subject, Output):
-            self._ports.write(subject.port.name, upcall.frame, upcall.offload)
-            return
-        if upcall.reason is Reason.UPCALL_FRAGMENT:
-            self._kernel.execute(upcall.frame, key, upcall.action, upcall.mru)
-            return
-        # Deliver only one segment of a GSO packet if the controller's meter counts packets, because the meter has admitted only one.
-        limit = 1 if isinstance(subject, MeterState) and subject.flags & MeterFlag.PKTPS else None
-        frames = [upcall.frame] if upcall.offload is None else whole_frames(upcall.frame, upcall.offload, limit)
-        if upcall.reason is Reason.UPCALL_TUNNEL and isinstance(subject, TunnelOutput):
-            self._tunnels.send(subject, frames, now)
-            return
-        for packet in (self._parse(frame, key) for frame in frames):
-            if upcall.reason in (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE, Reason.UPCALL_PROTOCOL):
-                frame, tunnel = packet.frame, keys.read_metadata(key, packet.flow)
-                ids = keys.RECIRC_ID.of(key), step.number if step else 0
-                yield DpPacket(frame, packet.flow, port, *ids, tunnel, _Handle(key, upcall.mru))
-            else:
-                self._send_back(packet, upcall)
+            return []
+        if upcall.reason not in _FOR_THE_SLOW_PATH:
+            self._help(upcall, step, now)
+            return []
+        packets = []
+        for frame in _frames_of(upcall, step):
+            packet = self._parse(frame, key)
+            frame, tunnel = packet.frame, keys.read_metadata(key, packet.flow)
+            userdata = 0 if step is None else step.number
+            packets.append(DpPacket(frame, packet.flow, port, keys.RECIRC_ID.read(key), userdata, tunnel, _Handle(key, upcall.mru)))
+        return packets
 
-    def _parse(self, frame: bytes, key: int) -> Packet:
+    def _help(self, upcall: Upcall, step: Step | None, now: float) -> None:
+        """Execute an action that the eBPF program cannot execute for this packet."""
+        subject = None if step is None else step.subject
+        if upcall.reason == Reason.UPCALL_TAP and isinstance(subject, Output):
+            self._ports.write(subject.port.name, upcall.frame, upcall.offload)
+        elif upcall.reason == Reason.UPCALL_FRAGMENT:
+            self._upcalls.execute(upcall.frame, upcall.key, upcall.action, upcall.mru)
+        elif upcall.reason == Reason.UPCALL_TUNNEL and isinstance(subject, TunnelOutput):
+            self._tunnels.send(subject, _frames_of(upcall, step), now)
+        else:
+            for frame in _frames_of(upcall, step):
+                self._send_back(self._parse(frame, upcall.key), upcall)
+
+    def _parse(self, frame: bytes, key: bytes) -> Packet:
         """Parse the frame of an upcall, and rewrite its SCTP ports from the key, because the eBPF program cannot."""
-        packet = Packet(frame, vlan_limit=2 if _TAG.of(key) else self._kernel.settings.vlan_limit)
+        packet = Packet(frame, vlan_limit=2 if _TAG.read(key) else self._kernel.settings.vlan_limit)
         flow = packet.flow
         if flow[slot.NW_PROTO] == SCTP and packet.layers.l4 >= 0:
             fields = keys.fields_for(flow[slot.ETH_TYPE])
-            flow[slot.TP_SRC], flow[slot.TP_DST] = fields[slot.TP_SRC].of(key), fields[slot.TP_DST].of(key)
+            flow[slot.TP_SRC], flow[slot.TP_DST] = fields[slot.TP_SRC].read(key), fields[slot.TP_DST].read(key)
         return packet
 
     def _send_back(self, packet: Packet, upcall: Upcall) -> None:
         """Send a packet to its output port; a reassembled packet is fragmented again."""
         for frame in fragment(packet, upcall.mru, secrets.randbits(32)) if upcall.mru and packet.layers.l4 >= 0 else (packet.frame,):
-            self._kernel.execute(frame, upcall.key, upcall.action, is_single=True)
+            self._upcalls.execute(frame, upcall.key, upcall.action, is_single=True)
 
     def tidy(self) -> None:
         """Free unused actions, and sort the masks by their hits."""
@@ -330,10 +355,18 @@ class EbpfDatapath:
         self._flows.sort_masks()
 
 
-def _masks_for(wanted: int, key: int) -> Iterator[tuple[int, int]]:
+def _frames_of(upcall: Upcall, step: Step | None) -> list[bytes]:
+    """The segments of an upcall's frame. If the controller's meter counts packets, it has admitted only the first."""
+    if upcall.offload is None:
+        return [upcall.frame]
+    is_counted = step is not None and isinstance(step.subject, MeterState) and step.subject.flags & MeterFlag.PKTPS
+    return whole_frames(upcall.frame, upcall.offload, 1 if is_counted else None)
+
+
+def _masks_for(wanted: int, eth_type: int) -> Iterator[tuple[int, int]]:
     """Successively narrower masks, each with the number of entries that it must leave free in the mask list."""
     yield wanted, RESERVED_MASKS
-    yield keys.whole_fields(wanted, key), 1
+    yield keys.whole_fields(wanted, eth_type), 1
     yield keys.EXACT, 0
 
 

@@ -1,7 +1,6 @@
 """The eBPF programs and maps, the devices that they are attached to, and the upcall TAP device.
 
-All of these stay in the kernel when ovs-vswitchd exits, and the next ovs-vswitchd takes them over if it uses the same map layout. A
-frame on the upcall TAP device has an extra VLAN tag with the index of its *ticket*, a map entry that holds the frame's metadata.
+All of these stay in the kernel when ovs-vswitchd exits, and the next ovs-vswitchd takes them over if it uses the same map layout.
 """
 
 from __future__ import annotations
@@ -10,27 +9,20 @@ import os
 import platform
 import re
 import secrets
-import time
-from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import ExitStack, closing
 from itertools import compress, count
-from struct import Struct
-from typing import Any, NamedTuple
+from typing import Any
 
 from pyovn.ebpf.language import Map, offsetof
-from pyovn.packet import offload as offloads
-from pyovn.packet.offload import HEADER_SIZE, Offload
 from pyovn.runtime.linux import bpf, ingress_programs, netdev
 from pyovn.runtime.linux.bpf_loader import Maps
 from pyovn.runtime.linux.netdev import NetdevError
-from pyovn.vswitch.datapath.ebpf import keys
 from pyovn.vswitch.datapath.ebpf.compiled_programs import compiled
 from pyovn.vswitch.datapath.ebpf.fragments import KernelFragments
 from pyovn.vswitch.datapath.ebpf.program import programs, upcall, upkeep
 from pyovn.vswitch.datapath.ebpf.program.actions import ACTIONS
 from pyovn.vswitch.datapath.ebpf.program.connections import CONNECTION_INDEX, CONNECTIONS, SOURCE_INDEX, buckets_for, source_buckets_for
-from pyovn.vswitch.datapath.ebpf.program.counters import Reason
 from pyovn.vswitch.datapath.ebpf.program.flow_table import FLOW_INDEX, FLOWS, SHARDS, STATISTICS
 from pyovn.vswitch.datapath.ebpf.program.index import ENTRIES_IN_USE
 from pyovn.vswitch.datapath.ebpf.program.settings import (
@@ -46,6 +38,7 @@ from pyovn.vswitch.datapath.ebpf.program.settings import (
     Role,
 )
 from pyovn.vswitch.datapath.ebpf.program.skb import Skb
+from pyovn.vswitch.datapath.ebpf.upcalls import Upcalls
 from pyovn.vswitch.host.devices import open_tap
 
 UPCALL_TAP_NAME = "ovs-uplink"
@@ -57,33 +50,6 @@ needs a conversion in `leftovers`.
 """
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
 """The version of the running kernel."""
-_TAG, _TAG_TYPE = Struct(">HH"), 0x88A8
-_TICKET = Struct(f"=qqIIqII{keys.SIZE}s")
-"""The layout of `upcall.Ticket`, the metadata of an upcall, up to the end of its flow key."""
-_KEPT_TICKETS = 512
-"""The number of most recently read upcall tickets that stay reserved, because the kernel may split a long frame into several upcalls
-with the same ticket.
-"""
-_LOST_AFTER_NS = 10_000_000_000
-_READ_AT_ONCE = 512
-"""The maximum number of upcalls read in one batch. The upcall TAP device is a FIFO, so it is drained into the scheduler's fair queues."""
-
-
-class Upcall(NamedTuple):
-    """A frame that the eBPF program has sent to ovs-vswitchd, with its metadata."""
-
-    frame: bytes
-    """The frame; empty if part of a reassembled datagram was lost."""
-    offload: Offload | None
-    reason: Reason
-    action: int
-    mru: int
-    key: int
-    port: int
-    destination: int
-    sent_ns: int
-    cost: int
-    """The amount charged against the limits on pending upcalls. If the kernel split a frame, its first part carries the whole cost."""
 
 
 class Kernel:
@@ -105,16 +71,12 @@ class Kernel:
             self.maps = opened.enter_context(closing(self._inherit(connection_slots, flow_slots)))
             self.program, self.upkeep = (self._load(each, rundir, opened) for each in (programs.receive, upkeep.upkeep))
             self.settings, self.ports, self.devices = self.maps.array(SETTINGS)[0], self.maps.array(PORTS), self.maps.hash(DEVICES)
-            self._upcalls, self._executions = self.maps.array(upcall.UPCALLS), self.maps.array(upcall.EXECUTIONS)
             self.fragments = KernelFragments(self.maps)
-            self._destinations, self._urgent = self.maps.array(upcall.DESTINATIONS), self.maps.array(upcall.URGENT)[0]
             self.slots, self.flow_slots = self.maps.array(CONNECTIONS).length, self.maps.array(FLOWS).length
             self._configure()
             self._use_upcall_tap()
             self._opened = opened.pop_all()
-        self._read: deque[int] = deque()
-        self._is_read: set[int] = set()
-        self._sent = count()
+        self.upcalls = Upcalls(self.maps, self.upcall_tap, self.fragments)
         first_bytes = self.ports.memory[offsetof(Port, "name") :: self.ports.stride]
         stored = ((bytes(self.ports[number].name).rstrip(b"\0"), number) for number in compress(count(), first_bytes))
         self.numbers = {os.fsdecode(name): number for name, number in stored}
@@ -125,10 +87,6 @@ class Kernel:
         self._last_number = max(self.names)
         self.inherited_ports: set[int] = set()
         """The port numbers that the flows of a previous process refer to. They are not given to new ports."""
-        self.reclaim_tickets(0)
-        for backlog in (self._urgent, *(self.ports[number].backlog for number in self.names)):
-            backlog.served = backlog.sent.value
-        self._destinations.words[1::2] = self._destinations.words[::2]
 
     def _inherit(self, slots: int, flow_slots: int) -> Maps:
         prefix, inherited = f"{ingress_programs.FAMILY}{LAYOUT}", ingress_programs.maps_at(netdev.must_read_link(UPCALL_TAP_NAME).ifindex)
@@ -168,7 +126,7 @@ class Kernel:
         """Recreate the upcall TAP device after it has been deleted."""
         self.devices.remove(Device(self.settings.upcall_tap))
         self.upcall_tap.close()
-        self.upcall_tap = open_tap(UPCALL_TAP_NAME)
+        self.upcall_tap = self.upcalls.tap = open_tap(UPCALL_TAP_NAME)
         self._use_upcall_tap()
 
     def attach(self, ifindex: int, role: Role) -> None:
@@ -207,65 +165,6 @@ class Kernel:
         del self.names[number]
         port = self.ports[number]
         port.ifindex, port.name[:] = 0, [0] * len(port.name)
-
-    def read(self) -> Iterator[Upcall]:
-        """Read a batch of upcalls. Raises `NetdevError` if the upcall TAP device was deleted."""
-        for data in self.upcall_tap.read_raw(_READ_AT_ONCE):
-            tag_type, number = _TAG.unpack_from(data, HEADER_SIZE + 12)
-            # Ignore frames without the tag of an upcall; the host's network stack sends such frames on any TAP device.
-            if tag_type != _TAG_TYPE or number >= self._upcalls.length:
-                continue
-            ticket = _TICKET.unpack_from(self._upcalls.memory, number * self._upcalls.stride)
-            sent_ns, reason, datagram, rest, destination, action, mru, stored = ticket
-            if not sent_ns:
-                continue
-            key = int.from_bytes(stored)
-            header = offloads.shortened(data[:HEADER_SIZE], _TAG.size)
-            frame, unfinished = offloads.read(header, data[HEADER_SIZE : HEADER_SIZE + 12] + data[HEADER_SIZE + 16 :])
-            cost = upcall.cost_of(rest) if self._is_first(number) else 0
-            if rest:
-                frame = (cost and self.fragments.whole(frame, datagram, rest, sent_ns)) or b""
-            yield Upcall(frame, unfinished, Reason(reason), action, mru, key, keys.IN_PORT.of(key), destination, sent_ns, cost)
-
-    def refund(self, reason: int, port: int, destination: int, cost: int) -> None:
-        """Subtract an upcall's cost from the pending upcalls of its input port and destination. A negative cost adds to them."""
-        for backlog in (self._urgent if reason == Reason.UPCALL_PROTOCOL else self.ports[port].backlog, self._destinations[destination]):
-            backlog.served = min(backlog.served + cost, backlog.sent.value)
-
-    def _is_first(self, ticket: int) -> bool:
-        if ticket in self._is_read:
-            return False
-        self._is_read.add(ticket)
-        self._read.append(ticket)
-        if len(self._read) > _KEPT_TICKETS:
-            self._is_read.remove(oldest := self._read.popleft())
-            self._upcalls.words[oldest * self._upcalls.stride // 8] = 0
-        return True
-
-    def reclaim_tickets(self, age_ns: int = _LOST_AFTER_NS) -> list[int]:
-        """Free the tickets (metadata entries) of upcalls whose frames have not arrived within `age_ns`, and return their input ports. A
-        late frame is ignored.
-        """
-        until, ports = time.monotonic_ns() - age_ns, []
-        for number, sent_ns in enumerate(self._upcalls.words[:: self._upcalls.stride // 8]):
-            if 0 < sent_ns <= until and number not in self._is_read:
-                ticket = self._upcalls[number]
-                ports.append(ticket.branch.key.in_port)
-                self.refund(ticket.reason, ports[-1], ticket.destination, upcall.cost_of(ticket.rest))
-                ticket.taken.value = 0
-        return ports
-
-    def execute(
-        self, frame: bytes, key: int, action: int, mru: int = 0, *, is_single: bool = False, offload: Offload | None = None
-    ) -> bool:
-        """Inject a frame into the eBPF program, with the metadata in `key`. Returns False if the kernel refuses the frame.
-
-        Processing starts at the action with index `action` or, if that is 0, at the flow lookup.
-        """
-        number = next(self._sent) % self._executions.length
-        self._executions[number] = _TICKET.pack(0, is_single, 0, 0, 0, action, mru, key.to_bytes(keys.SIZE))
-        tagged = frame[:12] + _TAG.pack(_TAG_TYPE, number) + frame[12:]
-        return self.upcall_tap.write(tagged, offload and offload._replace(start=offload.start + _TAG.size))
 
     def close(self, *, is_final: bool) -> None:
         """Close the file descriptors. Unless `is_final`, the eBPF program stays attached and keeps forwarding with its installed flows."""

@@ -1,5 +1,5 @@
-"""Maps the packet fields of `pyovn.packet.slot` to the fields of the eBPF program's flow key. Here a key or a mask is one big-endian
-number.
+"""Maps the packet fields of `pyovn.packet.slot` to the fields of the eBPF program's flow key. A packet's key is kept as the bytes that the
+program has stored. Masks, and keys that are put together here, are big-endian numbers.
 """
 
 from __future__ import annotations
@@ -7,7 +7,7 @@ from __future__ import annotations
 import ctypes
 from functools import lru_cache
 from struct import Struct
-from typing import Any, final
+from typing import Any, Final, final
 
 from pyovn.ebpf.language import sizeof
 from pyovn.packet import slot
@@ -17,7 +17,7 @@ from pyovn.vswitch.datapath.interface import TunnelKey
 from pyovn.vswitch.model.bits import Terms
 from pyovn.vswitch.tunnel.encap import decode_geneve, encode_geneve
 
-SIZE: int = sizeof(Key)
+SIZE: Final[int] = sizeof(Key)
 EXACT = (1 << 8 * SIZE) - 1
 """The mask that matches every bit of the key."""
 _WORDS = Struct(f"={WORDS}q")
@@ -32,10 +32,25 @@ class Field:
         self.ones = ones
         self.bits = ones << shift
         """The mask of the whole field."""
+        self.end = SIZE - shift // 8
+        self.start = self.end - ones.bit_length() // 8
 
     def of(self, key: int) -> int:
         """The field's value in a key."""
         return (key & self.bits) >> self.shift
+
+    def read(self, key: bytes) -> int:
+        """The field's value in a stored key."""
+        if self.end - self.start > 6:
+            return int.from_bytes(key[self.start : self.end])
+        value = 0
+        for at in range(self.start, self.end):
+            value = value << 8 | key[at]
+        return value
+
+    def replaced(self, key: bytes, value: int) -> bytes:
+        """A stored key with another value in this field."""
+        return key[: self.start] + value.to_bytes(self.end - self.start) + key[self.end :]
 
 
 def field(path: str) -> Field:
@@ -77,8 +92,8 @@ _TUNNEL = _SRC, _DST, _OPTIONS, _VNI, _FAMILY, _OPTION_BYTES, _IS_OAM = [
 ]
 _ALWAYS, _WHOLE_TUNNEL = (sum(each.bits for each in some) for some in ((IN_PORT, RECIRC_ID, GENERATION, ETH_TYPE), _TUNNEL))
 _TOS, _TTL = _IPV4_FIELDS[slot.TUN_TOS], _IPV4_FIELDS[slot.TUN_TTL]
-_ALL_TUNNEL = _WHOLE_TUNNEL | _TOS.bits | _TTL.bits
-_ALL_METADATA = sum(_IPV6_FIELDS[at].bits for at in _METADATA if at in _IPV6_FIELDS)
+_OUTER = field("tunnel")
+_IPV4_METADATA, _IPV6_METADATA = ([(at, fields[at]) for at in _METADATA if at in fields] for fields in (_IPV4_FIELDS, _IPV6_FIELDS))
 MAX_OPTION_BYTES = _OPTIONS.ones.bit_length() // 8
 
 
@@ -87,9 +102,14 @@ def fields_for(eth_type: int) -> dict[int, Field]:
     return _IPV6_FIELDS if eth_type == ETH_IPV6 else _IPV4_FIELDS
 
 
+def stored(key: int) -> bytes:
+    """The key as the eBPF program stores it."""
+    return key.to_bytes(SIZE)
+
+
 def words_of(key: int) -> tuple[int, ...]:
     """The key as the words that the eBPF program reads."""
-    return _WORDS.unpack(key.to_bytes(SIZE))
+    return _WORDS.unpack(stored(key))
 
 
 @lru_cache(maxsize=4096)
@@ -109,24 +129,21 @@ def mask_of(terms: Terms, eth_type: int, is_first_pass: bool, is_tunnelled: bool
     return mask | _WHOLE_TUNNEL if has_tunnel and is_tunnelled else mask
 
 
-def whole_fields(mask: int, key: int) -> int:
+def whole_fields(mask: int, eth_type: int) -> int:
     """Widen `mask` to cover every field that it matches partially."""
-    return mask | sum(each.bits for each in fields_for(ETH_TYPE.of(key)).values() if each.of(mask))
+    return mask | sum(each.bits for each in fields_for(eth_type).values() if each.of(mask))
 
 
-def read_metadata(key: int, flow: PacketFields) -> TunnelKey | None:
+def read_metadata(key: bytes, flow: PacketFields) -> TunnelKey | None:
     """Copy the key's metadata into a packet's fields. Returns the tunnel metadata, or None if the packet did not arrive by a tunnel."""
-    fields = fields_for(flow[slot.ETH_TYPE])
-    metadata = key & _ALL_METADATA
-    if metadata:
-        for at in _METADATA:
-            if at in fields:
-                flow[at] = fields[at].of(metadata)
-    return _tunnel_in(key & _ALL_TUNNEL) if _FAMILY.of(key) else None
+    for at, place in _IPV6_METADATA if flow[slot.ETH_TYPE] == ETH_IPV6 else _IPV4_METADATA:
+        flow[at] = place.read(key)
+    return _tunnel_in(key[_OUTER.start : _OUTER.end]) if _FAMILY.read(key) else None
 
 
 @lru_cache(maxsize=4096)
-def _tunnel_in(key: int) -> TunnelKey:
+def _tunnel_in(outer: bytes) -> TunnelKey:
+    key = int.from_bytes(outer) << _OUTER.shift
     size = _OPTION_BYTES.of(key)
     header = bytes((size // 4,)) + encode_geneve(0, (), b"")[1:] + _OPTIONS.of(key).to_bytes(MAX_OPTION_BYTES)[:size]
     ends = _FAMILY.of(key), _SRC.of(key), _DST.of(key), _VNI.of(key)

@@ -137,7 +137,7 @@ class Ports:
 
     def _inject(self, number: int, got: bytes | OffloadedFrame, now: float) -> None:
         frame, offload = got if isinstance(got, OffloadedFrame) else (got, None)
-        self._kernel.execute(frame, number << keys.IN_PORT.shift, 0, offload=offload)
+        self._kernel.upcalls.execute(frame, keys.stored(number << keys.IN_PORT.shift), 0, offload=offload)
 
     def write(self, name: str, frame: bytes, offload: Offload | None) -> None:
         """Send a frame out of a TAP device."""

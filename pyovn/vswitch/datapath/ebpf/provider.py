@@ -9,19 +9,20 @@ from collections.abc import Iterator
 from functools import partial
 
 from pyovn.core.coverage import counter
-from pyovn.core.failure import LeftOut
+from pyovn.core.failure import log_skipped
 from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.netdev import LinkState, NetdevError
 from pyovn.vswitch.conntrack import entry
 from pyovn.vswitch.datapath.ebpf.connections import SLOT_SIZE, pack
 from pyovn.vswitch.datapath.ebpf.datapath import EbpfDatapath
-from pyovn.vswitch.datapath.ebpf.kernel import UPCALL_TAP_NAME, Kernel, Upcall
+from pyovn.vswitch.datapath.ebpf.kernel import UPCALL_TAP_NAME, Kernel
 from pyovn.vswitch.datapath.ebpf.leftovers import Leftovers
 from pyovn.vswitch.datapath.ebpf.link_inlet import link_inlet
 from pyovn.vswitch.datapath.ebpf.ports import Ports
 from pyovn.vswitch.datapath.ebpf.program.counters import COUNTERS, Reason
 from pyovn.vswitch.datapath.ebpf.program.upcall import SENDERS
 from pyovn.vswitch.datapath.ebpf.tunnels import Tunnels
+from pyovn.vswitch.datapath.ebpf.upcalls import Upcall
 from pyovn.vswitch.datapath.interface import Connections
 from pyovn.vswitch.effects import Effect
 from pyovn.vswitch.host.provider import ProviderContext, tunnel_name
@@ -92,9 +93,8 @@ class EbpfProvider:
 
     def _read(self) -> None:
         try:
-            for upcall in self._kernel.read():
-                queue = URGENT if upcall.reason is Reason.UPCALL_PROTOCOL else upcall.port
-                self._intake.put(queue, upcall.destination, upcall, self._serve)
+            for upcall in self._kernel.upcalls.read():
+                self._intake.put(URGENT if upcall.is_urgent else upcall.port, upcall.destination, upcall, self._serve)
         except NetdevError:
             log.warning("%s was deleted; recreating it", UPCALL_TAP_NAME)
             self._intake.forget(self._kernel.upcall_tap.fileno())
@@ -105,14 +105,16 @@ class EbpfProvider:
             self._intake.watch(self._kernel.upcall_tap.fileno(), self._read)
 
     def _serve(self, upcall: Upcall, now: float) -> None:
-        lost = self._switch.ofproto.lost
-        self._kernel.refund(upcall.reason, upcall.port, upcall.destination, upcall.cost)
-        with LeftOut(lambda: "a packet from the kernel"):
+        lost, upcalls = self._switch.ofproto.lost, self._kernel.upcalls
+        upcalls.refund(upcall, upcall.cost)
+        try:
             for packet in self.datapath.take(upcall, now):
                 self._switch.receive(packet.port or None, packet, now)
+        except Exception as error:
+            log_skipped("a packet from the kernel", error)
         if self._switch.ofproto.lost != lost:
-            self._kernel.refund(upcall.reason, upcall.port, upcall.destination, -1)
-            self._intake.hold(partial(self._kernel.refund, upcall.reason, upcall.port, upcall.destination, 1))
+            upcalls.refund(upcall, -1)
+            self._intake.hold(partial(upcalls.refund, upcall, 1))
 
     def open_device(self, name: str, kind: str) -> str:
         return self._ports.open_device(name, kind)
@@ -175,7 +177,7 @@ class EbpfProvider:
             own_counter.count += self._counted[reason] - before[reason]
         ofproto, kernel = self._switch.ofproto, self._kernel
         kernel.fragments.count(self._tracker.fragments)
-        for number in kernel.reclaim_tickets():
+        for number in kernel.upcalls.reclaim_tickets():
             count_lost(ofproto, kernel.names.get(number), 1)
         if increased & {Reason.LOST_OVER_BUDGET, Reason.LOST_QUEUE_FULL}:
             for number, name in kernel.names.items():

@@ -11,27 +11,34 @@ import time
 from collections import Counter, deque
 from collections.abc import Iterator
 from dataclasses import dataclass
+from functools import lru_cache
 from itertools import compress, count, takewhile
 from struct import Struct, pack
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, final
 
 from pyovn.openflow.message import MeterFlag
 from pyovn.runtime.linux.bpf_loader import Maps, SharedArray, fence
 from pyovn.vswitch.datapath.ebpf.actions import Step, Steps
-from pyovn.vswitch.datapath.ebpf.keys import EXACT, IN_PORT, SIZE, words_of
+from pyovn.vswitch.datapath.ebpf.keys import EXACT, IN_PORT, SIZE, stored, words_of
 from pyovn.vswitch.datapath.ebpf.program import flow_table
 from pyovn.vswitch.datapath.ebpf.program.actions import ACTIONS, Kind
-from pyovn.vswitch.datapath.ebpf.program.flow_table import DELETED, MAX_LISTED_MASKS, SHARDS, list_of
-from pyovn.vswitch.datapath.ebpf.program.index import ENTRIES, NUMBER, entry_of, mix, scaled
+from pyovn.vswitch.datapath.ebpf.program.flow_table import DELETED, MAX_LISTED_MASKS, list_of
+from pyovn.vswitch.datapath.ebpf.program.index import ENTRIES, MULTIPLIER, NUMBER, entry_of, scaled
 from pyovn.vswitch.datapath.ebpf.program.key import WORDS
 from pyovn.vswitch.datapath.ebpf.program.meter import METERS, Band, Meter
 from pyovn.vswitch.model.meters import Bucket, MeterState
+
+if TYPE_CHECKING:
+    from mypy_extensions import u64
 
 REST_S = 5.0
 """The grace period in seconds before a freed array entry is reused. An upcall that refers to an action is dropped if it has waited
 longer.
 """
-_ACTION, _STATISTICS = Struct("=4I"), Struct("=3q")
+_ACTION: Final = Struct("=4I")
+_FLOW: Final = Struct("=II")
+"""The start of a `flow_table.Flow`, which its values follow."""
+_FIRST_WORD: Final = Struct("=q")
 _FEW_PACKETS = 100
 _Untyped: TypeAlias = SharedArray[Any]
 """A map whose entries contain arrays. These are declared as lists, but are ctypes arrays, which compiled code would refuse."""
@@ -196,6 +203,49 @@ def _move_counters(kernel: Meter | Band, ours: MeterState | Bucket) -> None:
     kernel.settled_packets, kernel.reported_octets = packets, octets
 
 
+MaskedKey: TypeAlias = tuple[int, bytes]
+"""A mask, and the words of a key that it covers, under that mask."""
+
+
+@final
+class _Mask:
+    """The nonzero words of a mask."""
+
+    def __init__(self, mask: int) -> None:
+        self.parts = [(word, bits) for word, bits in enumerate(words_of(mask)) if bits]
+        """Each word's index and bits."""
+        codes = ["8s" if bits else "8x" for bits in words_of(mask)]
+        self.select = Struct("".join(codes)).unpack
+        self.bits = int.from_bytes(b"".join(self.select(stored(mask))))
+
+
+@lru_cache(maxsize=4096)
+def _mask_of(mask: int) -> _Mask:
+    return _Mask(mask)
+
+
+def masked(key: bytes, mask: int) -> MaskedKey:
+    """Apply a mask to a stored key."""
+    words = _mask_of(mask)
+    return mask, (int.from_bytes(b"".join(words.select(key))) & words.bits).to_bytes(8 * len(words.parts))
+
+
+@lru_cache(maxsize=4096)
+def _list_of(first_word: bytes) -> int:
+    return list_of(_FIRST_WORD.unpack(first_word)[0])
+
+
+def _digest(seed: int, values: bytes) -> int:
+    """The result of `index.mix` for each word in turn. In this form, compiled code needs no Python objects for it."""
+    digest: u64 = seed
+    multiplier: u64 = MULTIPLIER
+    for value in memoryview(values).cast("Q").tolist():
+        word: u64 = value
+        digest = (digest ^ word) * multiplier & 0xFFFF_FFFF_FFFF_FFFF
+        digest ^= digest >> 32
+    return int(digest) - (1 << 64 if digest >> 63 else 0)
+
+
 @dataclass(eq=False)
 class KernelFlow:
     """The record in ovs-vswitchd of a flow that is installed in the kernel."""
@@ -217,11 +267,11 @@ class FlowTable:
         self._secret = secret
         self._masks: _Untyped = maps.array(flow_table.MASKS)
         self._lists: _Untyped = maps.array(flow_table.MASK_LISTS)
-        self._index, self._statistics = maps.array(flow_table.FLOW_INDEX).words, maps.array(flow_table.STATISTICS)
+        self._index, self._statistics = maps.array(flow_table.FLOW_INDEX).words, maps.array(flow_table.STATISTICS).words
         self.array: _Untyped = maps.array(flow_table.FLOWS)
         self._numbers, self._mask_numbers = Numbers(self.array.length), Numbers(flow_table.MAX_MASKS)
-        self._by_bits: dict[int, tuple[int, list[tuple[int, int]]]] = {}
-        """For each mask, its number and its nonzero words as (index, bits)."""
+        self._by_bits: dict[int, int] = {}
+        """The number of each mask."""
         self._listed: Counter[tuple[int, int]] = Counter()
         self._mask_users: Counter[int] = Counter()
         self._hits: Counter[tuple[int, int]] = Counter()
@@ -232,31 +282,29 @@ class FlowTable:
         self._write_mask(0, EXACT)
         self._mask_users[0] = 1
 
-    def put(self, key: int, mask: int, first_action: int, reserve: int) -> KernelFlow:
-        """Add a flow. Raises `FullError` if the flow table is full.
+    def put(self, key: MaskedKey, first_action: int, reserve: int) -> KernelFlow:
+        """Add a flow, whose mask must cover the key's first word. Raises `FullError` if the flow table is full.
 
         Raises `MasksFullError` if its mask does not fit, or would leave fewer than `reserve` free entries in the mask list.
         """
-        words = words_of(key)
-        known, list_number = self._by_bits.get(mask), list_of(words[0])
-        is_listed = known is not None and (list_number, known[0]) in self._listed
+        mask, values = key
+        known, list_number = self._by_bits.get(mask), _list_of(values[:8])
+        is_listed = known is not None and (list_number, known) in self._listed
         if not is_listed and self._lists[list_number].count + reserve >= MAX_LISTED_MASKS:
             raise MasksFullError
         try:
-            mask_number, parts = known or self._write_mask(self._mask_numbers.take(), mask)
+            mask_number = self._write_mask(self._mask_numbers.take(), mask) if known is None else known
         except FullError:
             raise MasksFullError from None
         try:
-            return self._put([words[word] & bits for word, bits in parts], (list_number, mask_number), first_action)
+            return self._put(values, (list_number, mask_number), first_action)
         except FullError:
             self._free_if_unused(mask_number)
             raise
 
-    def _put(self, values: list[int], listed: tuple[int, int], first_action: int) -> KernelFlow:
+    def _put(self, values: bytes, listed: tuple[int, int], first_action: int) -> KernelFlow:
         mask_number = listed[1]
-        digest = self._secret ^ mask_number
-        for value in values:
-            digest = mix(digest, value)
+        digest = _digest(self._secret ^ mask_number, values)
         entry_at = start = scaled(digest, len(self._index) // ENTRIES) * ENTRIES
         while self._index[entry_at] not in (0, DELETED):
             entry_at += 1
@@ -264,7 +312,7 @@ class FlowTable:
                 raise FullError
         flow = KernelFlow(self._numbers.take(), entry_at, listed)
         self.take_usage(flow)
-        self.array[flow.number] = pack(f"=II{len(values)}q", mask_number, first_action, *values)
+        self.array[flow.number] = _FLOW.pack(mask_number, first_action) + values
         fence()
         self._index[entry_at] = entry_of(digest, flow.number)
         if listed not in self._listed:
@@ -276,11 +324,11 @@ class FlowTable:
 
     def read(self, flow: KernelFlow) -> tuple[int, int]:
         """The masked key and the first action of a flow."""
-        stored, words = self.array[flow.number], [0] * WORDS
-        mask = self._masks[stored.mask]
-        for part, value in zip(mask.words[: mask.count], stored.values):
+        slot, words = self.array[flow.number], [0] * WORDS
+        mask = self._masks[slot.mask]
+        for part, value in zip(mask.words[: mask.count], slot.values):
             words[part.word] = value
-        return int.from_bytes(pack(f"={WORDS}q", *words)), stored.first_action
+        return int.from_bytes(pack(f"={WORDS}q", *words)), slot.first_action
 
     def set_actions(self, flow: KernelFlow, first_action: int) -> None:
         """Replace a flow's actions atomically."""
@@ -291,11 +339,11 @@ class FlowTable:
         self._listed[flow.listed] += 1
         self._mask_users[flow.listed[1]] += 1
 
-    def _write_mask(self, number: int, mask: int) -> tuple[int, list[tuple[int, int]]]:
-        parts = [(word, bits) for word, bits in enumerate(words_of(mask)) if bits]
+    def _write_mask(self, number: int, mask: int) -> int:
+        parts = _mask_of(mask).parts
         self._masks[number] = pack(f"={1 + 2 * len(parts)}q", len(parts), *(each for part in parts for each in part))
-        self._by_bits[mask] = number, parts
-        return number, parts
+        self._by_bits[mask] = number
+        return number
 
     def delete(self, flow: KernelFlow) -> None:
         """Remove a flow from the index, so that no packet matches it."""
@@ -318,18 +366,20 @@ class FlowTable:
     def _free_if_unused(self, mask_number: int) -> None:
         if not self._mask_users[mask_number]:
             del self._mask_users[mask_number]
-            self._by_bits = {bits: each for bits, each in self._by_bits.items() if each[0] != mask_number}
+            self._by_bits = {bits: each for bits, each in self._by_bits.items() if each != mask_number}
             self._mask_numbers.give_back(mask_number)
 
     def take_usage(self, flow: KernelFlow) -> tuple[int, int, float]:
         """The packets and bytes since the last call, and the time of the last packet."""
-        packets = octets = used_ns = 0
-        for shard in range(SHARDS):
-            counted = _STATISTICS.unpack_from(self._statistics.memory, (shard * self.array.length + flow.number) * _STATISTICS.size)
-            packets, octets, used_ns = packets + counted[0], octets + counted[1], max(used_ns, counted[2])
+        # Each copy of the counters has three words: packets, bytes and the time.
+        words, first, step = self._statistics, 3 * flow.number, 3 * self.array.length
+        packets = sum(words[first::step])
+        if packets == flow.packets:
+            return 0, 0, 0.0
+        octets, used_ns = sum(words[first + 1 :: step]), max(words[first + 2 :: step])
         new_packets, new_octets = packets - flow.packets, octets - flow.octets
         flow.packets, flow.octets = packets, octets
-        if new_packets and flow.listed in self._listed:
+        if flow.listed in self._listed:
             self._hits[flow.listed] += new_packets
         return new_packets, new_octets, used_ns / 1e9
 
@@ -352,14 +402,14 @@ class FlowTable:
         first_words = set()
         for entry_at in compress(count(), self._index):
             if (entry := self._index[entry_at]) != DELETED:
-                stored = self.array[entry & NUMBER]
-                flow = KernelFlow(entry & NUMBER, entry_at, (list_of(stored.values[0]), stored.mask))
+                slot = self.array[entry & NUMBER]
+                flow = KernelFlow(entry & NUMBER, entry_at, (list_of(slot.values[0]), slot.mask))
                 if flow.listed not in self._listed:
-                    lists.setdefault(flow.listed[0], []).append(stored.mask)
-                first_words.add(stored.values[0])
+                    lists.setdefault(flow.listed[0], []).append(slot.mask)
+                first_words.add(slot.values[0])
                 self._count(flow)
                 self._numbers.inherited.add(flow.number)
-                self._mask_numbers.inherited.add(stored.mask)
+                self._mask_numbers.inherited.add(slot.mask)
                 yield flow
         self.inherited_ports = {IN_PORT.of(int.from_bytes(pack("=q", word).ljust(SIZE, b"\0"))) for word in first_words}
         for number in range(self._lists.length):

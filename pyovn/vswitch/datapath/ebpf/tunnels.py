@@ -149,7 +149,7 @@ class Tunnels:
                 key = keys.tunnel_part(TunnelKey(*ends, datagram.tos, datagram.ttl, decoded.oam, decoded.options))
                 packet = Packet(decoded.frame, offload=left_open(decoded.frame))
                 if key is not None and encap.take_congestion(packet.flow, datagram.tos):
-                    self._kernel.execute(packet.frame, key | number << keys.IN_PORT.shift, 0, offload=packet.offload)
+                    self._kernel.upcalls.execute(packet.frame, keys.stored(key | number << keys.IN_PORT.shift), 0, offload=packet.offload)
                     return Peer(number, kind is Kind.GENEVE)
         INVALID.count += 1
         return None

@@ -10,6 +10,7 @@ ENTRIES = 16
 ENTRIES_IN_USE = 4
 """The mean number of entries in a bucket of a full table. At that load, five of a million buckets are full."""
 NUMBER = 0xFFFFFFFF
+MULTIPLIER = 0x2545F4914F6CDD1D
 
 
 class Bucket(Struct):
@@ -20,7 +21,7 @@ class Bucket(Struct):
 
 def mix(state: int, word: int) -> int:
     """Mix one word into a hash."""
-    product = wrap((state ^ word) * 0x2545F4914F6CDD1D)
+    product = wrap((state ^ word) * MULTIPLIER)
     return product ^ (product >> 32 & NUMBER)
 
 
