@@ -37,7 +37,7 @@ WAIT = struct.pack("@ll", 0, 100_000)
 @contextlib.contextmanager
 def inside(namespace: str) -> Iterator[None]:
     """Enter a network namespace for the block. Sockets created in the block stay in that namespace."""
-    with open("/proc/self/ns/net") as home, open(f"/run/netns/{namespace}") as there:
+    with open("/proc/thread-self/ns/net") as home, open(f"/run/netns/{namespace}") as there:
         _enter(there.fileno())
         try:
             yield

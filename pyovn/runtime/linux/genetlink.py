@@ -7,6 +7,7 @@ and that module imports quickly enough for the CNI plugin.
 from __future__ import annotations
 
 import errno
+import select
 import socket
 import struct
 from collections.abc import Iterator, Sequence
@@ -54,6 +55,9 @@ class Channel:
 
     def __init__(self, protocol: int = NETLINK_GENERIC) -> None:
         self._protocol, self._sock = protocol, open_socket(protocol)
+        self._replies = select.poll()
+        """Tells whether a reply waits. Most requests have none, and a failing `recv` costs several times as much."""
+        self._replies.register(self._sock, select.POLLIN)
 
     def family(self, name: str) -> int:
         """The number of a family. The kernel loads its module if it can; `OSError` otherwise."""
@@ -86,6 +90,8 @@ class Channel:
 
     def _collect(self, replies: dict[int, bytes | OSError]) -> None:
         """Read all waiting replies into `replies`. Raises `OSError` if some were lost to a buffer overflow."""
+        if not self._replies.poll(0):
+            return
         overflow = None
         while True:
             try:

@@ -21,47 +21,39 @@ _NO_RULES: Final[list[Rule]] = []
 
 
 @final
-class _Term:
-    """The bits of one word that a subtable matches. `place` is the field's position in the subtable's keys."""
-
-    def __init__(self, at: i64, mask: u64, place: i64, is_high: bool) -> None:
-        self.word: i64 = HIGH[at] if is_high else at
-        self.mask = mask
-        self.place = place
-        self.is_high = is_high
-        self.is_in_packet = not is_pipeline(at)
-
-
-@final
-class _Stage:
-    """The terms of one stage, and the number of tracked prefixes in this stage and all earlier ones."""
-
-    def __init__(self, terms: vec[_Term], prefixes_end: i64) -> None:
-        self.terms = terms
-        self.prefixes_end = prefixes_end
-
-
-@final
 class _Plan:
-    """The stages of all subtables with the same masks."""
+    """The stages of all subtables with the same masks. A *term* is the bits of one word that they match."""
 
     def __init__(self, stages: tuple[tuple[Terms, Terms], ...]) -> None:
-        self.stages = vec[_Stage]()
-        self.terms = vec[_Term]()
+        self.words = vec[i64]()
+        """The number of each term's word."""
+        self.masks = vec[u64]()
+        self.reads = vec[u64]()
+        """The bits of each term that count as read: none, if its field belongs to the pipeline."""
+        self.places = vec[i64]()
+        """The position of each term's field in the subtable's keys."""
+        self.term_ends = vec[i64]()
+        self.prefix_ends = vec[i64]()
+        """For each stage, the numbers of terms and of tracked prefixes in it and all earlier stages."""
         place = prefixes = 0
-        first: i64 = 0
         for masks, tracked in stages:
             for at, mask in masks:
-                self.terms = append(self.terms, _Term(at, mask_word(at, mask), place, False))
+                self._add_term(at, mask_word(at, mask), place, not is_pipeline(at))
                 if HIGH[at]:
-                    self.terms = append(self.terms, _Term(at, high_word(mask), place, True))
+                    self._add_term(HIGH[at], high_word(mask), place, not is_pipeline(at))
                 place += 1
             prefixes += len(tracked)
             if masks == _ONLY_METADATA and place == 1 and len(stages) > 1:
                 # A partition has only subtables with flows for its `metadata`, so this stage would never end a probe.
                 continue
-            self.stages = append(self.stages, _Stage(self.terms[first:], prefixes))
-            first = len(self.terms)
+            self.term_ends = append(self.term_ends, len(self.words))
+            self.prefix_ends = append(self.prefix_ends, prefixes)
+
+    def _add_term(self, word: i64, mask: u64, place: i64, is_in_packet: bool) -> None:
+        self.words = append(self.words, word)
+        self.masks = append(self.masks, mask)
+        self.reads = append(self.reads, mask if is_in_packet else 0)
+        self.places = append(self.places, place)
 
 
 @lru_cache(maxsize=4096)
@@ -105,19 +97,23 @@ class WordIndex:
         """The flows that match a packet. The bits that show this are marked as read."""
         if not self._is_complete:
             raise Unrepresentable
-        values = packet.values
+        plan = self._plan
         digest: u64 = _MIX
         checked: i64 = 0
+        term: i64 = 0
         entry: _Entry | None = None
-        for stage in self._plan.stages:
-            while checked < stage.prefixes_end:
+        for stage in range(len(plan.term_ends)):
+            while checked < plan.prefix_ends[stage]:
                 if _rules_out(self._prefixes[checked], packet):
                     return _NO_RULES
                 checked += 1
-            for term in stage.terms:
-                digest = _mixed(digest, values[term.word] & term.mask)
-                if term.is_in_packet:
-                    packet.read[term.word] |= term.mask & ~packet.known[term.word]
+            end = plan.term_ends[stage]
+            while term < end:
+                word = plan.words[term]
+                digest = _mixed(digest, packet.values[word] & plan.masks[term])
+                if plan.reads[term]:
+                    packet.read[word] |= plan.reads[term] & ~packet.known[word]
+                term += 1
             entry = self._cells[self._cell_of(digest)]
             while entry is not None and entry.digest != digest:
                 entry = entry.following
@@ -125,33 +121,35 @@ class WordIndex:
                 return _NO_RULES
         # An equal digest was enough in the earlier stages, where a collision only narrows the megaflow.
         while entry is not None:
-            if entry.digest == digest and self._has_key(values, entry.key):
+            if entry.digest == digest and self._has_key(packet, entry.key):
                 return entry.rules
             entry = entry.following
         return _NO_RULES
 
-    def _has_key(self, values: vec[u64], key: vec[u64]) -> bool:
-        if len(key) != len(self._plan.terms):
+    def _has_key(self, packet: Words, key: vec[u64]) -> bool:
+        plan = self._plan
+        if len(key) != len(plan.words):
             return False
-        for place in range(len(key)):
-            term = self._plan.terms[place]
-            if values[term.word] & term.mask != key[place]:
-                return False
-        return True
+        term: i64 = 0
+        while term < len(key) and packet.values[plan.words[term]] & plan.masks[term] == key[term]:
+            term += 1
+        return term == len(key)
 
     def count(self, key: tuple[int, ...], rules: list[Rule], step: i64) -> None:
         """Record that the subtable has gained (`step` 1) or lost (-1) a key. `rules` is its list of flows, which it keeps up to date."""
-        words = vec[u64](capacity=len(self._plan.terms))
+        plan = self._plan
+        words = vec[u64](capacity=len(plan.words))
         try:
-            for term in self._plan.terms:
-                words = append(words, high_word(key[term.place]) if term.is_high else value_word(term.word, key[term.place]))
+            for term in range(len(plan.words)):
+                word, value = plan.words[term], key[plan.places[term]]
+                words = append(words, high_word(value) if word >= slot.SLOTS else value_word(word, value))
         except Unrepresentable:
             self._is_complete = False
             return
         digest: u64 = _MIX
         place: i64 = 0
-        for stage in self._plan.stages:
-            for _ in stage.terms:
+        for end in plan.term_ends:
+            while place < end:
                 digest = _mixed(digest, words[place])
                 place += 1
             if place == len(words):

@@ -18,6 +18,7 @@ from pyovn.vswitch.xlate.context import MAX_DEPTH, ActionFrame, OnCopy, Step, Xl
 from pyovn.vswitch.xlate.list_fields import ListFields
 from pyovn.vswitch.xlate.loads import NO_TABLE, Link, Load, Loads, is_load, is_port, link_of, loads_of, parts_of, table_to_resubmit_to
 from pyovn.vswitch.xlate.pipeline import PERFORM, begin_flow, look_up, run_apart
+from pyovn.vswitch.xlate.prerequisites import has_header
 from pyovn.vswitch.xlate.shortcuts import replay_segment
 
 _MAX_CHAIN: Final = 256
@@ -122,8 +123,12 @@ class _Move(Step):
     def __init__(self, action: act.Move) -> None:
         self._source = _parts(action.source)
         self._target = _parts(action.target)
+        self._in_headers = [bits.field for bits in (action.source, action.target) if bits.field.need is not Need.NONE]
 
     def run(self, xlate: Xlate, frame: ActionFrame) -> None:
+        for field in self._in_headers:
+            if not has_header(xlate, field):
+                return
         _write(xlate, self._target, _read(xlate, self._source))
 
 
@@ -196,7 +201,7 @@ def _step(action: Action) -> Step:
         return _Resubmit(table)
     if type(action) is act.Clone:
         return _Clone(action.actions)
-    if type(action) is act.Move and _is_always_there(action.source) and _is_always_there(action.target):
+    if type(action) is act.Move and _is_plain(action.source) and _is_plain(action.target):
         return _Move(action)
     if type(action) is act.Push and _is_plain(action.source):
         return _Push(action)
@@ -209,7 +214,3 @@ def _is_plain(bits: Subfield) -> bool:
     """Whether the bits are stored as they are. Port numbers are converted, and writing a VLAN tag also marks it as present."""
     field = bits.field
     return field.slot != slot.VLAN_TCI and not (is_port(field.slot) and field.bits != 16)
-
-
-def _is_always_there(bits: Subfield) -> bool:
-    return bits.field.need is Need.NONE and _is_plain(bits)

@@ -2,6 +2,7 @@
 
 import errno
 import os
+from pathlib import Path
 
 import pytest
 
@@ -17,8 +18,9 @@ from pyovn.vswitch.model.frozen_state import FrozenState
 class Socket:
     """A mock netlink socket. `send` fails with the errno in `error`, if set; `recv` returns or raises the items of `replies`."""
 
-    def __init__(self):
+    def __init__(self, always_readable):
         self.error, self.sent, self.replies = 0, [], []
+        self.fileno = always_readable.fileno
 
     def send(self, data):
         if self.error:
@@ -34,11 +36,12 @@ class Socket:
 
 @pytest.fixture
 def kernel(monkeypatch):
-    made = Socket()
-    monkeypatch.setattr("pyovn.runtime.linux.genetlink.open_socket", lambda *_: made)
     monkeypatch.setattr("pyovn.runtime.linux.genetlink.Channel.family", lambda *_: 20)
     monkeypatch.setattr(Families, "dump", lambda *_: ())
-    return made
+    with Path(os.devnull).open() as always_readable:
+        made = Socket(always_readable)
+        monkeypatch.setattr("pyovn.runtime.linux.genetlink.open_socket", lambda *_: made)
+        yield made
 
 
 def put(table):
