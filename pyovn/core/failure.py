@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Callable
-from traceback import extract_tb
+from traceback import walk_tb
 from types import TracebackType
 
 log = logging.getLogger("failure")
@@ -20,8 +20,9 @@ _logged: dict[str, None] = {}
 
 def place_of(error: BaseException) -> str:
     """The source location where an exception was raised."""
-    frames = extract_tb(error.__traceback__)
-    return f"{frames[-1].filename.rpartition('pyovn/')[2]}:{frames[-1].lineno}" if frames else "?"
+    # Do not use `extract_tb`, which reads the source files from the disk.
+    places = [f"{frame.f_code.co_filename.rpartition('pyovn/')[2]}:{line}" for frame, line in walk_tb(error.__traceback__)]
+    return places[-1] if places else "?"
 
 
 def log_skipped(what: str, error: BaseException, place: str = "") -> None:

@@ -5,11 +5,13 @@ from __future__ import annotations
 import logging
 import re
 import socket
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from pyovn.daemons.real import log_writer
 from pyovn.daemons.real import logging as vlog
 from tests.waiting import PATIENCE_S
 
@@ -134,3 +136,23 @@ def test_syslog_socket_may_appear_later_and_never_blocks(log: vlog.Log, tmp_path
 def test_invalid_syslog_method_is_logged(log: vlog.Log, method: str) -> None:
     vlog.open_syslog(log, method)
     assert "|WARN|cannot use syslog" in lines(log)[-1]
+
+
+def test_log_with_a_thread_never_waits_for_the_disk_and_reports_dropped_lines(log, monkeypatch):
+    monkeypatch.setattr(log_writer, "MAX_WAITING", 3)
+    is_blocked, disk, has_caught_up = threading.Event(), threading.Event(), threading.Event()
+    log.writer.start()
+    log.writer.submit(lambda: (is_blocked.set(), disk.wait(PATIENCE_S)))
+    assert is_blocked.wait(PATIENCE_S)
+    numbers = []
+    for number in range(5):
+        numbers[:] = [number]
+        logging.getLogger("bridge").warning("line %s", numbers)
+    assert len(lines(log)) == 1
+    log.writer.submit(has_caught_up.set)
+    disk.set()
+    assert has_caught_up.wait(PATIENCE_S)
+    logging.getLogger("bridge").warning("last")
+    log.writer.stop()
+    dropped = "Dropped 2 log messages because the log could not be written fast enough"
+    assert [line.rpartition("|")[2] for line in lines(log)[1:]] == ["line [0]", "line [1]", "line [2]", dropped, "last"]

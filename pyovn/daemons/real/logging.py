@@ -18,9 +18,11 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from io import TextIOWrapper
+from typing import TextIO
 
 from pyovn.cli.ctl.vlog import LOCAL0, written
 from pyovn.daemons.real.log_rate import LIMITED_MODULES, LogRate
+from pyovn.daemons.real.log_writer import Deferring, LogWriter
 from pyovn.daemons.real.syslog import DAEMON_FACILITY, SYSTEM_SOCKET, TARGET_PATTERN, Receiver, Syslog
 from pyovn.daemons.real.vlog_modules import MODULES
 
@@ -101,21 +103,27 @@ class Log:
     """The size in bytes at which a new file is begun, 0 for never, and how many old files are kept."""
     traces: int = -1
     """The file descriptor to which the stack trace of a crash is written."""
+    writer: LogWriter = field(default_factory=LogWriter)
 
 
 def start_log(program: str) -> Log:
     """Start logging to the console."""
     log = Log(program)
-    handler = logging.StreamHandler(sys.stderr)
+    handler = _Console(sys.stderr)
+    handler.writer = log.writer
     _install(log, "console", handler, milliseconds=False)
     return log
 
 
-class _LogFile(logging.handlers.RotatingFileHandler):
+class _Console(Deferring, logging.StreamHandler[TextIO]):
+    """Standard error, which may be a file or a pipe."""
+
+
+class LogFile(Deferring, logging.handlers.RotatingFileHandler):
     """A rotating log file. When a new file is opened, the descriptor for crash traces is redirected to it."""
 
     def __init__(self, log: Log, file: str) -> None:
-        self._log = log
+        self._log, self.writer = log, log.writer
         super().__init__(file, "a", *log.rotation, encoding="utf-8")
 
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802
@@ -133,14 +141,18 @@ class _LogFile(logging.handlers.RotatingFileHandler):
 def trace_crashes(log: Log) -> None:
     """Write the stack trace to the log file, if there is one, when a signal such as a watchdog's SIGABRT ends the process."""
     handler = log.handlers.get("file")
-    if isinstance(handler, _LogFile) and handler.stream:
+    if isinstance(handler, LogFile) and handler.stream:
         log.traces = os.dup(handler.stream.fileno())
         faulthandler.enable(log.traces)
 
 
 def open_log_file(log: Log, file: str) -> None:
     """Log to `file`, too, or reopen it; `OSError` if it cannot be opened."""
-    handler = _LogFile(log, file)
+    use_log_file(log, file, LogFile(log, file))
+
+
+def use_log_file(log: Log, file: str, handler: LogFile) -> None:
+    """Log to a file that has been opened."""
     _remove(log, "file")
     log.file = file
     _install(log, "file", handler, milliseconds=True)
@@ -200,7 +212,7 @@ def reopen(log: Log) -> None:
 def follow_rotation(log: Log) -> bool:
     """Reopen the log file if it has been renamed or deleted; returns whether it did."""
     handler = log.handlers.get("file")
-    if not isinstance(handler, _LogFile) or not handler.stream:
+    if not isinstance(handler, LogFile) or not handler.stream:
         return False
     with suppress(OSError):
         if not os.path.exists(log.file) or not os.path.samestat(os.stat(log.file), os.fstat(handler.stream.fileno())):
@@ -338,4 +350,4 @@ def _remove(log: Log, destination: str) -> None:
     handler = log.handlers.pop(destination, None)
     if handler is not None:
         logging.root.removeHandler(handler)
-        handler.close()
+        log.writer.submit(handler.close)

@@ -80,7 +80,7 @@ class Program:
     ready_after_setup: bool = True
     """Whether the daemon is ready when `setup` returns; otherwise `process.ready()` is called later."""
     forwards_packets: bool = False
-    """Whether the daemon forwards packets, so that the garbage collector's pauses must be especially short."""
+    """Whether the daemon forwards packets, so that the garbage collector's pauses must be especially short, and a thread writes the log."""
     capabilities: tuple[int, ...] = (CAP_NET_BIND_SERVICE,)
     """The capabilities that the daemon keeps with `--user`."""
     versions: str = ""
@@ -248,8 +248,7 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
     network = Network(loop, ovs_paths(env).rundir, Tls(settings_from(options)), OVSDB_PORT)
     process = Process(program.name, options, env, network, log)
     process.daemon = daemon
-    # Warn only after start-up, because callers treat console output before the daemon detaches as an error.
-    process.after_start = lambda: _warn_of_ignored_options(program, options)
+    process.after_start = lambda: _after_start(program, process)
     try:
         _serve_commands(process)
         program.setup(process)
@@ -278,6 +277,7 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
             clean()
         if tape is not None:
             tape.close()
+        log.writer.stop()
         daemons.finish(daemon)
     if loop.stopped_by is not None:
         signal.signal(loop.stopped_by, signal.SIG_DFL)
@@ -349,7 +349,7 @@ def _serve_commands(process: Process) -> None:
     """Open the control socket, and register the commands that only real processes have. The daemon's `setup` registers its own."""
     register = process.commands.register
     register("set-options", lambda _: "", max_args=2, usage="[--format text|json]")
-    offer_log_commands(process.commands, process.log)
+    offer_log_commands(process.commands, process.log, process.loop.post)
     register("memory/show", lambda _: _memory())
     offer_coverage(process.commands, process.loop)
     file = socket_file(process.paths.rundir, process.name, process.options.last("unixctl", ""))
@@ -360,6 +360,14 @@ def _serve_commands(process: Process) -> None:
             raise ProgramError(f"{file}: could not initialize control socket ({error})") from None
         process.loop.add(service)
         process.at_exit.append(listener.close)
+
+
+def _after_start(program: Program, process: Process) -> None:
+    # Start the log's thread only now, so that no line for the console is still waiting when the daemon detaches.
+    if program.forwards_packets and process.loop.player is None and process.loop.recorder is None:
+        process.log.writer.start()
+    # Warn only after start-up, because callers treat console output before the daemon detaches as an error.
+    _warn_of_ignored_options(program, process.options)
 
 
 def _warn_of_ignored_options(program: Program, options: Options) -> None:
