@@ -52,7 +52,7 @@ def _set_up(process: Process) -> None:
             return process.leave(words)
 
         process.commands.register("exit", leave, usage="[--cleanup]", max_args=1)
-        offer_qos(process.commands, switch)
+        offer_qos(process.commands, switch, task.worker)
         process.commands.register("upcall/show-compiled", lambda _: "true\n" if IS_COMPILED else "false\n")
         return task
 

@@ -255,6 +255,10 @@ class DevicesChanged(NamedTuple):
     """A device was added, so devices that failed should be retried."""
 
 
+class HostSettled(NamedTuple):
+    """The host has carried out all requests, so `Switch.is_host_busy` no longer holds."""
+
+
 class Datagram(NamedTuple):
     """A datagram received on an open UDP port. Addresses are integers.
 

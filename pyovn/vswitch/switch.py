@@ -6,7 +6,7 @@ name is None for a tunnel datagram, a tunnel's upcall, or a packet that the kern
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
@@ -39,6 +39,7 @@ from pyovn.vswitch.effects import (
     Effect,
     Examined,
     HostExamined,
+    HostSettled,
     OffloadedFrame,
     Outgoing,
     SetDevice,
@@ -82,6 +83,8 @@ class Switch:
         """Whether this ovs-vswitchd holds the database's lock and the host's devices, and so applies the configuration."""
         self.may_lead = True
         """False while the ovs-vswitchd that had the database's lock before still uses the host's devices."""
+        self.is_host_busy: Callable[[], bool] = bool
+        """Whether the host has yet to carry out a request about devices. A host that does so in the background sets this."""
         self.packet_ins = 0
         """The number of packet-ins that received packets have caused."""
         self._pending: Pending | None = None
@@ -155,13 +158,13 @@ class Switch:
             interfaces.was_set(self.applied, interface, data.error)
         elif isinstance(data, DeviceShaped):
             interfaces.was_shaped(self.applied, interface, data.error)
-        elif isinstance(data, HostExamined):
+        elif isinstance(data, HostExamined) and self.applied.host_statistics is not None:
             self.applied.host_statistics = data.statistics
         elif isinstance(data, DevicesChanged):
             interfaces.try_again(self.applied)
         elif isinstance(data, DeviceChanged):
             interfaces.changed(self.applied, interface, data, now)
-        else:
+        elif not isinstance(data, HostExamined | HostSettled):
             raise AssertionError(f"{data!r} is neither a packet nor a device event")
 
     def tick(self, now: float) -> None:
@@ -242,7 +245,8 @@ class Switch:
     @property
     def is_settled(self) -> bool:
         """Whether the configuration is applied as far as possible, and reported to the database."""
-        return self.leads and self.applied.settled and not self._has_report and (self._pending is None or self._pending.done)
+        is_reported = not self._has_report and (self._pending is None or self._pending.done)
+        return self.leads and self.applied.settled and is_reported and not self.is_host_busy()
 
     def due(self) -> float:
         """The next deadline of flows, connections, addresses, link protocols, controllers or counters."""
@@ -332,7 +336,7 @@ class Switch:
         """
         if not (self._has_report and self.leads and self.store.connected) or (self._pending is not None and not self._pending.done):
             return NEVER
-        return self._pause_ends if self._is_refused or self.applied.steps else 0.0
+        return self._pause_ends if self._is_refused or self.applied.steps or self.is_host_busy() else 0.0
 
     def _report(self, now: float) -> None:
         """Write changed status columns and counters to the database, if a report is due."""
@@ -352,7 +356,7 @@ class Switch:
             return
         applied.unreported |= self.ofproto.liveness.news
         self.ofproto.liveness.news.clear()
-        operations = report(applied, self.store, counters=self._has_counted)
+        operations = report(applied, self.store, counters=self._has_counted, is_in_force=not self.is_host_busy())
         self._news = self._has_counted = self._is_refused = False
         self._pause_ends = now + REPORT_PAUSE_S
         if operations:

@@ -133,6 +133,23 @@ case_a_deleted_qdisc_comes_back() {
     eventually has 'n_packets=[1-9]' bash -c "nsenter --net=/run/netns/g ping -c1 -W0.1 -b 10.0.0.255; ovs-ofctl dump-flows br0"
 }
 
+case_new_connections_while_the_rtnl_lock_is_held() { # Each connection is a miss, and ports come and go meanwhile.
+    vsctl add-port br0 tun -- set interface tun type=geneve options:remote_ip=192.0.2.2 options:key=7
+    flows 'priority=9,tcp,actions=move:tcp_src->reg0[0..15],normal' priority=0,actions=normal
+    batch b "link add far address 02:00:00:00:00:02 up type geneve id 7 remote 192.0.2.1" "addr add 10.0.0.2/24 dev far"
+    for provider in "python Python" "ebpf eBPF"; do
+        use $provider
+        vsctl add-port br0 old -- set interface old type=internal
+        reaches g 10.0.0.2
+        "$PYTHON" -m tests.kernels.held_rtnl g b 10.0.0.2 \
+            ovs-vsctl --no-wait del-port old -- add-port br0 new -- set interface new type=internal
+        eventually ip -n a link show new
+        vsctl del-port new
+    done
+    batch b "link del far"
+    vsctl del-port tun
+}
+
 case_the_datapaths_agree() {
     on a "$PYTHON" -m tests.integration.conversations ${PROVIDERS:-ebpf python module}
 }

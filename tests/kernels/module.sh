@@ -398,6 +398,17 @@ case_megaflows_are_kept_over_a_restart() {
     vsctl a remove Open_vSwitch . other_config max-idle
 }
 
+case_new_connections_while_the_rtnl_lock_is_held() { # Each connection is a miss, and ports come and go meanwhile.
+    tunnel geneve
+    flows a 'priority=9,tcp,actions=move:tcp_src->reg0[0..15],normal' priority=0,actions=normal
+    vsctl a add-port br0 old -- set interface old type=internal
+    OVS_RUNDIR=$work/a "$PYTHON" -m tests.kernels.held_rtnl g1 g3 10.0.0.3 \
+        ovs-vsctl --no-wait del-port old -- add-port br0 new -- set interface new type=internal
+    eventually ip -n a link show new
+    vsctl a del-port new
+    lacks ' (old|new):' ip -n a link
+}
+
 case_a_deleted_datapath_comes_back() {
     tunnel geneve
     on a ovs-dpctl del-dp ovs-system

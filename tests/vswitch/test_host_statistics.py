@@ -4,6 +4,8 @@ import re
 from contextlib import closing
 
 from pyovn.ovsdb.operation import EVERY, Update
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.worker import Worker
 from pyovn.schemas.vswitch import OpenvSwitch
 from pyovn.vswitch.host.host_statistics import host_statistics
 from pyovn.vswitch.host.netdev_status import INTERVAL_S, Survey
@@ -23,12 +25,14 @@ def test_statistics_column_is_filled_only_while_enable_statistics_is_true():
     def statistics(config):
         board.transact(Update(OpenvSwitch, EVERY, {"other_config": config}))
         board.now += INTERVAL_S
-        survey.turn(board.now)
+        worker.turn(board.now)
         board.settle()
         (row,) = board.store.rows(OpenvSwitch).values()
         return row.statistics
 
-    with closing(Survey(board.switch)) as survey:
+    with closing(Loop()) as loop, closing(Worker(loop, bool, has_thread=False)) as worker, closing(Survey(board.switch, worker)) as survey:
+        loop.clock = lambda: board.now
+        survey.start()
         assert statistics({}) == {}
         found = statistics({"enable-statistics": "true"})
         assert int(found["cpu"]) > 0 and re.fullmatch(r"(\d+\.\d\d,?){3}", found["load_average"]) and found["memory"].count(",") == 4

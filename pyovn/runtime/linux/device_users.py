@@ -62,7 +62,6 @@ class DeviceUsers:
         self._watch = Watch(LINKS | TRAFFIC_CONTROL)
         self._uppers: dict[int, Uppers] = {}
         self._is_outdated, self._paused_until = True, 0.0
-        self._search()
 
     def fileno(self) -> int:
         """The descriptor to watch for changes."""

@@ -175,6 +175,12 @@ def disable_lro(name: str) -> None:
             _ioctl(_SIOCETHTOOL, name, pointer)
 
 
+def wait_for_rtnl() -> None:
+    """Return when the RTNL lock is free. This asks to change a device that cannot exist, which the kernel checks under that lock."""
+    with suppress(OSError), closing(Netlink()) as netlink:
+        netlink.request(links.RTM_SETLINK, links.by_name("/"))
+
+
 def silence(name: str) -> None:
     """Disable IPv6 on a device, so that the kernel sends no packets of its own on it."""
     with suppress(OSError), open(f"/proc/sys/net/ipv6/conf/{name}/disable_ipv6", "w") as file:

@@ -31,6 +31,7 @@ class PortState:
     wanted: WantedPort
     port: BridgePort | None = None
     opening: bool = False
+    """Whether the host is still opening the device, or creating the one that a tunnel needs."""
     refused: bool = False
     """Whether opening the device failed. It is retried when the host's devices change."""
     error: str = ""
@@ -47,6 +48,11 @@ class PortState:
     counted: tuple[tuple[int, ...], Mapping[str, int]] | None = None
     """A snapshot of the port's and the device's counters, for `Interface.statistics`."""
     lacp_current: bool | None = None
+
+    @property
+    def awaits_reply(self) -> bool:
+        """Whether an `OpenDevice` request is unanswered. A tunnel that is `opening` gets no reply, and is simply added again."""
+        return self.opening and self.wanted.kind.is_device
 
 
 @dataclass(slots=True, eq=False)

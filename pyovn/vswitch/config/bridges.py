@@ -219,7 +219,7 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
     # Open all members of a bond in one iteration, so that the bond chooses its active member from all of them.
     for _, members in groupby(missing, key=lambda entry: entry.wanted.owner.uuid):
         yield from _await_obsolete(applied.ofproto)
-        entries = [entry for entry in members if not entry.opening and not entry.refused]
+        entries = [entry for entry in members if not entry.awaits_reply and not entry.refused]
         for entry in entries:
             open_missing(applied, state, entry, applied.now)
         yield any(_is_slow(entry.wanted) for entry in entries)

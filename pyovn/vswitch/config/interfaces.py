@@ -13,7 +13,7 @@ from pyovn.schemas.vswitch_settings import PortIds
 from pyovn.vswitch.config.applied import AppliedConfig, BridgeState, PortState, is_in_tree, note, note_links
 from pyovn.vswitch.config.bfd_column import read_config
 from pyovn.vswitch.config.wanted import WantedPort
-from pyovn.vswitch.datapath.interface import Datapath, DatapathError
+from pyovn.vswitch.datapath.interface import Datapath, DatapathError, PortPending
 from pyovn.vswitch.effects import CloseDevice, DeviceChanged, DeviceOpened, Examined, OpenDevice, SetDevice, ShapeDevice
 from pyovn.vswitch.model import bonds, liveness, mac_learning, port_numbers
 from pyovn.vswitch.model.bonds import BondConfig
@@ -42,8 +42,10 @@ def configure_bonds(applied: AppliedConfig, state: BridgeState) -> None:
 
 def open_missing(applied: AppliedConfig, state: BridgeState, entry: PortState, now: float) -> None:
     """Open an interface that is new or that failed to open before."""
-    before, entry.error = entry.error, ""
+    before, entry.error, entry.opening = entry.error, "", False
     _open(applied, state, entry, now)
+    if entry.opening and not entry.awaits_reply:
+        entry.error = before
     note(applied, state, entry)
     if entry.error not in ("", before):
         log.warning("%s", entry.error)
@@ -101,7 +103,7 @@ def _twin(ofproto: Ofproto, wanted: WantedPort) -> str:
 def opened(applied: AppliedConfig, interface: str, device: DeviceOpened, now: float) -> None:
     """A device was opened: add its port to the bridge."""
     for state, entry in applied.entries(interface):
-        if entry.opening:
+        if entry.awaits_reply:
             entry.opening = False
             _join(applied, state, entry, now, device)
             note(applied, state, entry)
@@ -174,7 +176,7 @@ def try_again(applied: AppliedConfig) -> None:
     """Retry devices that could not be opened."""
     for state in applied.bridges.values():
         for entry in state.missing.values():
-            applied.is_outdated |= not entry.opening
+            applied.is_outdated |= not entry.awaits_reply
             entry.refused = False
 
 
@@ -205,6 +207,9 @@ def _add(applied: AppliedConfig, state: BridgeState, entry: PortState, port: Bri
     """Add a port to its bridge and the datapath, and return success. A failed port is tried again when the host's devices change."""
     try:
         add_port(applied.ofproto, state.bridge, port)
+    except PortPending:
+        entry.opening = True
+        return False
     except DatapathError as error:
         entry.refused, entry.error = True, f"could not add network device {port.name} to ofproto ({error})"
         return False

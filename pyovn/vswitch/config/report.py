@@ -51,9 +51,9 @@ def recount(applied: AppliedConfig, now: float) -> None:
                 entry.counted, applied.unreported[name] = counted, None
 
 
-def report(applied: AppliedConfig, store: Store, *, counters: bool) -> list[Operation]:
+def report(applied: AppliedConfig, store: Store, *, counters: bool, is_in_force: bool) -> list[Operation]:
     """The operations that update the database, for as many interfaces as one share of time allows. Mirror statistics are included only
-    with `counters`.
+    with `counters`. `cur_cfg` advances only if the host has carried out all requests (`is_in_force`).
     """
     operations: list[Operation] = []
     ports = {bond.config.uuid: bond.active for bond in applied.ofproto.bonds.every.values()}
@@ -72,7 +72,7 @@ def report(applied: AppliedConfig, store: Store, *, counters: bool) -> list[Oper
     for top in store.rows(db.OpenvSwitch).values():
         wanted: dict[str, Any] = {"datapath_types": DATAPATH_TYPES, "iface_types": IFACE_TYPES, "dpdk_initialized": False}
         wanted["statistics"] = dict(applied.host_statistics or {})
-        if applied.cfg is not None and not applied.is_opening and not applied.unreported:
+        if applied.cfg is not None and is_in_force and not applied.is_opening and not applied.unreported:
             wanted["cur_cfg"] = applied.cfg
         operations += _differences(store, db.OpenvSwitch, top.uuid, wanted)
         for uuid in top.datapaths.values():

@@ -23,6 +23,10 @@ class DatapathError(Exception):
     """A datapath operation failed. The message gives the reason."""
 
 
+class PortPending(Exception):
+    """The datapath cannot add a tunnel port until it has created a device. `DevicesChanged` tells when to try again."""
+
+
 class TunnelKey(NamedTuple):
     """The outer headers of a received tunnel packet. Addresses are numbers, and options are (class, type, data)."""
 
@@ -153,7 +157,7 @@ class Datapath(Protocol):
     def connections(self) -> Connections: ...
 
     def add_port(self, port: BridgePort) -> None:
-        """Add an open device, a tunnel or a patch port. Raises `DatapathError` if that fails."""
+        """Add an open device, a tunnel or a patch port. Raises `DatapathError` if that fails, or `PortPending`."""
 
     def remove_port(self, port: BridgePort) -> None: ...
 

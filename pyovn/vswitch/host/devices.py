@@ -83,6 +83,7 @@ class Tap:
         self._fd = fd
         self._file = FileIO(fd, closefd=False)
         """Used for reading because, unlike `os.read`, it returns None instead of raising an exception if no frame is waiting."""
+        self._dropped = 0
 
     def fileno(self) -> int:
         return self._fd
@@ -103,7 +104,12 @@ class Tap:
         return frames
 
     def dropped(self) -> int:
-        return tx_dropped(self.name)
+        """The number as of the last `count_drops`."""
+        return self._dropped
+
+    def count_drops(self) -> None:
+        """Read the device's drop counter. This takes the kernel's RTNL lock."""
+        self._dropped = tx_dropped(self.name)
 
     def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
         """Send a frame. `priority` is ignored, because the frame is received by the device's owner without passing a queue."""

@@ -27,7 +27,7 @@ import pyovn
 from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
 from pyovn.packet.flow import empty_flow
-from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.worker import Chore, Worker, in_worker
 from pyovn.runtime.process.child_channel import ChildChannel
 from pyovn.vswitch.config.link_protocols import send_frame
 from pyovn.vswitch.datapath.actions import SlowPath
@@ -79,8 +79,9 @@ class _Child:
 class LinkWorker:
     """Runs a link process while the switch has a session of BFD or LACP. Call `turn` after each `Switch.tick`."""
 
-    def __init__(self, loop: Loop, switch: Switch, *, is_enabled: bool) -> None:
-        self._loop, self._switch, self._is_enabled = loop, switch, is_enabled
+    def __init__(self, worker: Worker, switch: Switch, *, is_enabled: bool) -> None:
+        self._loop, self._switch, self._is_enabled = worker.loop, switch, is_enabled
+        self._starting = Chore(worker, self._start)
         self._liveness = switch.ofproto.liveness
         self._liveness.refresh = self._refresh
         self._inlets: dict[int, Inlet] = {}
@@ -127,7 +128,8 @@ class LinkWorker:
                 self._stop(self._child)
             return
         if self._child is None and now >= self._start_at:
-            self._start(now)
+            self._start_at = NEVER
+            self._starting.request()
         if self._child is not None and now >= self._child.deadline:
             self._read()
         if (child := self._child) is None:
@@ -166,12 +168,13 @@ class LinkWorker:
 
     # Starting and stopping
 
-    def _start(self, now: float) -> None:
+    async def _start(self) -> None:
         try:
-            process, channel = _spawn()
+            process, channel = await in_worker(_spawn)
         except OSError as error:
             self._retry(f"cannot be started ({error.strerror})")
             return
+        now = self._start_at = self._loop.now()
         self._child = _Child(process, channel, SentRoutes(channel), now, now + START_LIMIT_S)
         self._loop.watch_read(channel.fileno(), self._on_readable)
 

@@ -8,19 +8,23 @@ import fcntl
 import os
 import socket
 import struct
+from collections.abc import Callable
+from functools import partial
 from ipaddress import IPv4Address, IPv6Address
 from itertools import filterfalse, islice
 
 from pyovn.core.coverage import counter
+from pyovn.runtime.io.worker import Chore, Worker, in_worker
 from pyovn.runtime.linux.links import IFLA_STATS64
 from pyovn.runtime.linux.netdev import NetdevError, name_field, owner_in, read_attributes, read_link
 from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
+from pyovn.vswitch.datapath.interface import Datapath
 from pyovn.vswitch.datapath.module.datapath import ModuleDatapath
 from pyovn.vswitch.datapath.module.provider import NAME as MODULE
 from pyovn.vswitch.effects import Examined, HostExamined
 from pyovn.vswitch.host.host_statistics import host_statistics
 from pyovn.vswitch.model.ofproto import IngressPort
-from pyovn.vswitch.model.port import Kind, LinkModes
+from pyovn.vswitch.model.port import BridgePort, Kind, LinkModes
 from pyovn.vswitch.switch import Switch
 
 ETHTOOL_REQUESTS, STATISTICS_READ = counter("netdev_get_ethtool"), counter("netdev_get_stats")
@@ -50,46 +54,51 @@ _COUNTERS = {
 
 INTERVAL_S, IN_A_ROUND, AT_ONCE = 5.0, 50, 10
 """The polling of device status: the seconds between rounds, the number of known ports that a round queries again, and the number of
-queries per event loop iteration.
+queries in one call to the worker.
 """
 
 
 class Survey:
-    """An event loop task that polls the status of devices and tunnels, and reports it to the `Switch`."""
+    """Polls the status of devices and tunnels through the worker, and reports it to the `Switch`."""
 
-    def __init__(self, switch: Switch) -> None:
-        self._switch = switch
+    def __init__(self, switch: Switch, worker: Worker) -> None:
+        self._switch, self._now = switch, worker.loop.now
         self._examiner = Examiner()
         self._left: list[str] = []
         self._rotation: dict[IngressPort, None] = {}
         """The ports that have been queried, least recently queried first."""
         self._round_at = 0.0
+        self._polling = Chore(worker, self._poll)
 
-    def look(self, name: str) -> None:
-        """Query a changed device before the others."""
-        self._left.append(name)
+    def start(self) -> None:
+        self._polling.request()
 
-    def turn(self, now: float) -> bool:
-        ofproto = self._switch.ofproto
-        datapath = MODULE if isinstance(ofproto.datapath, ModuleDatapath) else ""
-        if now >= self._round_at:
-            self._round_at = now + INTERVAL_S
+    async def examine(self, name: str, kind: Kind, datapath: Datapath) -> Examined | None:
+        """Query one device of a datapath now."""
+        return await in_worker(self._examiner.device, name, kind, _master_of(datapath))
+
+    async def _poll(self) -> None:
+        if self._now() >= self._round_at:
+            self._round_at = self._now() + INTERVAL_S
             self._begin_round()
             if self._switch.applied.host_statistics is not None:
-                self._switch.receive(None, HostExamined(host_statistics()), now)
-                return True
-        if not self._left:
-            return False
-        for name in self._left[-AT_ONCE:]:
-            ingress, examined = ofproto.ingress_ports.get(name), None
-            if ingress is not None and (config := ingress.port.tunnel) is not None and config.remote:
-                examined = self._examiner.tunnel(config.remote, config.family)
-            elif name in ofproto.by_device:
-                examined = self._examiner.device(name, ofproto.by_device[name][1].kind, datapath)
-            if examined is not None:
-                self._switch.receive(name, examined, now)
+                statistics = await in_worker(host_statistics)
+                self._switch.receive(None, HostExamined(statistics), self._now())
+        ports = self._switch.ofproto.ingress_ports
+        queries = {ports[name]: query for name in self._left[-AT_ONCE:] if name in ports and (query := self._query(ports[name].port))}
         del self._left[-AT_ONCE:]
-        return True
+        self._polling.request(0.0 if self._left else self._round_at)
+        answers = await in_worker(lambda: [query() for query in queries.values()])
+        for ingress, examined in zip(queries, answers):
+            if examined is not None and ports.get(ingress.port.name) is ingress:
+                self._switch.receive(ingress.port.name, examined, self._now())
+
+    def _query(self, port: BridgePort) -> Callable[[], Examined | None] | None:
+        if port.tunnel is not None and port.tunnel.remote:
+            return partial(self._examiner.tunnel, port.tunnel.remote, port.tunnel.family)
+        if port.name in self._switch.ofproto.by_device:
+            return partial(self._examiner.device, port.name, port.kind, _master_of(self._switch.ofproto.datapath))
+        return None
 
     def _begin_round(self) -> None:
         every = dict.fromkeys(self._switch.ofproto.ingress_ports.values())
@@ -98,11 +107,12 @@ class Survey:
         self._rotation = dict.fromkeys((*islice(known, IN_A_ROUND, None), *due))
         self._left[:0] = [ingress.port.name for ingress in due]
 
-    def due(self) -> float:
-        return 0.0 if self._left else self._round_at
-
     def close(self) -> None:
         self._examiner.close()
+
+
+def _master_of(datapath: Datapath) -> str:
+    return MODULE if isinstance(datapath, ModuleDatapath) else ""
 
 
 class Examiner:

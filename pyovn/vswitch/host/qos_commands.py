@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import partial
 
-from pyovn.core.management import CommandError, Commands
+from pyovn.core.management import CommandError, Commands, Later
+from pyovn.runtime.io.worker import Worker, in_worker
 from pyovn.runtime.linux.internal import near_end
+from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.vswitch.host.shaping import Class, Usage, queues_of
 from pyovn.vswitch.model.qos import HTB, TYPES
 from pyovn.vswitch.switch import Switch
 
 
-def offer_qos(commands: Commands, switch: Switch) -> None:
+def offer_qos(commands: Commands, switch: Switch, worker: Worker) -> None:
     """Register the commands `qos/show` and `qos/show-types`."""
 
     def device_of(name: str) -> str:
@@ -19,14 +22,10 @@ def offer_qos(commands: Commands, switch: Switch) -> None:
             raise CommandError("no such interface")
         return name
 
-    def show(words: list[str]) -> str:
-        name = device_of(words[0])
-        found = queues_of(name) or queues_of(near_end(name))
-        if found is None:
-            return f"QoS not configured on {name}\n"
-        max_rate, queues = found
-        shown = "".join(f"\n{line}" for number, queue in queues.items() for line in _queue(number, *queue))
-        return f"QoS: {name} {HTB}\nmax-rate: {max_rate * 8}\n{shown}\n"
+    def show(words: list[str]) -> Later:
+        later = Later()
+        worker.submit(partial(_answer, device_of(words[0]), later))
+        return later
 
     def show_types(words: list[str]) -> str:
         device_of(words[0])
@@ -34,6 +33,24 @@ def offer_qos(commands: Commands, switch: Switch) -> None:
 
     commands.register("qos/show", show, usage="interface", min_args=1, max_args=1)
     commands.register("qos/show-types", show_types, usage="interface", min_args=1, max_args=1)
+
+
+async def _answer(name: str, later: Later) -> None:
+    try:
+        later.text = await in_worker(_queues_text, name)
+    except NetdevError as error:
+        later.finish(str(error))
+    else:
+        later.finish()
+
+
+def _queues_text(name: str) -> str:
+    found = queues_of(name) or queues_of(near_end(name))
+    if found is None:
+        return f"QoS not configured on {name}\n"
+    max_rate, queues = found
+    shown = "".join(f"\n{line}" for number, queue in queues.items() for line in _queue(number, *queue))
+    return f"QoS: {name} {HTB}\nmax-rate: {max_rate * 8}\n{shown}\n"
 
 
 def _queue(number: int, limits: Class, usage: Usage) -> Iterator[str]:

@@ -138,7 +138,8 @@ class Intake:
 
     def remove(self, source: Source) -> None:
         """Stop reading a source, and count its queued packets as lost. Call this before closing the source."""
-        queue = self._queues.pop(source)
+        if (queue := self._queues.pop(source, None)) is None:
+            return
         count_lost(self._switch.ofproto, queue.name, len(queue.packets))
         queue.packets.clear()
         self._waiting.discard(queue)
@@ -178,9 +179,9 @@ class Intake:
         self._epoll.register(descriptor, select.EPOLLIN)
 
     def forget(self, descriptor: int) -> None:
-        """Stop watching a descriptor."""
-        del self._readers[descriptor]
-        self._epoll.unregister(descriptor)
+        """Stop watching a descriptor, if it is still watched."""
+        if self._readers.pop(descriptor, None) is not None:
+            self._epoll.unregister(descriptor)
 
     def close(self) -> None:
         self._loop.forget(self._epoll.fileno())
@@ -202,9 +203,7 @@ class Intake:
         if self._read_since_count and now >= self._count_at:
             self._count_at = now + COUNT_S
             for source in self._read_since_count:
-                queue = self._queues[source]
-                before, queue.dropped = queue.dropped, source.dropped()
-                count_lost(self._switch.ofproto, queue.name, max(0, queue.dropped - before))
+                self.count_drops(source)
             self._read_since_count.clear()
 
     def serve_without_tasks(self, due: Callable[[], float]) -> None:
@@ -216,6 +215,12 @@ class Intake:
             return due() if self._switch.packet_ins == packet_ins else 0.0
 
         self._loop.add_shortcut(self._epoll.fileno(), serve)
+
+    def count_drops(self, source: Source) -> None:
+        """Count the packets of a source that the kernel has dropped since the last call."""
+        if (queue := self._queues.get(source)) is not None:
+            before, queue.dropped = queue.dropped, source.dropped()
+            count_lost(self._switch.ofproto, queue.name, max(0, queue.dropped - before))
 
     def _note_readable(self) -> None:
         self._is_readable = True
@@ -261,6 +266,7 @@ class Intake:
             queue.packets = deque(self._read_timely(source, queue) if queue.drops_late else source.read())
         except NetdevError as error:
             if queue.lose is not None:
+                self.remove(source)
                 queue.lose(str(error))
             return
         BATCHES.count += bool(queue.packets)

@@ -11,6 +11,7 @@ from functools import partial
 
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
+from pyovn.runtime.io.worker import Chore, in_worker, run_blocking
 from pyovn.runtime.linux import ingress_programs
 from pyovn.runtime.linux.netdev import LinkState
 from pyovn.runtime.linux.udp import UdpError
@@ -47,7 +48,7 @@ class UserspaceProvider:
     def __init__(self, context: ProviderContext, leftovers: Leftovers) -> None:
         self._loop, self._switch, self._intake, self._lose, *_ = context
         self.datapath = context.switch.userspace
-        self._devices, self._tunnels = HostDevices(context.loop, self._shield), TunnelSockets()
+        self._devices, self._tunnels = HostDevices(context, self._shield), TunnelSockets()
         self._taken: set[int] = set()
         """The tunnel UDP ports that could not be opened, and are retried."""
         self._urgent: dict[str, PacketPort] = {}
@@ -56,6 +57,7 @@ class UserspaceProvider:
         self._inlets: dict[Source, Inlet] = {}
         """The sockets for BFD, LACP and spanning trees, which the link process may borrow."""
         self._retry_at, self._check_at = NEVER, 0.0
+        self._splitting = Chore(context.worker, self._add_urgent_sockets)
         self._leftovers = leftovers
         leftovers.remove_tunnel_devices()
         tracker, now = self.datapath.conntrack, self._loop.now()
@@ -63,12 +65,12 @@ class UserspaceProvider:
             if connection.original not in tracker.by_key and connection.reply not in tracker.by_key:
                 entry.add(tracker, connection, now)
 
-    def open_device(self, name: str, kind: str) -> str:
-        io, link = self._devices.add(name, kind, send_only=False)
-        self._intake.add(io, name, partial(self._lose, name))
-        self._shield(name)
+    async def open_device(self, name: str, kind: str) -> str:
+        io, link = await self._devices.add(name, kind, send_only=False)
+        await in_worker(self._shield, name)
         if self._leftovers.are_there:
-            ingress_programs.detach(link.ifindex)
+            await in_worker(ingress_programs.detach, link.ifindex)
+        self._intake.add(io, name, partial(self._lose, name))
         return io.name
 
     def _shield(self, name: str) -> None:
@@ -79,16 +81,19 @@ class UserspaceProvider:
             io.ignored_tags = self._urgent.get(name, io).ignored_tags = uppers.tags
             self._devices.barrier.close_at(io.name, uppers)
 
-    def close_device(self, name: str, *, delete: bool) -> None:
+    async def close_device(self, name: str, *, delete: bool) -> None:
         if name in self._devices.open:
             self._intake.remove(self._devices.open[name].io)
         if (urgent := self._urgent.pop(name, None)) is not None:
             self._stop_reading(urgent)
-            urgent.close()
-        self._devices.remove(name, delete=delete)
+            await in_worker(urgent.close)
+        await self._devices.remove(name, delete=delete)
 
-    def link(self, name: str) -> LinkState | None:
-        return self._devices.link(name)
+    async def link(self, name: str) -> LinkState | None:
+        return await self._devices.link(name)
+
+    async def open_tunnels(self) -> None:
+        """Does nothing, because the tunnels need only sockets."""
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
         frames: dict[str, list[Transmit]] = defaultdict(list)
@@ -127,26 +132,33 @@ class UserspaceProvider:
             self._taken.add(port)
             self._retry_at = self._loop.now() + RETRY_S
 
-    def release_stale_ports(self) -> None:
-        self._devices.release_stale_ports(has_upcall_tap=self._leftovers.are_there)
-        self._leftovers.remove()
+    async def release_stale_ports(self) -> None:
+        await in_worker(self._devices.release_stale_ports, has_upcall_tap=self._leftovers.are_there)
+        await in_worker(self._leftovers.remove)
 
     def turn(self, now: float) -> None:
-        self._devices.turn(now)
         if now >= self._retry_at:
             self._retry_at = NEVER
             for number in list(self._taken):
                 self._listen(number)
         if now >= self._check_at:
             self._check_at = now + CHECK_S
-            for name, (_, port) in self._switch.ofproto.by_device.items():
-                if port.monitor is not None or port.lacp_enabled is not None or port.stp_state is not None:
-                    self._add_urgent_socket(name)
+            if self._without_urgent_socket():
+                self._splitting.request()
 
-    def _add_urgent_socket(self, name: str) -> None:
-        if name not in self._urgent and name in self._devices.open and isinstance(io := self._devices.open[name].io, PacketPort):
+    def _without_urgent_socket(self) -> dict[str, PacketPort]:
+        lacking = {}
+        for name, (_, port) in self._switch.ofproto.by_device.items():
+            needs_one = port.monitor is not None or port.lacp_enabled is not None or port.stp_state is not None
+            device = self._devices.open.get(name) if needs_one and name not in self._urgent else None
+            if device is not None and isinstance(device.io, PacketPort):
+                lacking[name] = device.io
+        return lacking
+
+    async def _add_urgent_sockets(self) -> None:
+        for name, io in self._without_urgent_socket().items():
             with suppress(OSError):
-                urgent = self._urgent[name] = io.split(link_protocols(are_wanted=False), link_protocols(are_wanted=True))
+                urgent = self._urgent[name] = await in_worker(io.split, link_protocols(are_wanted=False), link_protocols(are_wanted=True))
                 urgent.ignored_tags = io.ignored_tags
                 self._read_urgently(urgent, name, Format.DEVICE, partial(self._serve_frame, urgent, name))
 
@@ -181,10 +193,11 @@ class UserspaceProvider:
         return arrival.port.name if is_control_frame(arrival.port.monitor.config, stray.frame, arrival.got.key) else None
 
     def due(self) -> float:
-        return min(self._retry_at, self._devices.users.due())
+        return self._retry_at
 
     def close(self, *, is_final: bool) -> None:
+        self._splitting.cancel()
         for name in list(self._devices.open):
-            self.close_device(name, delete=is_final)
+            run_blocking(self.close_device(name, delete=is_final))
         self._tunnels.close(self._stop_reading)
         self._devices.close(is_final=is_final)

@@ -97,6 +97,8 @@ class Ofproto:
     bonds: Bonds = field(default_factory=Bonds)
     changes: Changes[Megaflow] = field(default_factory=Changes)
     """All megaflows, with their dependencies."""
+    is_setting_links: Callable[[], bool] = bool
+    """Whether the host has yet to set a device up or down for a port modification. Barriers wait for that."""
     is_taking_over: Callable[[], bool] = bool
     """Returns whether the datapath still has flows of a previous process that are about to be deleted. These may contradict the
     OpenFlow tables.

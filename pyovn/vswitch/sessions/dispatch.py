@@ -102,14 +102,14 @@ def _take_turn(agent: Agent, session: Session) -> None:
 def _must_wait(agent: Agent, session: Session) -> bool:
     """Whether the session's next message must wait for the revalidator. Other sessions continue meanwhile.
 
-    A barrier or commit reply waits until the megaflows reflect the session's changes. A statistics request waits until the counters are
-    read.
+    A barrier or commit reply waits until the megaflows and devices reflect the session's changes. A statistics request waits until the
+    counters are read.
     """
     ofproto, kind = agent.ofproto, type(session.waiting[0][1])
     if session.is_blocked is not None or session in agent.ended:
         session.is_blocked = None
-    elif kind in (of.BarrierRequest, bundles.Committed) and _has_outdated_megaflows(ofproto, session):
-        session.is_blocked = partial(_has_outdated_megaflows, ofproto, session)
+    elif kind in (of.BarrierRequest, bundles.Committed) and _has_pending_changes(ofproto, session):
+        session.is_blocked = partial(_has_pending_changes, ofproto, session)
     elif kind in READ_COUNTERS and has_few_megaflows(ofproto):
         rounds.refresh(ofproto, agent.now)
     elif kind in READ_COUNTERS and ofproto.rounds.counted < session.round:
@@ -118,8 +118,8 @@ def _must_wait(agent: Agent, session: Session) -> bool:
     return session.is_blocked is not None
 
 
-def _has_outdated_megaflows(ofproto: Ofproto, session: Session) -> bool:
-    return ofproto.changes.revalidated < session.changed or ofproto.is_taking_over()
+def _has_pending_changes(ofproto: Ofproto, session: Session) -> bool:
+    return ofproto.changes.revalidated < session.changed or ofproto.is_taking_over() or ofproto.is_setting_links()
 
 
 def _handle(call: Call, message: Message) -> Steps:

@@ -151,7 +151,7 @@ class EbpfDatapath:
     def add_port(self, port: BridgePort) -> None:
         """Register a tunnel port. Other ports got their datapath number when their device was opened."""
         if port.tunnel is not None:
-            self._tunnels.add(port, port.tunnel.port)
+            self._tunnels.add(port)
 
     def remove_port(self, port: BridgePort) -> None:
         if port.tunnel is not None:

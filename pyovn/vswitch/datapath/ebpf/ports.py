@@ -14,6 +14,7 @@ from functools import partial
 from itertools import islice
 
 from pyovn.packet.offload import Offload
+from pyovn.runtime.io.worker import Chore, in_worker, run_blocking
 from pyovn.runtime.linux import ingress_programs, links, netdev
 from pyovn.runtime.linux.device_users import Sharing
 from pyovn.runtime.linux.netdev import LinkState
@@ -45,30 +46,33 @@ _PORT_ROLES = (*_ROLES.values(), FILTERED_PORT)
 
 
 class Ports:
-    """Opens port devices and attaches the eBPF program to them. Methods named as in `Provider` implement that interface."""
+    """Opens port devices and attaches the eBPF program to them. Methods named as in `Provider` implement that interface.
+
+    Of the other methods, only `write` and `_inject` may be called in the loop's thread. The rest is for the worker.
+    """
 
     def __init__(self, kernel: Kernel, context: ProviderContext) -> None:
         self._kernel, self._intake, self._lose = kernel, context.intake, context.lose
-        self._devices = HostDevices(context.loop, self._follow)
+        self._devices = HostDevices(context, self._follow)
         self._users: dict[str, tuple[frozenset[int], bool]] = {}
         """For each port, the tags of its VLAN devices and whether other tools have filters on it. The least recently checked port is first.
         """
         self._attached: set[int] = set()
         """The ifindexes of the devices to which the program has been attached."""
-        self._loop, self._watch = context.loop, Watch(LINKS)
-        self._loop.watch_read(self._watch.fileno(), self._links_changed)
+        self._watch = Watch(LINKS)
+        self._following = Chore(context.worker, self._follow_links, [self._watch.fileno()])
 
-    def open_device(self, name: str, kind: str) -> str:
+    async def open_device(self, name: str, kind: str) -> str:
         """Open a port's device. A port's TAP device is read and written by ovs-vswitchd; other devices get the eBPF program."""
-        io, link = self._devices.add(name, kind, send_only=True)
+        io, link = await self._devices.add(name, kind, send_only=True)
         try:
             number = self._kernel.add_port(name, BY_DAEMON if isinstance(io, Tap) else link.ifindex, link.mtu)
             if isinstance(io, Tap):
                 self._intake.add(io, name, partial(self._lose, name), partial(self._inject, number))
             else:
-                self._attach(name)
+                await in_worker(self._attach, name)
         except (OSError, netdev.NetdevError) as error:
-            self._devices.remove(name, delete=False)
+            await self._devices.remove(name, delete=False)
             raise netdev.refusal(error) if isinstance(error, OSError) else error from None
         return io.name
 
@@ -95,14 +99,17 @@ class Ports:
             with suppress(OSError):
                 self._attach(name)
 
-    def _detach(self, name: str, ifindex: int, tags: frozenset[int]) -> None:
+    def _detach(self, number: int, ifindex: int, tags: frozenset[int]) -> None:
         """Detach the eBPF program from a port's device, unless the device is gone and its ifindex now belongs to another port."""
         kernel = self._kernel
-        number, role = kernel.add_port(name), kernel.devices.get(Device(ifindex))
+        role = kernel.devices.get(Device(ifindex))
         if role is not None and role.kind in _PORT_ROLES and role.port == number:
             kernel.detach(ifindex)
             for tag in tags:
                 kernel.devices.remove(Device(ifindex, tag))
+
+    async def _follow_links(self) -> None:
+        await in_worker(self._links_changed)
 
     def _links_changed(self) -> None:
         """Detach the eBPF program from devices that have moved to another namespace, where they may get the same ifindex as a port."""
@@ -113,12 +120,6 @@ class Ports:
         if unused := self._attached.intersection(link.ifindex for link in gone):
             devices = (device for device in self._devices.open.values() if device.first.ifindex in unused)
             self._attached -= unused - {link.ifindex for io, link in devices if isinstance(io, PacketPort) and io.is_bound}
-
-    def turn(self, now: float) -> None:
-        self._devices.turn(now)
-
-    def due(self) -> float:
-        return self._devices.users.due()
 
     def check_some(self) -> None:
         """Check the next few ports for eBPF programs of other tools. This polls, because the kernel sends no notification for tcx
@@ -144,27 +145,32 @@ class Ports:
         if name in self._devices.open:
             self._devices.open[name].io.write(frame, offload)
 
-    def close_device(self, name: str, *, delete: bool) -> None:
+    async def close_device(self, name: str, *, delete: bool) -> None:
         """Close a port's device. Unless the port is deleted or the device is gone, the program stays attached for the next process."""
         tags, _ = self._users.pop(name, (frozenset(), False))
         if (device := self._devices.open.get(name)) is not None:
             if isinstance(device.io, Tap):
                 self._intake.remove(device.io)
             elif delete or not device.io.is_bound:
-                self._detach(name, device.first.ifindex, tags)
-        self._devices.remove(name, delete=delete)
+                await in_worker(self._detach, self._kernel.add_port(name), device.first.ifindex, tags)
+        await self._devices.remove(name, delete=delete)
         if delete and name in self._kernel.numbers:
             self._kernel.remove_port(name)
 
-    def link(self, name: str) -> LinkState | None:
+    async def link(self, name: str) -> LinkState | None:
         """The link state of a port's device. This is called after each link change, so it also updates the MTU in the eBPF port map."""
-        link = self._devices.link(name)
+        link = await self._devices.link(name)
         if link is not None:
             self._kernel.ports[self._kernel.numbers[name]].mtu = link.mtu
         return link
 
-    def release_stale_ports(self, tunnels: set[str]) -> None:
+    async def release_stale_ports(self, tunnels: set[str]) -> None:
         """Release the ports that a previous process had and this process does not. `tunnels` names the tunnel ports to keep."""
+        await in_worker(self._release_stale_devices, tunnels)
+        for name in {*self._kernel.numbers} - {*self._devices.open, *tunnels}:
+            self._kernel.remove_port(name)
+
+    def _release_stale_devices(self, tunnels: set[str]) -> None:
         kernel = self._kernel
         wanted = {(self._devices.open[name].first.ifindex, tag) for name, (tags, _) in self._users.items() for tag in (0, *tags)}
         ingress_programs.detach_elsewhere(kernel.program)
@@ -176,14 +182,12 @@ class Ports:
                 kernel.devices.remove(device)
             elif role.kind in _PORT_ROLES and (device.ifindex, 0) not in wanted:
                 kernel.detach(device.ifindex)
-        for name in {*kernel.numbers} - {*self._devices.open, *tunnels}:
-            kernel.remove_port(name)
         self._devices.release_stale_ports(has_upcall_tap=True)
 
     def close(self, *, is_final: bool) -> None:
         """Close all devices. With `is_final`, also delete the ports."""
         for name in list(self._devices.open):
-            self.close_device(name, delete=is_final)
-        self._loop.forget(self._watch.fileno())
+            run_blocking(self.close_device(name, delete=is_final))
+        self._following.cancel()
         self._watch.close()
         self._devices.close(is_final=is_final)

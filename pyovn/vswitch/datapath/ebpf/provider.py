@@ -10,6 +10,7 @@ from functools import partial
 
 from pyovn.core.coverage import counter
 from pyovn.core.failure import log_skipped
+from pyovn.runtime.io.worker import Chore, in_worker
 from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.netdev import LinkState, NetdevError
 from pyovn.vswitch.conntrack import entry
@@ -42,7 +43,7 @@ _COUNTERS = {reason: counter(f"ebpf_{reason.name.lower()}", *_PART_OF.get(reason
 
 log = logging.getLogger("bridge")
 
-TURN_S, PATH_MTU_S = 1.0, 10.0
+TURN_S = 1.0
 _MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
 """The default and maximum size of the connection table: one entry per 64 KB and one per KB of the host's memory. An entry takes 264
@@ -77,15 +78,16 @@ class EbpfProvider:
         tracker.default_max = kernel.slots
         self._counters, self._senders = kernel.maps.array(COUNTERS), kernel.maps.array(SENDERS)
         self._counted = {reason: self._counters[reason].value for reason in Reason}
-        self._turn_at = self._paths_at = self._loop.now()
-        self._chores: deque[Iterator[object]] = deque()
-        """Long-running jobs. Each call of `turn` advances the first job by one step."""
+        self._turn_at = self._loop.now()
+        self._long_work: deque[Iterator[object]] = deque()
+        """Each call of `turn` advances the first of these by one share of time."""
         self._takeover = Takeover(
             self._switch.ofproto, self._loop.now(), self.datapath.inherited_flows if self.datapath.inherited else None
         )
         self._intake.watch(kernel.upcall_tap.fileno(), self._read)
         self._links, self._inlet = context.links, link_inlet(kernel, context.links)
         self._links.add_inlet(self._inlet)
+        self._repairing, self._recreating = Chore(context.worker, self._repair, interval_s=TURN_S), Chore(context.worker, self._recreate)
 
     def _flow_slots(self) -> int:
         """The size that the flow table needs: 25% above `flow-limit`, because a deleted flow's entry cannot be reused for some seconds."""
@@ -98,11 +100,14 @@ class EbpfProvider:
         except NetdevError:
             log.warning("%s was deleted; recreating it", UPCALL_TAP_NAME)
             self._intake.forget(self._kernel.upcall_tap.fileno())
-            self._kernel.renew_upcall_tap()
-            self._ports.follow_upcall_tap()
-            self._links.remove_inlet(self._inlet)
-            self._links.add_inlet(self._inlet)
-            self._intake.watch(self._kernel.upcall_tap.fileno(), self._read)
+            self._recreating.request()
+
+    async def _recreate(self) -> None:
+        await in_worker(self._kernel.renew_upcall_tap)
+        await in_worker(self._ports.follow_upcall_tap)
+        self._links.remove_inlet(self._inlet)
+        self._links.add_inlet(self._inlet)
+        self._intake.watch(self._kernel.upcall_tap.fileno(), self._read)
 
     def _serve(self, upcall: Upcall, now: float) -> None:
         lost, upcalls = self._switch.ofproto.lost, self._kernel.upcalls
@@ -116,23 +121,26 @@ class EbpfProvider:
             upcalls.refund(upcall, -1)
             self._intake.hold(partial(upcalls.refund, upcall, 1))
 
-    def open_device(self, name: str, kind: str) -> str:
-        return self._ports.open_device(name, kind)
+    async def open_device(self, name: str, kind: str) -> str:
+        return await self._ports.open_device(name, kind)
 
-    def close_device(self, name: str, *, delete: bool) -> None:
-        self._ports.close_device(name, delete=delete)
+    async def close_device(self, name: str, *, delete: bool) -> None:
+        await self._ports.close_device(name, delete=delete)
 
-    def link(self, name: str) -> LinkState | None:
-        return self._ports.link(name)
+    async def link(self, name: str) -> LinkState | None:
+        return await self._ports.link(name)
+
+    async def open_tunnels(self) -> None:
+        await self._tunnels.ports.open_existing()
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
         return effects
 
-    def release_stale_ports(self) -> None:
+    async def release_stale_ports(self) -> None:
         self._takeover.configured()
-        self._ports.release_stale_ports(set(self._tunnels.users))
-        self._kernel.attach_underlay()
-        self._leftovers.remove(but=self._kernel.program)
+        await self._ports.release_stale_ports(set(self._tunnels.ports.users))
+        await in_worker(self._kernel.attach_underlay)
+        await in_worker(self._leftovers.remove, but=self._kernel.program)
 
     def turn(self, now: float) -> None:
         tracker, settings = self._tracker, self._kernel.settings
@@ -144,29 +152,27 @@ class EbpfProvider:
         settings.checks_sequence, fragments = tracker.checks_sequence, tracker.fragments
         settings.shortest_fragments[:], settings.max_fragments = (fragments.min_size[4], fragments.min_size[6]), fragments.max_waiting
         settings.gathered_families = sum(1 << version for version, is_enabled in fragments.enabled.items() if is_enabled)
-        self._tunnels.close_unused()
-        self._ports.turn(now)
+        self._tunnels.ports.turn()
         if self._takeover.turn(now):
-            self._chores.append(self.datapath.delete_inherited())
+            self._long_work.append(self.datapath.delete_inherited())
         if now >= self._turn_at:
             self._turn_at = now + TURN_S
             self.datapath.tidy()
-            if not self._chores:
-                self._chores.append(self.datapath.connections.sweep(TURN_S / tracker.sweep_s))
+            if not self._long_work:
+                self._long_work.append(self.datapath.connections.sweep(TURN_S / tracker.sweep_s))
             self._count()
-            self._repair(now)
-        if self._chores and self._switch.ofproto.budget.run(self._chores[0]):
-            self._chores.popleft()
+        if self._long_work and self._switch.ofproto.budget.run(self._long_work[0]):
+            self._long_work.popleft()
 
-    def _repair(self, now: float) -> None:
+    async def _repair(self) -> None:
+        await in_worker(self._check_devices)
+        await self._tunnels.repair()
+
+    def _check_devices(self) -> None:
         if (state := netdev.read_link(UPCALL_TAP_NAME)) is not None and not state.up:
             log.warning("%s was set down; bringing it up again", UPCALL_TAP_NAME)
             netdev.set_up(UPCALL_TAP_NAME)
-        self._tunnels.repair()
         self._ports.check_some()
-        if now >= self._paths_at:
-            self._paths_at = now + PATH_MTU_S
-            self._tunnels.underlay.look_at_paths()
 
     def _count(self) -> None:
         before, self._counted = self._counted, {reason: self._counters[reason].value for reason in Reason}
@@ -189,11 +195,13 @@ class EbpfProvider:
             self.datapath.count_too_long(port for _, port in ofproto.by_device.values())
 
     def due(self) -> float:
-        return 0.0 if self._chores or self._takeover.is_renewing() else min(self._turn_at, self._ports.due())
+        return 0.0 if self._long_work or self._takeover.is_renewing() else self._turn_at
 
     def close(self, *, is_final: bool) -> None:
         self._tracker.default_max, self._tracker.fragments.in_kernel = entry.MAX_CONNECTIONS, 0
         self._takeover.close()
+        self._repairing.cancel()
+        self._recreating.cancel()
         self._links.remove_inlet(self._inlet)
         self._tracker.limits.clear()
         _copy_limits(self.datapath.connections, self._switch.userspace.connections)

@@ -9,12 +9,12 @@ from __future__ import annotations
 import errno
 import logging
 import os
-from collections import Counter
 from contextlib import suppress
 
 from pyovn.core.coverage import counter
 from pyovn.packet.infer_offload import left_open
 from pyovn.packet.packet import Packet
+from pyovn.runtime.io.worker import in_worker
 from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.runtime.linux.udp import UdpError, open_udp
@@ -30,8 +30,8 @@ from pyovn.vswitch.datapath.module.vports import delete_device, make_tunnel_devi
 from pyovn.vswitch.datapath.python.unsent import error_for
 from pyovn.vswitch.effects import Datagram
 from pyovn.vswitch.host.provider import ProviderContext
+from pyovn.vswitch.host.tunnel_ports import TunnelPorts
 from pyovn.vswitch.host.tunnel_sockets import TunnelSockets
-from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.tunnel import encap
 
@@ -45,77 +45,55 @@ class Tunnels:
 
     def __init__(self, kernel: Kernel, context: ProviderContext) -> None:
         self._kernel, self._intake = kernel, context.intake
-        self.underlay, self._sockets = Underlay(kernel, context.loop), TunnelSockets(joins_datagrams=False)
-        self.users: Counter[str] = Counter()
-        """The number of OpenFlow tunnel ports that use each datapath port, by its name."""
+        self.underlay, self._sockets = Underlay(kernel, context.worker), TunnelSockets(joins_datagrams=False)
+        self.ports = TunnelPorts(context, self._open, self._close)
         self._names: dict[int, dict[Kind, str]] = {}
         """The datapath's tunnel ports by UDP port and kind."""
         self._devices: dict[str, int] = {}
         """The ifindexes of the tunnel ports that have a device."""
         self._encrypted: set[BridgePort] = set()
 
-    def add(self, port: BridgePort, udp_port: int) -> None:
-        """Start receiving a tunnel port's datagrams. Raises `DatapathError` if its UDP port is in use."""
-        name = datapath_name(port)
-        if name not in self.users:
-            self.close_unused()
-            try:
-                self._open(name, port.kind, udp_port)
-            except (OSError, NetdevError, UdpError) as error:
-                raise DatapathError(error.strerror if isinstance(error, OSError) else str(error)) from None
-        self.users[name] += 1
+    def add(self, port: BridgePort) -> None:
+        """Start receiving a tunnel port's datagrams. Raises `PortPending`, or `DatapathError` if its UDP port is in use."""
+        self.ports.add(port)
         if port.tunnel is not None and port.tunnel.ipsec:
             self._encrypted.add(port)
             self.underlay.forget_peers()
 
-    def _open(self, name: str, kind: Kind, udp_port: int) -> None:
+    async def _open(self, name: str, kind: Kind, udp_port: int) -> None:
         if not self._devices.keys().isdisjoint(self._names.get(udp_port, {}).values()):
-            raise UdpError(os.strerror(errno.EADDRINUSE))
-        has_device = bool(udp_port) and self._make_device(name, kind, udp_port)
-        if udp_port not in self._names:
-            for receiver in self._sockets.open(udp_port, receives=not has_device):
-                self._intake.add(receiver, serve=self._serve, is_urgent=receiver.is_urgent)
-        if not has_device:
-            self._kernel.add_port(name)
+            raise DatapathError(os.strerror(errno.EADDRINUSE))
+        try:
+            has_device = bool(udp_port) and await self._attach_device(name, kind, udp_port)
+            if udp_port not in self._names:
+                for receiver in self._sockets.open(udp_port, receives=not has_device):
+                    self._intake.add(receiver, serve=self._serve, is_urgent=receiver.is_urgent)
+            if not has_device:
+                self._kernel.add_port(name)
+        except (OSError, NetdevError, UdpError) as error:
+            raise DatapathError(error.strerror if isinstance(error, OSError) else str(error)) from None
         self._names.setdefault(udp_port, {})[kind] = name
 
-    def _make_device(self, name: str, kind: Kind, udp_port: int) -> bool:
-        """Create a tunnel device; returns False if the kernel does not support its kind."""
-        if netdev.read_link(name) is None:
-            # Check that the UDP port is free first, because creating and then deleting a device would trigger another attempt.
-            open_udp(udp_port).close()
-        elif owner := netdev.owner_of(name):
-            raise NetdevError(f"{os.strerror(errno.EBUSY)}: {name} is part of {owner}")
-        try:
-            make_tunnel_device(name, kind, udp_port)
-        except OSError as error:
-            if error.errno == errno.EOPNOTSUPP:
-                return False
-            delete_device(name)
-            raise
-        netdev.silence(name)
-        ifindex = self._devices[name] = netdev.must_read_link(name).ifindex
-        self._kernel.attach(ifindex, Role(TUNNEL_DEVICE, self._kernel.add_port(name, ifindex)))
+    async def _attach_device(self, name: str, kind: Kind, udp_port: int) -> bool:
+        """Create a tunnel device with the eBPF program; returns False if the kernel does not support its kind."""
+        if (ifindex := await in_worker(_make_device, name, kind, udp_port)) is None:
+            return False
+        self._devices[name] = ifindex
+        await in_worker(self._kernel.attach, ifindex, Role(TUNNEL_DEVICE, self._kernel.add_port(name, ifindex)))
         return True
 
     def remove(self, port: BridgePort) -> None:
-        """Remove an OpenFlow tunnel port. Its datapath port stays until `close_unused`, in case the tunnel is only being reconfigured."""
-        self.users[datapath_name(port)] -= 1
+        self.ports.remove(port)
         self._encrypted.discard(port)
 
-    def close_unused(self) -> None:
-        """Close the datapath ports that no tunnel uses any more."""
-        if all(self.users.values()):
-            return
+    async def _close(self, name: str) -> None:
+        self._kernel.remove_port(name)
         for udp_port, names in list(self._names.items()):
-            for kind, name in list(names.items()):
-                if not self.users[name]:
-                    del self.users[name], names[kind]
-                    self._kernel.remove_port(name)
-                    self._delete_device(name)
-            if not names:
+            self._names[udp_port] = {kind: other for kind, other in names.items() if other != name}
+            if not self._names[udp_port]:
                 del self._names[udp_port]
                 self._sockets.close_port(udp_port, self._intake.remove)
+        await in_worker(self._delete_device, name)
         self.underlay.forget_peers()
 
     def _delete_device(self, name: str) -> None:
@@ -123,14 +101,16 @@ class Tunnels:
             delete_device(name)
             self._kernel.detach(self._devices.pop(name))
 
-    def repair(self) -> None:
+    async def repair(self) -> None:
         """Recreate the devices that were deleted or set down."""
         for udp_port, kind, name in ((port, *each) for port, names in self._names.items() for each in names.items()):
-            link = netdev.read_link(name)
-            if name in self._devices and (link is None or not link.up or link.ifindex != self._devices[name]):
+            if name not in self._devices:
+                continue
+            link = await in_worker(netdev.read_link, name)
+            if link is None or not link.up or link.ifindex != self._devices[name]:
                 with suppress(OSError, NetdevError, UdpError):
-                    self._kernel.detach(self._devices[name])
-                    self._make_device(name, kind, udp_port)
+                    await in_worker(self._kernel.detach, self._devices[name])
+                    await self._attach_device(name, kind, udp_port)
                     log.warning("%s was deleted or set down, and has been recreated", name)
 
     def _serve(self, datagram: Datagram, now: float) -> None:
@@ -169,7 +149,26 @@ class Tunnels:
 
     def close(self, *, is_final: bool) -> None:
         """Close the sockets. The tunnel devices stay unless the exit is final."""
+        self.ports.close()
         self._sockets.close(self._intake.remove)
         self.underlay.close()
         for name in list(self._devices) if is_final else ():
             self._delete_device(name)
+
+
+def _make_device(name: str, kind: Kind, udp_port: int) -> int | None:
+    """Create a tunnel device, and return its ifindex; None if the kernel does not support its kind."""
+    if netdev.read_link(name) is None:
+        # Check that the UDP port is free first, because creating and then deleting a device would trigger another attempt.
+        open_udp(udp_port).close()
+    elif owner := netdev.owner_of(name):
+        raise NetdevError(f"{os.strerror(errno.EBUSY)}: {name} is part of {owner}")
+    try:
+        make_tunnel_device(name, kind, udp_port)
+    except OSError as error:
+        if error.errno == errno.EOPNOTSUPP:
+            return None
+        delete_device(name)
+        raise
+    netdev.silence(name)
+    return netdev.must_read_link(name).ifindex

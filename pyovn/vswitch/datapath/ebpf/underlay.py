@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import socket
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from ipaddress import ip_address
 
-from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.io.worker import Chore, Worker, in_worker
 from pyovn.runtime.linux import netdev, udp
 from pyovn.runtime.linux.ipsec import IN, OUT, Policies, Traffic
 from pyovn.runtime.linux.routes import Routes
@@ -17,14 +19,18 @@ from pyovn.vswitch.datapath.ebpf.program.key import Tuple
 from pyovn.vswitch.datapath.ebpf.program.settings import IP_UNDERLAY, UNDERLAY, Role
 from pyovn.vswitch.effects import Datagram
 
+PATH_MTU_S = 10.0
 _ROLES = {netdev.ARPHRD_ETHER: UNDERLAY, netdev.ARPHRD_NONE: IP_UNDERLAY}
 
 
 class Underlay:
-    """Maintains the maps `PATHS` and `PEERS`, which let the program encapsulate and decapsulate tunnel packets itself."""
+    """Maintains the maps `PATHS` and `PEERS`, which let the program encapsulate and decapsulate tunnel packets itself.
 
-    def __init__(self, kernel: Kernel, loop: Loop) -> None:
-        self._kernel, self._loop = kernel, loop
+    The worker does all lookups and writes the maps. Until it has, the packets pass the sockets of ovs-vswitchd.
+    """
+
+    def __init__(self, kernel: Kernel, worker: Worker) -> None:
+        self._kernel, self._worker = kernel, worker
         self._paths, self._peers = kernel.maps.hash(PATHS), kernel.maps.hash(PEERS)
         self._routes, self._policies = Routes(), Policies()
         self._considered: set[tuple[bytes, int]] = set()
@@ -32,14 +38,28 @@ class Underlay:
         its input device.
         """
         self._has_encrypted = False
-        for descriptor in (*self._routes.filenos(), *self._policies.filenos()):
-            loop.watch_read(descriptor, self._follow_host)
+        self._new_entries: list[Callable[[], None]] = []
+        """The calls that will add entries to the maps."""
+        self._must_forget = self._is_closed = False
+        self._entering = Chore(worker, self._enter)
+        self._following = Chore(worker, self._follow_host, [*self._routes.filenos(), *self._policies.filenos()])
+        self._polling = Chore(worker, self._look_at_paths, interval_s=PATH_MTU_S)
         # Check the stored tunnel endpoints, because the host's routes may have changed since a previous process stored them.
         self._check()
 
     def enter_path(self, ends: Tuple) -> None:
         """Add a `PATHS` entry, so that the eBPF program can send between these tunnel endpoints."""
-        if self._is_new(ends) and (path := self._path_for(ends)) is not None:
+        if self._is_new(ends):
+            self._new_entries.append(partial(self._put_path, ends))
+            self._entering.request()
+
+    async def _enter(self) -> None:
+        entries, self._new_entries = self._new_entries, []
+        for put in entries:
+            await in_worker(put)
+
+    def _put_path(self, ends: Tuple) -> None:
+        if (path := self._path_for(ends)) is not None:
             with suppress(OSError):
                 self._paths.put(ends, path)
 
@@ -62,10 +82,15 @@ class Underlay:
         device.
         """
         ends = Tuple(address(datagram.remote), address(datagram.local), 0, datagram.port, 0, datagram.family)
-        if self._is_new(ends, datagram.device) and self._is_plain(ends):
+        if not self._must_forget and self._is_new(ends, datagram.device):
+            self._new_entries.append(partial(self._put_peer, ends, datagram.device, peer))
+            self._entering.request()
+
+    def _put_peer(self, ends: Tuple, device: int, peer: Peer) -> None:
+        if self._is_plain(ends):
             with suppress(OSError):
-                if (kind := _ROLES.get(netdev.hardware_type(socket.if_indextoname(datagram.device)))) is not None:
-                    self._kernel.attach(datagram.device, Role(kind))
+                if (kind := _ROLES.get(netdev.hardware_type(socket.if_indextoname(device)))) is not None:
+                    self._kernel.attach(device, Role(kind))
                     self._peers.put(ends, peer)
 
     def _is_plain(self, ends: Tuple) -> bool:
@@ -77,18 +102,18 @@ class Underlay:
             self._considered.add((bytes(ends), device))
         return is_new
 
-    def _follow_host(self) -> None:
+    async def _follow_host(self) -> None:
         self._considered.clear()
-        if self._policies.changed() | self._routes.changed():
-            self._check()
+        if await in_worker(lambda: self._policies.changed() | self._routes.changed()):
+            await in_worker(self._check)
 
-    def look_at_paths(self) -> None:
+    async def _look_at_paths(self) -> None:
         """Recheck the paths, because a path MTU expires without notification, and the IPsec overhead is known only after keying."""
-        if self._routes.widened() or self._has_encrypted:
-            self._check()
+        if await in_worker(self._routes.widened) or self._has_encrypted:
+            self._considered.clear()
+            await in_worker(self._check)
 
     def _check(self) -> None:
-        self._considered.clear()
         self._has_encrypted = False
         for ends, old in list(self._paths.items()):
             if (new := self._path_for(ends)) is None:
@@ -101,13 +126,25 @@ class Underlay:
 
     def forget_peers(self) -> None:
         """Clear the map of tunnel peers, so that the next tunnel packet from each host goes to the UDP socket of ovs-vswitchd."""
+        if not self._must_forget:
+            self._must_forget = True
+            self._worker.submit(self._forget_peers)
+
+    async def _forget_peers(self) -> None:
+        self._must_forget = False
         self._considered.clear()
+        self._new_entries.clear()
+        if not self._is_closed:
+            await in_worker(self._clear_peers)
+
+    def _clear_peers(self) -> None:
         for ends, _ in list(self._peers.items()):
             self._peers.remove(ends)
 
     def close(self) -> None:
-        for descriptor in (*self._routes.filenos(), *self._policies.filenos()):
-            self._loop.forget(descriptor)
+        self._is_closed = True
+        for chore in (self._entering, self._following, self._polling):
+            chore.cancel()
         self._routes.close()
         self._policies.close()
 

@@ -2,24 +2,30 @@
 
 from __future__ import annotations
 
+import errno
 import logging
 import os
 from collections.abc import Sequence
 from contextlib import closing, suppress
 
+from pyovn.runtime.io.worker import Chore, in_worker
 from pyovn.runtime.linux import netdev
 from pyovn.runtime.linux.netdev import LinkState
 from pyovn.runtime.linux.netlink import ECHO, attribute
+from pyovn.vswitch.datapath.interface import DatapathError
 from pyovn.vswitch.datapath.module import uapi, vports
 from pyovn.vswitch.datapath.module.datapath import ModuleDatapath
 from pyovn.vswitch.datapath.module.encoding import u32
 from pyovn.vswitch.datapath.module.families import Families, datapath_of, number_in, parsed
 from pyovn.vswitch.datapath.module.features import best_hash_algorithm, check_actions
 from pyovn.vswitch.datapath.module.uapi import Cmd, Dp, Vport
+from pyovn.vswitch.datapath.module.upcalls import UpcallSocket
 from pyovn.vswitch.effects import Effect
 from pyovn.vswitch.host.devices import open_tap
 from pyovn.vswitch.host.provider import ProviderContext
 from pyovn.vswitch.host.takeover import Takeover
+from pyovn.vswitch.host.tunnel_ports import TunnelPorts
+from pyovn.vswitch.model.port import Kind
 
 log = logging.getLogger("dpif_netlink")
 
@@ -58,7 +64,6 @@ class ModuleProvider:
     """The `Provider` for the openvswitch module. Raises `OSError` if the module cannot be used."""
 
     def __init__(self, families: Families, context: ProviderContext) -> None:
-        self._families, self._switch = families, context.switch
         body = _NAMED + u32(Dp.UPCALL_PID, 0) + _BY_PORT
         families.ifindex = 0
         try:
@@ -72,7 +77,11 @@ class ModuleProvider:
             if not existing_ports(families):
                 delete_datapath(families)
             raise
-        self.datapath = ModuleDatapath(families, context, best_hash_algorithm(families))
+        self._for_flows, self._families = families, Families()
+        """The sockets of the loop and of the worker. Two threads cannot share one, because each reads all waiting replies."""
+        self._families.ifindex = families.ifindex
+        self._tunnels = TunnelPorts(context, self._open_tunnel, self._close_tunnel)
+        self.datapath = ModuleDatapath(families, context, best_hash_algorithm(families), self._tunnels)
         # Give the datapath's local port an upcall socket: packets that ovs-vswitchd generated arrive there if they miss after a
         # recirculation.
         families.request(families.vport, Cmd.SET, u32(Vport.PORT_NO, 0) + u32(Vport.UPCALL_PID, self.datapath.spare_pid))
@@ -84,40 +93,80 @@ class ModuleProvider:
         self._links: dict[str, LinkState] = {}
         inherited = self.datapath.inherited_flows if self.datapath.table.inherited else None
         self._takeover = Takeover(context.switch.ofproto, context.loop.now(), inherited)
-        self._check_at = 0.0
+        self._retry_at = 0.0
         self._renew = context.renew
+        self._checking = Chore(context.worker, self._check, interval_s=CHECK_S)
 
     def _dispatch(self, how: bytes) -> None:
         with suppress(OSError):
             self._families.request(self._families.datapath, Cmd.SET, _NAMED + how)
 
-    def open_device(self, name: str, kind: str) -> str:
+    async def open_device(self, name: str, kind: str) -> str:
+        netdev.name_field(name)
         if kind == "tap":
-            with closing(open_tap(name)) as tap:
-                tap.persist(True)
+            await in_worker(_make_tap, name)
             self._taps.add(name)
         try:
-            netdev.name_field(name)
-            self.datapath.attach(name, is_internal=kind == "internal")
+            await self._attach(name, is_internal=kind == "internal")
         except OSError as error:
             raise netdev.refusal(error) from None
         return name
 
-    def close_device(self, name: str, *, delete: bool) -> None:
+    async def _attach(self, name: str, *, is_internal: bool = False, is_shared: bool = False) -> None:
+        port = await in_worker(self._make_vport, name, self.datapath.new_number(), is_internal=is_internal)
+        self.datapath.add_vport(port, is_shared=is_shared)
+
+    def _make_vport(self, name: str, number: int, *, is_internal: bool) -> vports.Port:
+        """Create a vport for a device, or take over its existing vport. Raises `OSError`."""
+        existing = vports.find(self._families, name)
+        if existing is not None and number_in(existing[Vport.PORT_NO]) in self._numbers_in_use():
+            # Refuse the device, because it is already in use as another port, under the name it had before a rename.
+            raise OSError(errno.EBUSY, os.strerror(errno.EBUSY))
+        upcalls = UpcallSocket()
+        try:
+            number, ifindex = vports.attach(self._families, name, upcalls.pid, number, is_internal=is_internal)
+        except OSError:
+            upcalls.close()
+            raise
+        return vports.Port(name, number, ifindex, is_internal, upcalls)
+
+    def _numbers_in_use(self) -> set[int]:
+        return {port.number for port in self.datapath.ports.values()}
+
+    async def close_device(self, name: str, *, delete: bool) -> None:
         """Stop using a device. The vport of a device that is not internal is always removed, so that a renamed device returns to the
         host.
         """
-        port = self.datapath.ports.get(name)
-        self.datapath.release(name, delete=delete or (port is not None and not port.is_internal))
         self._links.pop(name, None)
+        if (port := self.datapath.ports.get(name)) is not None:
+            self.datapath.release(name)
+            if delete or not port.is_internal:
+                await in_worker(vports.detach, self._families, port.number)
         if delete and name in self._taps:
             self._taps.remove(name)
-            vports.delete_device(name)
+            await in_worker(vports.delete_device, name)
 
-    def link(self, name: str) -> LinkState | None:
+    async def open_tunnels(self) -> None:
+        await self._tunnels.open_existing()
+
+    async def _open_tunnel(self, name: str, kind: Kind, udp_port: int) -> None:
+        try:
+            await in_worker(vports.make_tunnel_device, name, kind, udp_port)
+            await self._attach(name, is_shared=True)
+        except OSError as error:
+            await in_worker(vports.delete_device, name)
+            raise DatapathError(error.strerror) from None
+
+    async def _close_tunnel(self, name: str) -> None:
+        await self.close_device(name, delete=True)
+        await in_worker(vports.delete_device, name)
+
+    async def link(self, name: str) -> LinkState | None:
         """The state of a port's device. An internal port in another namespace keeps its last known state, and counts as up."""
-        if (port := self.datapath.ports.get(name)) is None:
-            return None
+        port = self.datapath.ports.get(name)
+        return None if port is None else await in_worker(self._read_link, name, port)
+
+    def _read_link(self, name: str, port: vports.Port) -> LinkState | None:
         try:
             attrs = parsed(self._families.request(self._families.vport, Cmd.GET, u32(Vport.PORT_NO, port.number)))
         except OSError:
@@ -136,11 +185,15 @@ class ModuleProvider:
         self.datapath.flush()
         return effects
 
-    def release_stale_ports(self) -> None:
+    async def release_stale_ports(self) -> None:
         self._takeover.configured()
+        await in_worker(self._delete_stale_vports)
+
+    def _delete_stale_vports(self) -> None:
+        wanted = {0, *self._numbers_in_use()}
         for found in list(self._families.dump(self._families.vport)):
             number, name = number_in(found[Vport.PORT_NO]), _name_in(found)
-            if number and all(port.number != number for port in self.datapath.ports.values()):
+            if number not in wanted:
                 vports.detach(self._families, number)
                 if name.startswith(_TUNNEL_DEVICES):
                     vports.delete_device(name)
@@ -154,29 +207,28 @@ class ModuleProvider:
             table.delete_inherited()
             for number in table.inherited_meters:
                 self.datapath.meters.delete(number)
-        if now >= self._check_at:
-            self._check_at = now + CHECK_S
+        if now >= self._retry_at:
+            self._retry_at = now + CHECK_S
             table.delete_again()
-            self._check([port for port in self.datapath.ports.values() if port.name not in self._switch.ofproto.by_device])
+        self._tunnels.turn()
 
-    def _check(self, others: Sequence[vports.Port]) -> None:
-        """Delete tunnel devices without users, and recreate the datapath if it or one of its tunnel devices was deleted."""
-        self._dispatch(_BY_PORT)
-        tunnels = [port for port in others if port.name.startswith(_TUNNEL_DEVICES)]
-        for port in tunnels:
-            if not port.users:
-                self.datapath.release(port.name, delete=True)
-                vports.delete_device(port.name)
-        missing = [name for name in (NAME, *(port.name for port in tunnels if port.users)) if vports.find(self._families, name) is None]
-        if missing:
+    async def _check(self) -> None:
+        """Recreate the datapath if it or one of its tunnel devices was deleted."""
+        if missing := await in_worker(self._find_missing, [NAME, *self._tunnels.users]):
             log.warning("%s was deleted; recreating it", missing[0])
             self._renew()
 
+    def _find_missing(self, names: Sequence[str]) -> list[str]:
+        self._dispatch(_BY_PORT)
+        return [name for name in names if vports.find(self._families, name) is None]
+
     def due(self) -> float:
-        return 0.0 if self._takeover.is_renewing() else self._check_at
+        return 0.0 if self._takeover.is_renewing() else self._retry_at
 
     def close(self, *, is_final: bool) -> None:
         self._takeover.close()
+        self._checking.cancel()
+        self._tunnels.close()
         self.datapath.flush()
         self.datapath.close()
         if is_final:
@@ -184,3 +236,9 @@ class ModuleProvider:
             for name in self._taps:
                 vports.delete_device(name)
         self._families.channel.close()
+        self._for_flows.channel.close()
+
+
+def _make_tap(name: str) -> None:
+    with closing(open_tap(name)) as tap:
+        tap.persist(True)

@@ -1,4 +1,8 @@
-"""The ports of the kernel's datapath. Each has its own socket for upcalls, so that a flood on one port cannot crowd out the others."""
+"""The ports of the kernel's datapath. Each has its own socket for upcalls, so that a flood on one port cannot crowd out the others.
+
+The module holds its own lock while it waits for the RTNL lock to create or delete a port, and changes to flows need the module's lock.
+So these commands are sent only after the RTNL lock has been seen free.
+"""
 
 from __future__ import annotations
 
@@ -31,8 +35,6 @@ class Port:
     ifindex: int
     is_internal: bool
     upcalls: UpcallSocket
-    users: int = 0
-    """The number of OpenFlow tunnel ports that share this vport."""
 
 
 def _named(name: str) -> bytes:
@@ -55,6 +57,8 @@ def attach(families: Families, name: str, pid: int, number: int, *, is_internal:
     if attrs is not None and (number_in(attrs[Vport.TYPE]) != kind or not (is_internal or is_attached(families, name))):
         detach(families, number_in(attrs[Vport.PORT_NO]))
         attrs = None
+    if attrs is None:
+        netdev.wait_for_rtnl()
     body = _named(name) + u32(Vport.TYPE, kind) + u32(Vport.UPCALL_PID, pid)
     command, body = (Cmd.NEW, body + u32(Vport.PORT_NO, number)) if attrs is None else (Cmd.SET, body)
     attrs = parsed(families.request(families.vport, command, body, ECHO))
@@ -73,6 +77,7 @@ def is_attached(families: Families, name: str) -> bool:
 def detach(families: Families, number: int) -> None:
     """Delete a vport if it exists. For an internal port, this also deletes the device."""
     with suppress(OSError):
+        netdev.wait_for_rtnl()
         families.request(families.vport, Cmd.DEL, u32(Vport.PORT_NO, number))
 
 

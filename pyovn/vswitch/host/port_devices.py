@@ -1,0 +1,265 @@
+"""Opens, changes and monitors the devices of ports, in jobs of the worker, and reports the results to the `Switch` as events."""
+
+from __future__ import annotations
+
+import errno
+import logging
+import os
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import partial
+from typing import TypeAlias
+
+from pyovn.core.coverage import counter
+from pyovn.packet.address import format_mac
+from pyovn.runtime.io.worker import Chore, Worker, in_worker
+from pyovn.runtime.linux import netdev, netlink
+from pyovn.runtime.linux.netdev import LinkState, NetdevError
+from pyovn.vswitch.config.wanted import mac_number
+from pyovn.vswitch.effects import (
+    CloseDevice,
+    DeviceChanged,
+    DeviceFailed,
+    DeviceOpened,
+    DevicesChanged,
+    DeviceSet,
+    DeviceShaped,
+    OpenDevice,
+    SetDevice,
+    ShapeDevice,
+)
+from pyovn.vswitch.host.netdev_status import Survey
+from pyovn.vswitch.host.provider import Provider
+from pyovn.vswitch.host.shaping import remove_policer, shape
+from pyovn.vswitch.model.port import Kind
+from pyovn.vswitch.model.qos import Qos
+from pyovn.vswitch.switch import Switch
+
+ALL_PORTS_CHECKED = counter("ofproto_reinit_ports")
+
+log = logging.getLogger("bridge")
+
+Request: TypeAlias = OpenDevice | SetDevice | ShapeDevice | CloseDevice
+
+
+@dataclass(slots=True, eq=False)
+class _Device:
+    """The open device of a port."""
+
+    kind: str
+    queued: str
+    """The name of the device that has the port's QoS queues."""
+    link: LinkState
+    qos: Qos | None = None
+
+
+class PortDevices:
+    """The open devices of a switch's ports."""
+
+    def __init__(self, switch: Switch, worker: Worker) -> None:
+        self._switch, self._worker, self._now = switch, worker, worker.loop.now
+        self.provider: Provider | None = None
+        self.open: dict[str, _Device] = {}
+        self._refusals: dict[str, str] = {}
+        """The last error of each device that could not be opened, by name."""
+        self._closing: Counter[str] = Counter()
+        """The number of queued `CloseDevice` requests for each name."""
+        self._link_requests = 0
+        """The number of unfinished requests to set a device up or down."""
+        self._survey = Survey(switch, worker)
+        self._watch = netlink.Watch(netlink.LINKS)
+
+    def follow_host(self) -> None:
+        """Start following the host's notifications, and polling what it does not announce."""
+        Chore(self._worker, self._links_changed, [self._watch.fileno()])
+        self._survey.start()
+
+    def submit(self, request: Request) -> None:
+        """Queue a request of the `Switch`."""
+        if isinstance(request, CloseDevice):
+            self._closing[request.interface] += 1
+        self._link_requests += _sets_link(request)
+        self._worker.submit(partial(self._carry, request))
+
+    def is_setting_links(self) -> bool:
+        """See `Ofproto.is_setting_links`."""
+        return bool(self._link_requests) or any(map(_sets_link, self._switch.ofproto.effects))
+
+    def lose(self, name: str, reason: str) -> None:
+        """Queue the removal of a device that has disappeared."""
+        self._worker.submit(partial(self._lose_if_open, name, self.open.get(name), reason))
+
+    async def move_to(self, provider: Provider) -> None:
+        """Open the devices in a new provider. A move to or from the kernel module recreates an internal device, without its IP
+        addresses.
+        """
+        devices, self.open, self.provider = self.open, {}, provider
+        for name, device in devices.items():
+            link = device.link
+            await self._open(OpenDevice(name, device.kind, mac_number(link.mac), link.mtu))
+            if name in self.open:
+                await in_worker(_set, SetDevice(name, up=link.up, may_fail=True))
+                await self._shape(name, device.qos)
+                self._report_link(name, self.open[name].link)
+
+    def close(self) -> None:
+        self._watch.close()
+        self._survey.close()
+
+    async def _carry(self, request: Request) -> None:
+        match request:
+            case OpenDevice():
+                await self._open(request)
+            case SetDevice():
+                await self._change(request)
+            case ShapeDevice(name, qos):
+                await self._shape(name, qos)
+            case CloseDevice(name):
+                self._refusals.pop(name, None)
+                await self._release(name, delete=True)
+                self._closing[name] -= 1
+                if not self._closing[name]:
+                    del self._closing[name]
+        self._link_requests -= _sets_link(request)
+
+    def _tell(self, name: str, event: object) -> None:
+        """Pass an event about a device to the `Switch`, unless that has closed the device. A new port may have its name by now."""
+        if name not in self._closing:
+            self._switch.receive(name, event, self._now())
+
+    async def _open(self, wanted: OpenDevice) -> None:
+        name, provider = wanted.interface, self.provider
+        if name in self.open or provider is None:
+            return
+        try:
+            await in_worker(remove_policer, name)
+            queued = await provider.open_device(name, wanted.kind)
+        except (NetdevError, OSError) as error:
+            await provider.close_device(name, delete=False)
+            self._fail(name, str(netdev.refusal(error) if isinstance(error, OSError) else error))
+            if self._refusals[name] != os.strerror(errno.ENODEV):
+                await self._links_changed(failed=name)
+            return
+        link, refused = await provider.link(name), ""
+        if link is not None and (missing := _missing(link, wanted)) != SetDevice(name):
+            refused = await in_worker(_set, missing)
+            link = await provider.link(name)
+        if link is None:
+            await provider.close_device(name, delete=False)
+            self._fail(name, os.strerror(errno.ENODEV))
+            return
+        self.open[name] = _Device(wanted.kind, queued, link)
+        self._refusals.pop(name, None)
+        self._tell(name, DeviceOpened(mac_number(link.mac), link.mtu, link.ifindex, link.up))
+        if refused:
+            self._tell(name, DeviceSet(refused))
+        await self._examine(name)
+
+    def _fail(self, name: str, reason: str) -> None:
+        """Report to the `Switch` that a device cannot be opened. Repeated failures with the same reason are logged only once."""
+        if self._refusals.get(name) != reason:
+            log.warning("could not open network device %s (%s)", name, reason)
+        self._refusals[name] = reason
+        self._tell(name, DeviceFailed(reason))
+
+    async def _change(self, wanted: SetDevice) -> None:
+        name, error = wanted.interface, await in_worker(_set, wanted)
+        if not wanted.may_fail:
+            self._tell(name, DeviceSet(error))
+        await self._check_device(name)
+        if (device := self.open.get(name)) and wanted.up not in (None, device.link.up):
+            self._report_link(name, device.link)
+
+    async def _shape(self, name: str, qos: Qos | None) -> None:
+        refused = ""
+        if (device := self.open.get(name)) is not None:
+            device.qos, refused = qos, await in_worker(shape, device.queued, qos, device.link.mtu)
+        if refused:
+            log.warning("%s", refused)
+        self._tell(name, DeviceShaped(refused))
+
+    async def _lose_if_open(self, name: str, device: _Device | None, reason: str) -> None:
+        if name in self.open and device in (None, self.open[name]):
+            await self._lose(name, reason)
+
+    async def _lose(self, name: str, reason: str) -> None:
+        """Handle the disappearance of a device, and schedule a retry, because a device with its name may exist again."""
+        self._refusals.pop(name, None)
+        self._fail(name, reason)
+        await self._release(name, delete=False)
+        self._switch.receive(None, DevicesChanged(), self._now())
+
+    async def _release(self, name: str, *, delete: bool) -> None:
+        self.open.pop(name, None)
+        if self.provider is not None:
+            await self.provider.close_device(name, delete=delete)
+
+    async def _links_changed(self, failed: str = "") -> None:
+        """Check the changed devices, and retry the ports whose device is not open.
+
+        An attempt to open a device changes it, for example to promiscuous mode and back. So right after a failed attempt for the
+        port `failed`, only changes to another port's device cause a retry. Otherwise each failure would cause the next, without end.
+        """
+        messages = self._watch.news()
+        if messages == [] or self.provider is None:
+            return
+        ALL_PORTS_CHECKED.count += messages is None
+        # Use names and ifindexes only to select the ports to check. Both can be reused, so the provider decides whether a device is
+        # still the same.
+        keys = {key for reply in messages or () for key in netdev.index_and_name(reply.body)}
+        for name, device in list(self.open.items()):
+            if messages is None or name in keys or device.queued in keys or device.link.ifindex in keys:
+                await self._check_device(name)
+        if not failed or messages is None or not self._refusals.keys().isdisjoint(keys - {failed}):
+            self._switch.receive(None, DevicesChanged(), self._now())
+
+    async def _check_device(self, name: str) -> None:
+        if self.provider is None or (device := self.open.get(name)) is None:
+            return
+        if (link := await self.provider.link(name)) is None:
+            await self._lose(name, os.strerror(errno.ENODEV))
+        elif link != device.link:
+            device.link = link
+            self._report_link(name, link)
+            await self._examine(name)
+
+    def _report_link(self, name: str, link: LinkState) -> None:
+        self._tell(name, DeviceChanged(mac_number(link.mac), link.mtu, link.ifindex, link.up, link.running))
+
+    async def _examine(self, name: str) -> None:
+        assert self.provider is not None
+        if (examined := await self._survey.examine(name, Kind(self.open[name].kind), self.provider.datapath)) is not None:
+            self._tell(name, examined)
+
+
+def _sets_link(effect: object) -> bool:
+    return type(effect) is SetDevice and effect.up is not None
+
+
+def _missing(state: LinkState, wanted: OpenDevice) -> SetDevice:
+    """The requested settings that a device does not have yet. Settings that already hold are omitted, because a device in another
+    namespace cannot be changed.
+    """
+    mac = wanted.mac if wanted.mac != mac_number(state.mac) else 0
+    return SetDevice(wanted.interface, mac, wanted.mtu if wanted.mtu != state.mtu else 0)
+
+
+def _set(wanted: SetDevice) -> str:
+    """Apply settings to a device; returns the errors."""
+    name, mac, mtu, up, may_fail = wanted
+    steps: list[tuple[str, Callable[[], None]]] = []
+    if mac:
+        steps.append((f"address {format_mac(mac)}", lambda: netdev.set_mac(name, format_mac(mac))))
+    if mtu:
+        steps.append((f"MTU {mtu}", lambda: netdev.set_mtu(name, mtu)))
+    if up is not None:
+        steps.append(("up" if up else "down", lambda: netdev.set_up(name, up)))
+    refused = []
+    for setting, step in steps:
+        try:
+            step()
+        except NetdevError as error:
+            refused.append(f"could not set network device {name} to {setting} ({error})")
+            log.log(logging.DEBUG if may_fail else logging.WARNING, refused[-1])
+    return "; ".join(refused)
