@@ -17,7 +17,7 @@ LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools image check release-check check-compiled fuzz-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
+.PHONY: demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -85,6 +85,14 @@ test-kernel-%:
 test-clients: $(VENV)/.developing system-clients
 	PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest $(if $(CLIENTS),$(CLIENTS:%=tests/clients/test_%.py),tests/clients)
 
+# Installs each file of `make dist` outside the checkout, and runs it.
+test-dist: dist
+	$(BIN)/python -m pytest tests/release
+
+# All files of a release, in dist/. This needs Debian 12 on x86-64, and compiles for some minutes.
+dist: $(VENV)/.developing
+	sh release/build.sh dist $(CURDIR)/$(BIN)/python
+
 # The Debian package, in dist/. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
 deb:
 	sh debian/build.sh dist
@@ -106,7 +114,7 @@ check: lint test
 
 # All suites that .ci/run leaves out, one after the other. Each is a target of its own.
 release-check:
-	$(MAKE) -k -j 1 test-long fuzz-compiled test-kernels test-uplinks test-purge test-clients
+	$(MAKE) -k -j 1 test-long fuzz-compiled test-kernels test-uplinks test-purge test-clients test-dist
 
 # Compiles the modules that setup.py lists with mypyc, in place. Python imports them instead of the sources until `make pure`.
 compiled: $(VENV)/.developing
@@ -130,8 +138,8 @@ fuzz-compiled: $(VENV)/.developing pure
 	    $(BIN)/python -m pytest tests/vswitch/test_words.py tests/vswitch/test_hostile_frames.py; status=$$?; $(MAKE) pure; exit $$status
 
 lint: $(VENV)/.developing
-	$(BIN)/ruff check pyovn tests bench setup.py tools/setup.py
-	$(BIN)/ruff format --check pyovn tests bench setup.py tools/setup.py
+	$(BIN)/ruff check pyovn tests bench release setup.py tools/setup.py
+	$(BIN)/ruff format --check pyovn tests bench release setup.py tools/setup.py
 	$(BIN)/mypy
 
 tidy: $(VENV)/.developing

@@ -1,0 +1,35 @@
+#!/bin/sh
+# Build all files of a release into FOLDER. PYTHON must have setuptools.
+#
+#   build.sh FOLDER PYTHON
+set -eu
+mkdir -p "$1"
+folder=$(realpath "$1") python=$2
+cd "$(dirname "$0")/.."
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+sdist() { # PROJECT
+    (cd "$1" && "$python" -c 'import sys; from setuptools import build_meta; build_meta.build_sdist(sys.argv[1])' "$work" >/dev/null)
+}
+
+# Debian's Python builds the wheels, because the Debian package contains the compiled one. pip's cache would not tell that from the pure one.
+wheel() { # SDIST
+    /usr/bin/python3 -m pip wheel --quiet --no-deps --no-cache-dir --wheel-dir "$work" "$1"
+}
+
+export PYOVN_COMPILED=0
+sdist .
+sdist tools
+wheel "$work"/pyovn-*.tar.gz
+wheel "$work"/pyovn_tools-*.tar.gz
+/usr/bin/python3 release/one_file.py "$work"/pyovn_tools-*.whl
+sh debian/build.sh "$work" pyovn-tools
+
+export PYOVN_COMPILED=1
+wheel "$work"/pyovn-*.tar.gz
+PYOVN_WHEEL=$(echo "$work"/pyovn-*-linux_*.whl) sh debian/build.sh "$work"
+
+(cd "$work" && sha256sum pyovn* >SHA256SUMS)
+rm -f "$folder"/pyovn[-_]*
+mv "$work"/* "$folder"

@@ -1,0 +1,111 @@
+"""Each file of a release works outside the checkout, without a compiler. `PYOVN_DIST` names their directory."""
+
+import os
+import subprocess
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from tests.waiting import eventually
+
+DIST = Path(os.environ.get("PYOVN_DIST", Path(__file__).parents[2] / "dist")).resolve()
+PYTHON = "/usr/bin/python3"
+FILES = (
+    "pyovn-[0-9]*.tar.gz", "pyovn-*-none-any.whl", "pyovn-*-linux_*.whl", "pyovn_[0-9]*.deb",
+    "pyovn_tools-*.tar.gz", "pyovn_tools-*-none-any.whl", "pyovn-tools_*.deb", "pyovn-tools-*.pyz",
+)  # fmt: skip
+FRAME = "eth(src=02:00:00:00:00:01,dst=02:00:00:00:00:02),eth_type(0x0800),ipv4(src=10.0.0.1,dst=10.0.0.2,proto=17),udp(src=1,dst=2)"
+
+
+def file(pattern):
+    (found,) = DIST.glob(pattern)
+    return found
+
+
+@pytest.fixture
+def run(tmp_path):
+    """Runs a command outside the checkout. Its compilers fail, and its daemons have their files in `tmp_path`."""
+    (failing := tmp_path / "failing").mkdir()
+    for name in ("cc", "gcc", "x86_64-linux-gnu-gcc"):
+        (failing / name).symlink_to("/bin/false")
+    directories = [f"{project}_{kind}DIR" for project in ("OVS", "OVN") for kind in ("RUN", "LOG", "DB", "SYSCONF")]
+    own = {"PATH": f"{failing}:/usr/sbin:/usr/bin:/sbin:/bin", "CC": "/bin/false", "XDG_CACHE_HOME": str(tmp_path / "cache")}
+    base = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "PYOVN", "VIRTUAL_ENV"))}
+    base |= own | dict.fromkeys(directories, str(tmp_path))
+
+    def run(*command, **env):
+        done = subprocess.run(command, cwd=tmp_path, env=base | env, capture_output=True, text=True, timeout=600)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    return run
+
+
+def install(run, tmp_path, package):
+    """Install a wheel or sdist into a new virtual environment, or unpack a Debian package; returns the directory of the programs."""
+    if package.suffix == ".deb":
+        run("dpkg-deb", "--extract", package, "root")
+        # The package's interpreter is a relative link to the system's.
+        (tmp_path / "root/usr/bin" / Path(PYTHON).resolve().name).symlink_to(PYTHON)
+        prefix = "/usr/lib/" + package.name.partition("_")[0]
+        programs = Path(f"{tmp_path}/root{prefix}/bin")
+        for script in (each for each in programs.iterdir() if not each.is_symlink()):
+            script.write_text(script.read_text().replace(f"#!{prefix}/bin", f"#!{programs}"))
+        return programs
+    run(PYTHON, "-m", "venv", "--without-pip", "venv")
+    run(PYTHON, "-m", "pip", "--python", "venv/bin/python", "install", "--quiet", "--no-cache-dir", package)
+    return tmp_path / "venv/bin"
+
+
+def explains_a_drop(run, *pyovn, **env):
+    commands = ("-c", "node1 ovn-nbctl --wait=hv acl-add web to-lport 2000 icmp4 drop", "-c", "why vm1 vm2 icmp")
+    return "ACL to-lport 2000" in run("sh", "-c", '"$@"; [ $? -le 1 ]', "sh", *pyovn, "lab", *commands, **env)
+
+
+def test_checksums_cover_all_files():
+    subprocess.run(["sha256sum", "--check", "--strict", "--quiet", "SHA256SUMS"], cwd=DIST, check=True)
+    listed = (DIST / "SHA256SUMS").read_text().split()[1::2]
+    assert sorted(listed) == sorted(file(pattern).name for pattern in FILES)
+
+
+def test_pure_wheels_have_no_extension_modules():
+    for pattern in ("pyovn-*-none-any.whl", "pyovn_tools-*.whl"):
+        with zipfile.ZipFile(file(pattern)) as wheel:
+            assert [name for name in wheel.namelist() if name.endswith(".so")] == []
+
+
+@pytest.mark.parametrize(("pattern", "is_compiled"), list(zip(FILES[:4], ("false", "false", "true", "true"))))
+def test_switch_forwards_a_miss(run, tmp_path, pattern, is_compiled):
+    programs = install(run, tmp_path, file(pattern))
+    try:
+        run(programs / "ovs-ctl", "--ovs-vswitchd-options=--enable-dummy --disable-system", "start")
+        ports = [word for name in ("p1", "p2") for word in ("--", "add-port", "br0", name, "--", "set", "Interface", name, "type=dummy")]
+        run(programs / "ovs-vsctl", "add-br", "br0", "--", "set", "Bridge", "br0", "datapath_type=dummy", "fail_mode=secure", *ports)
+        run(programs / "ovs-ofctl", "add-flow", "br0", "in_port=p1,udp,tp_dst=2 actions=p2")
+        run(programs / "ovs-appctl", "netdev-dummy/receive", "p1", FRAME)
+        assert "tx pkts=1," in run(programs / "ovs-ofctl", "dump-ports", "br0", "p2")
+        assert run(programs / "ovs-appctl", "upcall/show-compiled").strip() == is_compiled
+    finally:
+        run(programs / "ovs-ctl", "stop")
+
+
+@pytest.mark.parametrize("pattern", FILES[4:7])
+def test_tools_explain_a_drop(run, tmp_path, pattern):
+    assert explains_a_drop(run, install(run, tmp_path, file(pattern)) / "pyovn")
+
+
+def test_one_file_needs_no_installed_library_and_unpacks_itself_once(run, tmp_path):
+    assert explains_a_drop(run, PYTHON, "-S", file("*.pyz"))
+    assert run(file("*.pyz"), "--version").startswith("pyovn")
+    cache = tmp_path / "cache/pyovn"
+    assert cache.stat().st_mode & 0o777 == 0o700 and len(list(cache.iterdir())) == 1
+
+
+def test_one_file_does_not_use_a_cache_that_others_can_write(run, tmp_path):
+    for name in ("cache/pyovn", "temporary"):
+        (tmp_path / name).mkdir(parents=True)
+    (tmp_path / "cache/pyovn").chmod(0o777)
+    assert explains_a_drop(run, file("*.pyz"), TMPDIR=str(tmp_path / "temporary"))
+    assert not any((tmp_path / "cache/pyovn").iterdir())
+    eventually(lambda: not any((tmp_path / "temporary").iterdir()))
