@@ -18,8 +18,9 @@ start_host() {
     ovs-ctl --rotate $OVS_CTL_OPTS start && ovn-ctl --rotate $OVN_CTL_OPTS start_controller
 }
 
-# The chassis, the flows and the datapath stay for the next container.
+# The chassis, the flows and the datapath stay for the next container. A gateway first leaves its routers to its standby.
 stop_host() {
+    ovs-ctl $OVS_CTL_OPTS hand-over || true
     ovn-appctl --timeout=10 -t ovn-controller exit --restart || true
     ovs-ctl $OVS_CTL_OPTS save-flows || true
     ovs-ctl $OVS_CTL_OPTS stop

@@ -12,7 +12,7 @@ from pyovn.controller.evpn import dumps as evpn_dumps
 from pyovn.controller.host.settings import is_on
 from pyovn.controller.ofctrl.desired import every_flow
 from pyovn.controller.registration import chassis_status
-from pyovn.core.management import CHASSIS_STATUS, CommandError, Commands
+from pyovn.core.management import CHASSIS_STATUS, FLOWS_INSTALLED, FLOWS_STATUS, CommandError, Commands
 from pyovn.core.number import whole_number
 from pyovn.logical.actions.groups import group_text
 from pyovn.query import Engine
@@ -41,6 +41,7 @@ def register(commands: Commands, machine: Controller, is_connected: Callable[[],
     offer("exit", lambda words: _exit(machine, stop, words), usage="[--restart]", max_args=1)
     offer("connection-status", lambda _: "connected\n" if is_connected() else "not connected\n")
     offer(CHASSIS_STATUS, lambda _: f"{chassis_status(machine, is_connected=is_connected())}\n")
+    offer(FLOWS_STATUS, lambda _: f"{FLOWS_INSTALLED if machine.has_installed_flows else 'waiting'}\n")
     offer("ct-zone-list", lambda _: "".join(f"{name} {zone}\n" for name, zone in machine.zones.of.items()))
     offer("group-table-list", lambda _: _numbers({group_text(spec): number for spec, number in machine.allocators.groups.of.items()}))
     offer("meter-table-list", lambda _: _numbers(machine.allocators.meters.of))

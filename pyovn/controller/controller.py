@@ -213,6 +213,13 @@ class Controller:
         return self._catching_up is not None
 
     @property
+    def has_installed_flows(self) -> bool:
+        """Whether ovs-vswitchd has confirmed the flows for all rows that have arrived."""
+        switch = self.switch
+        is_current = self.progress.applied_cfg >= 0 and self.interest.is_complete and not self._is_computing
+        return is_current and switch.connected and not switch.is_busy and switch.mark() <= switch.confirmed
+
+    @property
     def idle(self) -> bool:
         """Whether all transactions have been answered."""
         return self.sb.idle and self.ovs.idle

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from pyovn.core.machine import NEVER
 from pyovn.packet.bfd import ADMIN_DOWN, DOWN, FINAL, INIT, POLL, UP, Bfd
 
-NO_DIAGNOSTIC, EXPIRED, _, SIGNALED, _, PATH_DOWN, CONCATENATED, _, REVERSE_CONCATENATED = range(9)
+NO_DIAGNOSTIC, EXPIRED, _, SIGNALED, _, PATH_DOWN, CONCATENATED, ADMINISTRATIVE, REVERSE_CONCATENATED = range(9)
 DIAGNOSTICS = (
     "No Diagnostic", "Control Detection Time Expired", "Echo Function Failed", "Neighbor Signaled Session Down",
     "Forwarding Plane Reset", "Path Down", "Concatenated Path Down", "Administratively Down", "Reverse Concatenated Path Down",

@@ -15,7 +15,7 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovn_defaults, ovs_defaults
 from pyovn.core.number import whole_number
 from pyovn.core.remote import bracketed
-from pyovn.programs.services import commands, invitation_server, invite, keys, renewal, service, systemd
+from pyovn.programs.services import commands, invitation_server, invite, keys, renewal, service, standby, systemd
 from pyovn.programs.services.command_line import check_restart, check_start, folders, own_files, run_command, start, stop, unknown_command
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.database_files import check_backup, replace_file
@@ -180,12 +180,17 @@ class Control:
             # to systemd's watchdog.
             self._stop_for_restart(what)
         for daemon in self.daemons(what):
-            start(daemon, self.settings, self.ovn)
+            is_new_controller = what == "controller" and not service.pid_of(daemon)
+            with standby.until_ready(self._switch(), daemon) if is_new_controller else contextlib.nullcontext():
+                start(daemon, self.settings, self.ovn)
             if daemon.name == SOUTHBOUND_SERVER:
                 invitation_server.resume(self.ovn)
             for line in service.revocation_faults(daemon) if daemon.name.startswith("ovsdb-server") else ():
                 warn(f"Warning: {daemon.name}: {line}")
         return 0
+
+    def _switch(self) -> Daemon:
+        return ovs.switch(Settings(ovs_defaults(self.ovs)), self.ovs)
 
     def _need_switch_access(self) -> None:
         for daemon in self.daemons("controller"):

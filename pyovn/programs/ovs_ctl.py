@@ -6,7 +6,7 @@ import os
 import shutil
 import sys
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 from pathlib import Path
 
@@ -14,7 +14,7 @@ from pyovn.cli.services import ovs
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
-from pyovn.programs.services import commands, identity, service, systemd
+from pyovn.programs.services import commands, identity, service, standby, systemd
 from pyovn.programs.services.command_line import check_restart, folders, run_command, start, stop, unknown_command
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.exclusive import exclusive, uninterrupted
@@ -26,7 +26,8 @@ WAIT, RESTORING = f"other_config:{SwitchSettings.flow_restore_wait}", f"external
 VSCTL_TIMEOUT_S, MAX_PROBLEMS = 60, 10
 COMMANDS = (
     "start", "stop", "restart", "status", "version", "includes", "save-flows", "delete-transient-ports", "record-hostname-if-not-set",
-    "enable-protocol", "load-kmod", *(f"{verb}-ovs-ipsec" for verb in ("start", "stop", "restart", "status", "includes")),
+    "hand-over", "enable-protocol", "load-kmod",
+    *(f"{verb}-ovs-ipsec" for verb in ("start", "stop", "restart", "status", "includes")),
 )  # fmt: skip
 
 HELP = """\
@@ -41,6 +42,7 @@ Commands:
   version    their versions
   includes   for systemd units: exit with 0 if start would start a daemon
   save-flows [DIRECTORY]      save the flows of the running switch, also Open vSwitch's, for the next start or for DIRECTORY/restore
+  hand-over                   before a gateway is stopped: leave its routers to a healthy standby, for at most 60 s
   delete-transient-ports      delete ports with other_config:transient=true
   record-hostname-if-not-set  record the host's name, unless external_ids:hostname is set
   start-ovs-ipsec             start ovs-monitor-ipsec; also stop-, restart- and status-ovs-ipsec. Tunnels stay encrypted meanwhile
@@ -78,35 +80,52 @@ class Control:
     def start(self) -> None:
         """Start ovsdb-server and ovs-vswitchd."""
         if self.server:
-            was_running = bool(service.pid_of(self.server))
-            start(self.server, self.settings, self.place)
-            self._identify(was_running=was_running)
-            if self.settings.is_on("delete-bridges"):
-                for bridge in self._vsctl("list-br").split():
-                    self._vsctl("del-br", bridge)
-            if self.settings.is_on("delete-transient-ports"):
-                self.delete_transient_ports()
+            self._start_server(self.server)
         if self.switch:
-            self._start_switch(self.switch)
+            self._start_switch(self.switch, is_restoring=self._prepare_restore(self.switch))
 
-    def _start_switch(self, switch: Daemon) -> None:
-        """Start ovs-vswitchd, and restore the saved flows if there are any. Also completes a restore that was interrupted."""
-        is_restoring = False
+    def _start_server(self, server: Daemon) -> None:
+        was_running = bool(service.pid_of(server))
+        start(server, self.settings, self.place)
+        self._identify(was_running=was_running)
+        if self.settings.is_on("delete-bridges"):
+            for bridge in self._vsctl("list-br").split():
+                self._vsctl("del-br", bridge)
+        if self.settings.is_on("delete-transient-ports"):
+            self.delete_transient_ports()
+
+    def _prepare_restore(self, switch: Daemon) -> bool:
+        """Whether there are flows to restore, or a restore was interrupted."""
         with suppress(ServiceError):
             if self._saved.exists() and not service.pid_of(switch):
-                self._vsctl("set", "Open_vSwitch", ".", f"{WAIT}=true", f"{RESTORING}=true")
-                is_restoring = True
-            else:
-                is_restoring = self._is_restoring()
+                return self._announce_restore()
+            return self._is_restoring()
+        return False
+
+    def _announce_restore(self) -> bool:
+        """Make the next ovs-vswitchd and ovn-controller wait for the saved flows. Returns False if the database does not answer."""
         try:
-            start(switch, self.settings, self.place)
-            problems = self._restore_flows(switch) if is_restoring and self._saved.exists() else []
+            self._vsctl("set", "Open_vSwitch", ".", f"{WAIT}=true", f"{RESTORING}=true")
+        except ServiceError:
+            return False
+        return True
+
+    def _start_switch(self, switch: Daemon, *, is_restoring: bool, preloaded: service.Preloaded | None = None) -> None:
+        """Start ovs-vswitchd and, if `is_restoring`, restore the saved flows."""
+        problems, handover = [], None
+        try:
+            start(switch, self.settings, self.place, preloaded)
+            if is_restoring and self._saved.exists():
+                handover = standby.begin(switch, standby.load(self._saved))
+                problems = self._restore_flows(switch)
         finally:
             if is_restoring:
                 removals = (word for key in (WAIT, RESTORING) for word in ("--", "remove", "Open_vSwitch", ".", *key.split(":")))
                 self._vsctl(*removals)
         for line in problems:
             warn(f"{NAME}: {line}")
+        if handover:
+            standby.confirm(switch, handover, self.settings["db-sock"])
 
     def _restore_flows(self, switch: Daemon) -> list[str]:
         """Restore the saved flows; returns warnings. Errors are only warnings, because a service manager would stop ovs-vswitchd if the
@@ -139,9 +158,21 @@ class Control:
 
         if not self.switch or not service.pid_of(self.switch):
             raise ServiceError("ovs-vswitchd is not running")
+        handover = None if directory else standby.plan(self.settings["db-sock"])
         say("Saving flows.")
         describe = partial(service.ask, self.switch, "bridge/dump-flows", patience_s=saved_flows.PATIENCE_S)
         saved_flows.save(self.place.run, Path(directory or self._saved), describe)
+        if handover:
+            standby.store(handover, self._saved)
+
+    def hand_over(self) -> None:
+        """Put a running gateway on standby. The flows that are saved afterwards do not compete with the gateway that takes over."""
+        if not self.switch or not service.pid_of(self.switch):
+            raise ServiceError("ovs-vswitchd is not running")
+        if handover := standby.begin(self.switch, standby.plan(self.settings["db-sock"])):
+            standby.confirm(self.switch, handover, self.settings["db-sock"])
+        else:
+            say("This host has no routers that a standby can take over.")
 
     def restart(self) -> None:
         """Stop and start the daemons, and keep the flows. If ovs-vswitchd does not answer, it is restarted without its flows."""
@@ -149,13 +180,36 @@ class Control:
         self._external_ids()
         is_hung = False
         if self.switch and service.pid_of(self.switch) and not self.settings.is_on("delete-bridges"):
-            if is_hung := not service.answers(self.switch, "version"):
-                warn(f"{NAME}: {self.switch.name} does not answer, so its flows cannot be saved")
-            else:
-                self._save_for_restart()
+            if not (is_hung := not service.answers(self.switch, "version")):
+                self._restart_with_flows(self.switch)
+                return
+            warn(f"{NAME}: {self.switch.name} does not answer, so its flows cannot be saved")
         with uninterrupted():
             self.stop(is_hung=is_hung)
             self.start()
+
+    def _restart_with_flows(self, switch: Daemon) -> None:
+        """No misses are handled from the stop of ovs-vswitchd until its flows are restored. So do everything else before that."""
+        with ExitStack() as stack:
+            preloaded = None
+            # systemd must start the process itself, unless this command runs in the unit.
+            if commands.is_ours(switch.name) and not systemd.supervising_unit(switch, self.settings):
+                preloaded = stack.enter_context(closing(service.Preloaded(switch, is_supervised=bool(self.settings["supervised"]))))
+                preloaded.await_loaded()
+            self._save_for_restart()
+            with uninterrupted():
+                if self.server:
+                    self._restart_server(self.server)
+                is_restoring = self._announce_restore()
+                stop(switch, self.settings)
+                self._start_switch(switch, is_restoring=is_restoring, preloaded=preloaded)
+
+    def _restart_server(self, server: Daemon) -> None:
+        """Restart ovsdb-server while ovs-vswitchd runs. The flows are already saved, but may change meanwhile."""
+        stop(server, self.settings)
+        self._start_server(server)
+        with suppress(ServiceError):
+            self._save_for_restart()
 
     def _save_for_restart(self) -> None:
         try:
@@ -281,6 +335,9 @@ def command(control: Control, words: Sequence[str]) -> int:
         case ("save-flows",) | ("save-flows", _):
             with exclusive(control.daemons, control.settings):
                 control.save_flows(*words[1:])
+        case ("hand-over",):
+            with exclusive(control.daemons, control.settings):
+                control.hand_over()
         case ("status",):
             return control.status()
         case ("includes",):

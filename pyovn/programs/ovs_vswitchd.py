@@ -13,8 +13,27 @@ if TYPE_CHECKING:
 
 def main(argv: Sequence[str] | None = None) -> int:
     from pyovn.daemons.real.program import run_program
+    from pyovn.runtime.process.preload import await_start
 
-    return run_program(program(), argv)
+    return run_program(program(), argv) if await_start(_preload) else 1
+
+
+def _preload() -> None:
+    """Do the part of the start that needs nothing from the previous ovs-vswitchd, which still handles packets."""
+    import os
+    import sys
+
+    from pyovn.core.paths import ovs_paths
+    from pyovn.daemons import ovs_vswitchd  # noqa: F401
+    from pyovn.runtime.linux.netdev import read_link
+    from pyovn.vswitch.datapath.ebpf.compiled_programs import compiled
+    from pyovn.vswitch.datapath.ebpf.kernel import PROGRAMS, UPCALL_TAP_NAME
+    from pyovn.vswitch.host import qos_commands, task  # noqa: F401
+
+    # After an upgrade, the cached eBPF programs are outdated. With --user, the daemon would refuse new ones that root has written.
+    if read_link(UPCALL_TAP_NAME) and not any(word.startswith("--user") for word in sys.argv):
+        for each in PROGRAMS:
+            compiled(each, str(ovs_paths(os.environ).rundir))
 
 
 def program() -> Program:

@@ -4,6 +4,7 @@ import os
 import signal
 import subprocess
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -96,6 +97,27 @@ def test_concurrent_restarts_of_a_database_succeed(central):
 def test_restart_is_refused_if_the_flows_cannot_be_saved(host):
     (host.folder / "saved-flows").write_text("")
     assert_refused(host.ctl("restart"), "nothing was stopped")
+    assert len(switch_processes(host)) == 1
+
+
+def switch_processes(host):
+    """The processes that have the pid file of the host's switch in their command line."""
+    found = []
+    for file in Path("/proc").glob("[0-9]*/cmdline"):
+        with suppress(OSError):
+            if f"--pidfile={host.folder}/ovs-vswitchd.pid".encode() in file.read_bytes():
+                found.append(int(file.parent.name))
+    return found
+
+
+def test_next_switch_is_loaded_before_the_stop_and_ends_if_the_restart_is_killed(host):
+    (old,) = switch_processes(host)
+    with begin(host, "ovs-ctl", *RESTART) as restart:
+        read_until(restart, "Saving flows")
+        restart.send_signal(signal.SIGSTOP)
+        assert len(switch_processes(host)) == 2
+        restart.kill()
+    eventually(lambda: switch_processes(host) == [old])
 
 
 def test_restart_is_refused_if_a_daemon_would_refuse_its_options(host):

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, UNREGISTERED, Node
 from pyovn.diagnostics.doctor.other_zones import needed_peers
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.hosts import share_family, share_zone
 from pyovn.diagnostics.reach.rows import only
@@ -20,6 +20,7 @@ from pyovn.diagnostics.why.notes import MORE_FOR_IPV6, OVERHEAD
 from pyovn.diagnostics.why.words import atom, called, command, nbctl, place, some_of, vsctl
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet.address_list import is_loopback
+from pyovn.packet.bfd_session import ADMINISTRATIVE, DIAGNOSTICS
 from pyovn.schemas.sb_settings import ChassisConfig, DatapathIds, HAChassisIds, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 
@@ -288,8 +289,19 @@ def _broken_tunnels(node: Node) -> Iterator[Finding]:
             yield Finding(f"there is no route to the tunnel peer {remote_of(tunnel)}", reason, fix)
         elif error := only(tunnel["error"]):
             yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, "ovs-ctl restart")
+        elif gateway := _gateway_on_standby(tunnel):
+            evidence = f"BFD is {DIAGNOSTICS[ADMINISTRATIVE].lower()} on {tunnel['name']}"
+            yield Note(f"{gateway} is on standby after a restart", evidence, "ovs-appctl bfd/standby  # on that gateway; it ends by itself")
         elif tunnel["bfd_status"].get("state", "up") != "up":
             yield blocked(tunnel, f"BFD is {tunnel['bfd_status']['state']} on {tunnel['name']}")
+
+
+def _gateway_on_standby(tunnel: Row) -> str:
+    """The end of a working tunnel that reports BFD as down on purpose; empty if there is none."""
+    status, on_purpose = tunnel["bfd_status"], DIAGNOSTICS[ADMINISTRATIVE]
+    if status.get("diagnostic") == on_purpose and status.get("forwarding") == "true":
+        return "this gateway"
+    return f"the gateway {remote_of(tunnel)}" if (status.get("state"), status.get("remote_diagnostic")) == ("init", on_purpose) else ""
 
 
 def _missing_route(node: Node, tunnel: Row) -> str:

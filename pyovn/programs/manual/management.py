@@ -84,6 +84,7 @@ _NORTHD = {
 _CONTROLLER = {
     "exit [--restart]": "End the daemon, and remove its chassis. With `--restart`, the chassis, tunnels and flows stay.",
     "connection-status": "Print whether the southbound database is connected.",
+    "flows-status": "Print `installed` if the switch has confirmed all flows, or else `waiting`.",
     "chassis-status": "Print `ready` if the host is a usable chassis, or else the reason why it is not.",
     "recompute": "Send all flows and groups to the switch again.",
     "inc-engine/recompute": "Same as `recompute`.",
@@ -222,6 +223,10 @@ _LAYER_2 = {
 }
 _TUNNELS = {
     "bfd/show [interface]": "Print the state of BFD sessions.",
+    "bfd/standby [seconds [interface...]]": (
+        "Report BFD as down on OVN's tunnels for at most this time, so that the gateways behind the interfaces take over. This ends when "
+        "one of them fails. Without interfaces, change the time; 0 ends standby. Print the time that is left."
+    ),
     "bfd/set-forwarding [interface] normal|false|true": "Override the result of BFD, or with `normal` use it again.",
     "ofproto/list-tunnels": "List the tunnel ports with the packets that each receives.",
     "tnl/ports/show -v": "List the local tunnel endpoints.",

@@ -31,13 +31,13 @@ def folders(env: Mapping[str, str]) -> tuple[Folders, Folders]:
     )
 
 
-def start(daemon: Daemon, settings: Settings, place: Folders) -> None:
+def start(daemon: Daemon, settings: Settings, place: Folders, preloaded: service.Preloaded | None = None) -> None:
     """Start a daemon, after making its user the owner of the files that it needs."""
     own_files(daemon, place)
     if settings["supervised"]:
-        service.start_supervised(daemon, say)
+        service.start_supervised(daemon, say, preloaded)
     elif not systemd.start_unit(daemon, settings):
-        service.start(daemon, say)
+        service.start(daemon, say, preloaded)
 
 
 def stop(daemon: Daemon, settings: Settings, *words: str, is_hung: bool = False) -> None:

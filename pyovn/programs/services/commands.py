@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 import sys
+from collections.abc import Mapping
 from typing import TextIO
 
 TERMINAL_SIGNALS = (signal.SIGHUP, signal.SIGINT)
@@ -39,9 +40,13 @@ def _print(text: str, stream: TextIO) -> None:
 
 def program(name: str) -> str:
     """The path of a program: in the directory of this Python if pyovn is installed there, and otherwise from PATH."""
+    return f"{os.path.dirname(sys.executable)}/{name}" if is_ours(name) else shutil.which(name) or name
+
+
+def is_ours(name: str) -> bool:
+    """Whether `program` finds a program of this installation."""
     folder = os.path.dirname(sys.executable)
-    is_ours = os.path.exists(f"{folder}/ovn-central") and os.path.exists(f"{folder}/{name}")
-    return f"{folder}/{name}" if is_ours and "/" not in name else shutil.which(name) or name
+    return "/" not in name and os.path.exists(f"{folder}/ovn-central") and os.path.exists(f"{folder}/{name}")
 
 
 def run(*command: str, umask: int = -1, detaches: bool = False) -> str:
@@ -50,22 +55,38 @@ def run(*command: str, umask: int = -1, detaches: bool = False) -> str:
     A command that `detaches` outlives this process, so it must not inherit the ignored SIGHUP and SIGINT of a restart (see
     `uninterrupted`). It gets its own session instead, where the terminal cannot signal it.
     """
+    return output_of(spawn(*command, umask=umask, detaches=detaches), command[0])
+
+
+def spawn(*command: str, umask: int, detaches: bool, descriptors: Mapping[str, int] | None = None) -> subprocess.Popen[str]:
+    """The first half of `run`. The command inherits `descriptors`, each with its number in an environment variable."""
     try:
-        done = subprocess.run(
+        return subprocess.Popen(
             [program(command[0]), *command[1:]],
-            capture_output=True,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
             text=True,
-            check=False,
+            env=os.environ | {name: str(number) for name, number in descriptors.items()} if descriptors else None,
+            pass_fds=list(descriptors.values()) if descriptors else (),
             umask=umask,
             start_new_session=detaches,
             preexec_fn=_reset_terminal_signals if detaches else None,
         )
     except OSError as error:
         raise ServiceError(f"{command[0]}: {error.strerror}") from None
-    if done.returncode:
-        lines = (done.stderr or done.stdout).strip().splitlines()
-        raise ServiceError(lines[-1] if lines else f"{command[0]} ended with status {done.returncode}")
-    return done.stdout
+
+
+def output_of(process: subprocess.Popen[str], name: str) -> str:
+    """The second half of `run`."""
+    try:
+        output, errors = process.communicate()
+    except KeyboardInterrupt:
+        process.kill()
+        raise
+    if process.returncode:
+        lines = (errors or output).strip().splitlines()
+        raise ServiceError(lines[-1] if lines else f"{name} ended with status {process.returncode}")
+    return output
 
 
 def _reset_terminal_signals() -> None:

@@ -7,6 +7,7 @@ import os
 import re
 import select
 import signal
+import socket
 import time
 from collections.abc import Callable, Container, Iterable, Iterator
 
@@ -15,10 +16,11 @@ from pyovn.cli.services.units import WATCHDOG_S
 from pyovn.core.management import CHASSIS_FAILED, CHASSIS_READY, CHASSIS_STATUS, EXPIRING, LEFT_OUT, REMOTE_ERRORS, REVOCATION_FILE
 from pyovn.core.paths import lock_file_of
 from pyovn.programs.client.blocking import CallError, ConnectError, connect
-from pyovn.programs.services.commands import ServiceError, program, run
+from pyovn.programs.services.commands import ServiceError, output_of, program, run, spawn
 from pyovn.programs.services.database_files import prepare_file, upgrade_cluster
 from pyovn.runtime.certificates import read_revocations
 from pyovn.runtime.io.folders import make_folders
+from pyovn.runtime.process import preload
 from pyovn.runtime.process.descriptors import pidfd_open
 from pyovn.runtime.process.notify import notify
 from pyovn.runtime.process.pidfile import DaemonError, read_pidfile
@@ -27,7 +29,7 @@ from pyovn.runtime.process.privileges import ids_of, raise_open_files_limit
 STEP_S = 0.05
 EXIT_S, TERM_S, KILL_S = 5.0, 8.0, 10.0
 """How long a daemon may take to end after its exit command, SIGTERM and SIGKILL."""
-LISTEN_S = 30.0
+LISTEN_S = LOAD_S = 30.0
 CONNECT_S = 10.0
 """How long daemons that have just started may take to reach their databases before `status` reports it."""
 TAIL = 1 << 16
@@ -65,19 +67,54 @@ def check_start(daemon: Daemon) -> None:
     _umask(daemon.umask)
 
 
-def start_supervised(daemon: Daemon, say: Callable[[str], object]) -> None:
-    """Start a daemon from within its systemd unit, and report its process id to systemd."""
-    # Let the daemon, not this process, own the watchdog. systemd does not pass the watchdog's interval to a reload, so supply it.
+class Preloaded:
+    """A daemon's next process, which loads its code and then waits (`runtime/process/preload.py`)."""
+
+    def __init__(self, daemon: Daemon, *, is_supervised: bool) -> None:
+        if is_supervised:
+            _pass_on_watchdog()
+        raise_open_files_limit()
+        self._name = daemon.name
+        self._socket, theirs = socket.socketpair()
+        with theirs, _priority(daemon.priority):
+            descriptors = {preload.VARIABLE: theirs.fileno()}
+            self._process = spawn(*daemon.command, umask=_umask(daemon.umask), detaches=True, descriptors=descriptors)
+
+    def await_loaded(self) -> None:
+        """Wait for at most `LOAD_S`; a process that needs longer just starts later. `ServiceError` if it has failed."""
+        if select.select([self._socket], [], [], LOAD_S)[0] and not self._socket.recv(1):
+            output_of(self._process, self._name)
+
+    def start(self) -> None:
+        """Let the process start, and wait until it is ready."""
+        with contextlib.suppress(OSError):
+            self._socket.send(preload.SIGNAL)
+        output_of(self._process, self._name)
+
+    def close(self) -> None:
+        """End the process, unless it has started."""
+        self._socket.close()
+        with self._process:
+            self._process.kill()
+
+
+def _pass_on_watchdog() -> None:
+    """Let the daemon, not this process, own the watchdog. systemd does not pass the watchdog's interval to a reload, so supply it."""
     os.environ.pop("WATCHDOG_PID", None)
     os.environ.setdefault("WATCHDOG_USEC", str(WATCHDOG_S * 1_000_000))
+
+
+def start_supervised(daemon: Daemon, say: Callable[[str], object], preloaded: Preloaded | None = None) -> None:
+    """Start a daemon from within its systemd unit, and report its process id to systemd."""
+    _pass_on_watchdog()
     if daemon.file and daemon.file.cluster:
         # Disable the watchdog, because upstream's ovsdb-server, which runs clustered databases, does not support it.
         notify(os.environ, "WATCHDOG_USEC=0")
-    start(daemon, say)
+    start(daemon, say, preloaded)
     notify(os.environ, f"MAINPID={pid_of(daemon)}")
 
 
-def start(daemon: Daemon, say: Callable[[str], object]) -> None:
+def start(daemon: Daemon, say: Callable[[str], object], preloaded: Preloaded | None = None) -> None:
     """Start a daemon, unless it runs, and wait until it is ready."""
     if pid_of(daemon):
         say(f"{daemon.name} is already running.")
@@ -85,8 +122,11 @@ def start(daemon: Daemon, say: Callable[[str], object]) -> None:
     with _failure_logged(daemon):
         _prepare(daemon, say)
         say(f"Starting {daemon.name}.")
-        with _priority(daemon.priority):
-            run(*daemon.command, umask=_umask(daemon.umask), detaches="--detach" in daemon.command)
+        if preloaded:
+            preloaded.start()
+        else:
+            with _priority(daemon.priority):
+                run(*daemon.command, umask=_umask(daemon.umask), detaches="--detach" in daemon.command)
     if daemon.oom_score:
         with open(f"/proc/{pid_of(daemon)}/oom_score_adj", "w", encoding="ascii") as file:
             file.write(daemon.oom_score)

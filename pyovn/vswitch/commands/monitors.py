@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
+from math import ceil
+
+from pyovn.core.management import NOT_ON_STANDBY, STANDBY
+from pyovn.core.number import whole_number
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.switch import Switch
+
+MAX_STANDBY_S, MAX_GATEWAYS = 3600, 1000
 
 
 def show_bfd(switch: Switch, words: list[str], now: float) -> str:
@@ -32,6 +38,24 @@ def set_forwarding(switch: Switch, words: list[str], now: float) -> str:
     return "OK"
 
 
+def standby(switch: Switch, words: list[str], now: float) -> str:
+    """`bfd/standby [SECONDS [INTERFACE...]]`: begin standby, or without interfaces change its time limit. Prints the time that is left."""
+    monitors = switch.ofproto.liveness
+    if words:
+        if (seconds := whole_number(words[0], -1)) not in range(MAX_STANDBY_S + 1):
+            raise CommandRefused(f"{words[0]}: not a number of seconds from 0 to {MAX_STANDBY_S}")
+        peers = [_port(switch, name).name for name in words[1:]]
+        if peers and seconds:
+            liveness.begin_standby(monitors, peers, seconds, now)
+        elif monitors.standby is not None and seconds:
+            monitors.standby.until = now + seconds
+        elif monitors.standby is not None:
+            liveness.end_standby(monitors, f"by {STANDBY}", now)
+    if monitors.standby is None:
+        return f"{NOT_ON_STANDBY}\n"
+    return f"on standby for at most {ceil(monitors.standby.until - now)} s\n"
+
+
 def _port(switch: Switch, interface: str) -> BridgePort:
     if interface not in switch.ofproto.liveness.ports:
         raise CommandRefused("no such bfd object")
@@ -41,4 +65,5 @@ def _port(switch: Switch, interface: str) -> BridgePort:
 COMMANDS = (
     Command("bfd/show", "[interface]", 0, 1, show_bfd),
     Command("bfd/set-forwarding", "[interface] normal|false|true", 1, 2, set_forwarding),
+    Command(STANDBY, "[seconds [interface...]]", 0, 1 + MAX_GATEWAYS, standby),
 )

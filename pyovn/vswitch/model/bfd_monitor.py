@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from pyovn.core.machine import NEVER
 from pyovn.packet import bfd, ethernet, ipv4, slot, udp
-from pyovn.packet.bfd_session import CONCATENATED, NO_DIAGNOSTIC, PATH_IS_DOWN, Session, Terms
+from pyovn.packet.bfd_session import ADMINISTRATIVE, CONCATENATED, NO_DIAGNOSTIC, PATH_IS_DOWN, Session, Terms
 from pyovn.packet.ethernet import Ethernet
 from pyovn.packet.flow import ETH_IPV4, UDP, parse_flow
 from pyovn.packet.ipv4 import Ipv4
@@ -56,6 +56,9 @@ class InterfaceSession:
     """The bridge without whose flows the session is held down, if any."""
     override: bool | None = None
     """An operator's setting of `forwarding`, which overrides the session."""
+    is_on_standby: bool = False
+    """Whether the session claims to be down, to the peer and in `bfd_status`. It still learns whether the peer is alive, because the
+    peer answers in the state Init. So the port keeps forwarding, and one packet brings the peer's end up again."""
     version: int = 0
     """The version of the settings above."""
     forwarding: bool = False
@@ -126,7 +129,15 @@ class InterfaceSession:
 
     def take_frames(self) -> list[bytes]:
         """The Ethernet frames to send."""
-        return [self._frame_of(packet) for packet in self.session.take()]
+        packets = self.session.take()
+        if self.is_on_standby:
+            packets = [packet._replace(state=bfd.DOWN, diagnostic=ADMINISTRATIVE) for packet in packets]
+        return [self._frame_of(packet) for packet in packets]
+
+    @property
+    def announced(self) -> tuple[int, int]:
+        """The state and the diagnostic that the peer and the database are told."""
+        return (bfd.DOWN, ADMINISTRATIVE) if self.is_on_standby else (self.session.state, self.session.diagnostic)
 
     def _frame_of(self, packet: bfd.Bfd) -> bytes:
         config = self.config

@@ -37,6 +37,7 @@ class SetBfd(NamedTuple):
     bridge: str
     override: bool | None
     rx_packets: int
+    is_on_standby: bool = False
 
 
 class EndBfd(NamedTuple):
@@ -234,6 +235,8 @@ class LinkSessions:
             session = Session(crc32(wanted.name.encode(), wanted.mac & 0xFFFFFFFF) | 1, next_at=now)
             state = InterfaceSession(wanted.name, wanted.config, session, busy_at=now, seen=wanted.rx_packets)
         state.version, state.mac, state.bridge, state.override = wanted.version, wanted.mac, wanted.bridge, wanted.override
+        if state.is_on_standby != wanted.is_on_standby:
+            state.is_on_standby, state.session.next_at = wanted.is_on_standby, now
         state.configure(wanted.config, now)
         self.bfd[state.name], self.changed_bfd[state.name] = state, None
         self._follow_bfd(state, now)
@@ -250,7 +253,7 @@ class LinkSessions:
         """Record what has changed in a session, and schedule its next turn."""
         name, session = state.name, state.session
         state.update_forwarding(now)
-        before, state.logged = state.logged, (session.state, session.diagnostic)
+        before, state.logged = state.logged, state.announced
         if before != state.logged:
             self.transitions.append(Transition(name, before, state.logged))
         summary = state.logged, state.flaps, session.remote, session.terms

@@ -22,6 +22,19 @@ from pyovn.vswitch.model.port import BridgePort
 log = logging.getLogger("bfd")
 
 LOOK_INTERVAL_S = 0.1
+GREETING_S = 4.0
+"""The time in which the other gateways must answer when standby begins. Until a session is up, each end sends one packet a second."""
+
+
+@dataclass(slots=True, eq=False)
+class Standby:
+    """The state of a gateway whose OVN tunnels claim to be down, so that other gateways serve its routers."""
+
+    until: float
+    peers: tuple[str, ...]
+    """The interfaces that lead to those gateways. Standby ends if one of them fails."""
+    check_at: float = NEVER
+    """The time of the next check of `peers`. It is set by the first `tick`, because none runs while flows are being restored."""
 
 
 @dataclass(slots=True, eq=False)
@@ -47,11 +60,13 @@ class Liveness:
     looked_at: float = 0.0
     news: dict[str, None] = field(default_factory=dict)
     """The names of the interfaces whose `bfd_status` must be updated in the database."""
+    standby: Standby | None = None
 
     @property
     def at(self) -> float:
         """The time at which `tick` must run next."""
-        return min(self.sessions.due() if self.outbox is None else NEVER, self.looked_at + LOOK_INTERVAL_S if self.looking else NEVER)
+        at = min(self.sessions.due() if self.outbox is None else NEVER, self.looked_at + LOOK_INTERVAL_S if self.looking else NEVER)
+        return at if self.standby is None else min(at, self.standby.check_at, self.standby.until)
 
     def looks_for_data(self, now: float) -> bool:
         """Whether `tick` is about to read the counters of ports, to see whether data has arrived."""
@@ -117,8 +132,7 @@ def configure(
     if port.name in liveness.ports and liveness.ports[port.name] is not port:
         forget(liveness, liveness.ports[port.name], now)
     override = None if port.monitor is None else port.monitor.state.override
-    liveness.version += 1
-    tell(liveness, SetBfd(port.name, liveness.version, config, port.mac, gate.name if gate else "", override, port.rx_packets), now)
+    _set_session(liveness, port, config, now, gate=gate.name if gate else "", override=override)
     liveness.looking.pop(port.name, None)
     if config.data_is_life or config.decay_min_rx_us:
         liveness.looking[port.name] = port
@@ -129,7 +143,7 @@ def configure(
 
 
 def follow_port(liveness: Liveness, port: BridgePort, now: float) -> None:
-    """Update a port's BFD session, if it has one, after a change of its MAC address or tunnel."""
+    """Update a port's BFD session, if it has one, after a change of its MAC address or tunnel, or of standby."""
     if port.monitor is not None:
         set_override(liveness, port, port.monitor.state.override, now)
 
@@ -137,8 +151,43 @@ def follow_port(liveness: Liveness, port: BridgePort, now: float) -> None:
 def set_override(liveness: Liveness, port: BridgePort, override: bool | None, now: float) -> None:
     """Decide for a port's BFD session whether the port may forward; None leaves it to the session."""
     state = liveness.sessions.bfd[port.name]
+    _set_session(liveness, port, state.config, now, gate=state.bridge, override=override)
+
+
+def _set_session(liveness: Liveness, port: BridgePort, config: Config, now: float, *, gate: str, override: bool | None) -> None:
     liveness.version += 1
-    tell(liveness, SetBfd(port.name, liveness.version, state.config, port.mac, state.bridge, override, port.rx_packets), now)
+    is_on_standby = bool(gate) and liveness.standby is not None
+    tell(liveness, SetBfd(port.name, liveness.version, config, port.mac, gate, override, port.rx_packets, is_on_standby), now)
+
+
+def begin_standby(liveness: Liveness, peers: Iterable[str], seconds: float, now: float) -> None:
+    """Let the sessions of OVN's tunnels claim to be down for at most `seconds`, while those on the interfaces `peers` work."""
+    liveness.standby = Standby(now + seconds, tuple(peers))
+    log.info("on standby for at most %g s", seconds)
+    for port in liveness.ports.values():
+        follow_port(liveness, port, now)
+
+
+def end_standby(liveness: Liveness, reason: str, now: float) -> None:
+    """Announce the real state of all sessions at once. If they came up one by one, this gateway would take the routers of a preferred
+    gateway that it does not see yet.
+    """
+    liveness.standby = None
+    log.info("standby has ended: %s", reason)
+    for port in liveness.ports.values():
+        follow_port(liveness, port, now)
+
+
+def _check_standby(liveness: Liveness, standby: Standby, now: float) -> None:
+    if now >= standby.until:
+        end_standby(liveness, "its time limit has passed", now)
+    elif standby.check_at == NEVER:
+        standby.check_at = now + GREETING_S
+    elif now >= standby.check_at:
+        standby.check_at = now + LOOK_INTERVAL_S
+        sessions = liveness.sessions.bfd
+        if failed := [name for name in standby.peers if name not in sessions or not sessions[name].forwarding]:
+            end_standby(liveness, f"the gateway behind {failed[0]} has failed", now)
 
 
 def forget(liveness: Liveness, port: BridgePort, now: float) -> None:
@@ -174,6 +223,8 @@ def tick(liveness: Liveness, now: float) -> list[tuple[str, bytes]]:
     """Run the sessions that are due, if they run here. Returns the frames to send, each with the name of its interface."""
     if now < liveness.at:
         return []
+    if liveness.standby is not None:
+        _check_standby(liveness, liveness.standby, now)
     if liveness.looks_for_data(now):
         liveness.looked_at = now
         tell(liveness, Counted({name: port.rx_packets for name, port in liveness.looking.items()}), now)
@@ -187,14 +238,14 @@ def status(monitor: Monitor | None) -> dict[str, str]:
     """The contents of `Interface.bfd_status`; empty without a session."""
     if monitor is None:
         return {}
-    session = monitor.state.session
+    session, (state, diagnostic) = monitor.state.session, monitor.state.announced
     return {
-        "diagnostic": _diagnostic(session.diagnostic),
+        "diagnostic": _diagnostic(diagnostic),
         "flap_count": str(monitor.state.flaps),
         "forwarding": _bool(monitor.forwarding),
         "remote_diagnostic": _diagnostic(session.remote.diagnostic),
         "remote_state": STATES[session.remote.state],
-        "state": STATES[session.state],
+        "state": STATES[state],
     }
 
 
@@ -209,6 +260,7 @@ def _bool(value: bool) -> str:
 def show(monitor: Monitor, now: float) -> str:
     """A session as `bfd/show` prints it."""
     session, remote = monitor.state.session, monitor.state.session.remote
+    state, diagnostic = monitor.state.announced
 
     def from_now(at: float) -> str:
         return f"now {0 if at == NEVER else round((at - now) * 1000):+d}ms"
@@ -224,8 +276,8 @@ def show(monitor: Monitor, now: float) -> str:
         f"Last TX Time: {from_now(session.sent_at)}",
         "",
         f"Local Flags: {_flags(bfd.POLL * session.is_polling)}",
-        f"Local Session State: {STATES[session.state]}",
-        f"Local Diagnostic: {_diagnostic(session.diagnostic)}",
+        f"Local Session State: {STATES[state]}",
+        f"Local Diagnostic: {_diagnostic(diagnostic)}",
         f"Local Discriminator: {session.discriminator:#x}",
         f"Local Minimum TX Interval: {session.min_tx_us // 1000}ms",
         f"Local Minimum RX Interval: {session.terms.min_rx_us // 1000}ms",

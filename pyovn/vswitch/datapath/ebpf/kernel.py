@@ -48,6 +48,7 @@ LAYOUT = 7
 Increment it when the layout or meaning of any map changes, unless zeros are valid for a new map or field. A change to `Connection` also
 needs a conversion in `leftovers`.
 """
+PROGRAMS = (programs.receive, upkeep.upkeep)
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
 """The version of the running kernel."""
 
@@ -69,7 +70,7 @@ class Kernel:
             self.upcall_tap = open_tap(UPCALL_TAP_NAME)
             opened.callback(lambda: self.upcall_tap.close())
             self.maps = opened.enter_context(closing(self._inherit(connection_slots, flow_slots)))
-            self.program, self.upkeep = (self._load(each, rundir, opened) for each in (programs.receive, upkeep.upkeep))
+            self.program, self.upkeep = (self._load(each, rundir, opened) for each in PROGRAMS)
             self.settings, self.ports, self.devices = self.maps.array(SETTINGS)[0], self.maps.array(PORTS), self.maps.hash(DEVICES)
             self.fragments = KernelFragments(self.maps)
             self.slots, self.flow_slots = self.maps.array(CONNECTIONS).length, self.maps.array(FLOWS).length
