@@ -142,3 +142,14 @@ def test_port_that_is_replaced_while_its_device_is_being_opened_gets_the_new_dev
     await_configuration(veths)
     assert interface(veths, "p1", "ifindex") == veths.run("cat", "/sys/class/net/p1/ifindex", host="a").strip()
     assert (interface(veths, "p1", "link_resets"), interface(veths, "p1", "status:driver_name")) == ("0", "tun")
+
+
+def test_ports_that_are_opened_in_batches_get_their_numbers_in_order(veths):
+    """Some ports need more calls than others, and one fails."""
+    names = [f"p{number:02}" for number in range(40)]
+    ip(veths, "a", *(f"link add {name} type veth" for name in names[1::2]))
+    kinds = [f"-- set interface {name} type=internal mtu_request=1400" for name in names[2::2]]
+    vsctl(veths, " ".join(["--no-wait", *(f"-- add-port br0 {name}" for name in names), *kinds]))
+    await_configuration(veths)
+    numbers = vsctl(veths, " ".join(f"-- get interface {name} ofport" for name in names)).split()
+    assert list(map(int, numbers)) == [-1, *range(1, 40)]

@@ -7,7 +7,7 @@ from contextlib import closing
 import pytest
 
 from pyovn.runtime.io.loop import Loop
-from pyovn.runtime.io.worker import Chore, Worker, in_worker
+from pyovn.runtime.io.worker import Chore, Worker, in_worker, together
 from tests.waiting import PATIENCE_S
 
 
@@ -67,6 +67,21 @@ def test_chore_runs_whenever_its_descriptor_is_readable_even_behind_endless_chan
     chore.cancel()
     os.close(reading)
     os.close(writing)
+
+
+def test_coroutines_advance_together_and_each_gets_its_own_results_and_errors(worker, seen):
+    async def part(*texts):
+        try:
+            return [await in_worker(int, text) for text in texts]
+        except ValueError:
+            return "refused"
+
+    async def change():
+        seen.append(await together([part("1", "2"), part("x"), part(), part("3")]))
+
+    worker.submit(change)
+    assert worker.loop.run(lambda: "done" in seen, PATIENCE_S)
+    assert seen == [[[1, 2], "refused", [], [3]], "done"]
 
 
 def test_close_finishes_the_queued_changes(seen):

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import threading
 from collections import deque
-from collections.abc import Callable, Coroutine, Generator, Sequence
+from collections.abc import Callable, Coroutine, Generator, Iterable, Sequence
 from functools import partial
 from queue import SimpleQueue
 from types import coroutine
@@ -40,6 +40,19 @@ async def in_worker(function: Callable[P, T], /, *args: P.args, **kwargs: P.kwar
 @coroutine
 def _hand_over(call: _Call) -> Generator[_Call, Any, Any]:
     return (yield call)
+
+
+async def together(parts: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
+    """The results of several coroutines that advance in step. Their calls are handed over together, which saves most thread switches."""
+    results: dict[int, T] = {}
+
+    async def run(number: int, part: Coroutine[Any, Any, T]) -> None:
+        results[number] = await part
+
+    outcomes: dict[Job, _Outcome] = {run(*each): (None, None) for each in enumerate(parts)}
+    while calls := {job: call for job, outcome in outcomes.items() if (call := _resume(job, outcome)) is not None}:
+        outcomes = dict(zip(calls, await in_worker(list, map(_outcome_of, calls.values()))))
+    return [results[number] for number in sorted(results)]
 
 
 def run_blocking(job: Job, outcome: _Outcome = (None, None)) -> None:

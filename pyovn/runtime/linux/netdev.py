@@ -49,10 +49,12 @@ def read_link(name: str) -> LinkState | None:
     """The state of the device `name`, None if it does not exist in this namespace."""
     LINKS_READ.count += 1
     try:
-        (ifindex,) = struct.unpack_from("i", _ioctl(_SIOCGIFINDEX, name), 16)
-        (flags,) = struct.unpack_from("H", _ioctl(_SIOCGIFFLAGS, name), 16)
-        (mtu,) = struct.unpack_from("i", _ioctl(_SIOCGIFMTU, name), 16)
-        mac = _ioctl(_SIOCGIFHWADDR, name)[18:24]
+        request = struct.pack("40s", name_field(name))
+        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+            (ifindex,) = struct.unpack_from("i", fcntl.ioctl(sock, _SIOCGIFINDEX, request), 16)
+            (flags,) = struct.unpack_from("H", fcntl.ioctl(sock, _SIOCGIFFLAGS, request), 16)
+            (mtu,) = struct.unpack_from("i", fcntl.ioctl(sock, _SIOCGIFMTU, request), 16)
+            mac = fcntl.ioctl(sock, _SIOCGIFHWADDR, request)[18:24]
     except OSError:
         return None
     return LinkState(name, ifindex, mac.hex(":"), mtu, bool(flags & links.IFF_UP), bool(flags & links.IFF_RUNNING))

@@ -6,14 +6,14 @@ import errno
 import logging
 import os
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from pyovn.core.coverage import counter
 from pyovn.packet.address import format_mac
-from pyovn.runtime.io.worker import Chore, Worker, in_worker
+from pyovn.runtime.io.worker import Chore, Job, Worker, in_worker, together
 from pyovn.runtime.linux import netdev, netlink
 from pyovn.runtime.linux.netdev import LinkState, NetdevError
 from pyovn.vswitch.config.wanted import mac_number
@@ -39,6 +39,9 @@ from pyovn.vswitch.switch import Switch
 ALL_PORTS_CHECKED = counter("ofproto_reinit_ports")
 
 log = logging.getLogger("bridge")
+
+AT_ONCE = 32
+"""The number of devices that are opened, shaped or checked in one batch. The results of a batch are processed in one iteration."""
 
 Request: TypeAlias = OpenDevice | SetDevice | ShapeDevice | CloseDevice
 
@@ -67,6 +70,9 @@ class PortDevices:
         """The number of queued `CloseDevice` requests for each name."""
         self._link_requests = 0
         """The number of unfinished requests to set a device up or down."""
+        self._batch: dict[str, Any] = {}
+        """The requests of the last queued change, by name, as long as it can take more. They are all of one type."""
+        self._batch_change: Callable[[], Job] | None = None
         self._survey = Survey(switch, worker)
         self._watch = netlink.Watch(netlink.LINKS)
 
@@ -77,10 +83,35 @@ class PortDevices:
 
     def submit(self, request: Request) -> None:
         """Queue a request of the `Switch`."""
-        if isinstance(request, CloseDevice):
-            self._closing[request.interface] += 1
-        self._link_requests += _sets_link(request)
-        self._worker.submit(partial(self._carry, request))
+        match request:
+            case OpenDevice():
+                self._add_to_batch(request, self._open_all)
+            case ShapeDevice():
+                self._add_to_batch(request, self._shape_all)
+            case SetDevice():
+                self._link_requests += _sets_link(request)
+                self._worker.submit(partial(self._change, request))
+            case CloseDevice(name):
+                self._closing[name] += 1
+                self._worker.submit(partial(self._close, name))
+
+    def end_group(self) -> None:
+        """Allow a batch to end here. The members of a bond are requested in one group, and must join their bridge together."""
+        if len(self._batch) >= AT_ONCE:
+            self._batch = {}
+
+    def _add_to_batch(self, request: OpenDevice | ShapeDevice, carry: Callable[[list[Any]], Job]) -> None:
+        is_last = bool(self._batch) and self._worker.changes[-1] is self._batch_change
+        if not is_last or request.interface in self._batch or type(next(iter(self._batch.values()))) is not type(request):
+            self._batch = {}
+            self._batch_change = partial(self._carry_batch, self._batch, carry)
+            self._worker.submit(self._batch_change)
+        self._batch[request.interface] = request
+
+    async def _carry_batch(self, batch: dict[str, Any], carry: Callable[[list[Any]], Job]) -> None:
+        if batch is self._batch:
+            self._batch = {}
+        await carry(list(batch.values()))
 
     def is_setting_links(self) -> bool:
         """See `Ofproto.is_setting_links`."""
@@ -97,7 +128,7 @@ class PortDevices:
         devices, self.open, self.provider = self.open, {}, provider
         for name, device in devices.items():
             link = device.link
-            await self._open(OpenDevice(name, device.kind, mac_number(link.mac), link.mtu))
+            await self._open_all([OpenDevice(name, device.kind, mac_number(link.mac), link.mtu)])
             if name in self.open:
                 await in_worker(_set, SetDevice(name, up=link.up, may_fail=True))
                 await self._shape(name, device.qos)
@@ -107,54 +138,34 @@ class PortDevices:
         self._watch.close()
         self._survey.close()
 
-    async def _carry(self, request: Request) -> None:
-        match request:
-            case OpenDevice():
-                await self._open(request)
-            case SetDevice():
-                await self._change(request)
-            case ShapeDevice(name, qos):
-                await self._shape(name, qos)
-            case CloseDevice(name):
-                self._refusals.pop(name, None)
-                await self._release(name, delete=True)
-                self._closing[name] -= 1
-                if not self._closing[name]:
-                    del self._closing[name]
-        self._link_requests -= _sets_link(request)
-
     def _tell(self, name: str, event: object) -> None:
         """Pass an event about a device to the `Switch`, unless that has closed the device. A new port may have its name by now."""
         if name not in self._closing:
             self._switch.receive(name, event, self._now())
 
-    async def _open(self, wanted: OpenDevice) -> None:
-        name, provider = wanted.interface, self.provider
-        if name in self.open or provider is None:
+    async def _open_all(self, requests: Sequence[OpenDevice]) -> None:
+        """Open devices. The `Switch` hears of them in the order of its requests, which decides their port numbers."""
+        if (provider := self.provider) is None:
             return
-        try:
-            await in_worker(remove_policer, name)
-            queued = await provider.open_device(name, wanted.kind)
-        except (NetdevError, OSError) as error:
-            await provider.close_device(name, delete=False)
-            self._fail(name, str(netdev.refusal(error) if isinstance(error, OSError) else error))
-            if self._refusals[name] != os.strerror(errno.ENODEV):
-                await self._links_changed(failed=name)
-            return
-        link, refused = await provider.link(name), ""
-        if link is not None and (missing := _missing(link, wanted)) != SetDevice(name):
-            refused = await in_worker(_set, missing)
-            link = await provider.link(name)
-        if link is None:
-            await provider.close_device(name, delete=False)
-            self._fail(name, os.strerror(errno.ENODEV))
-            return
-        self.open[name] = _Device(wanted.kind, queued, link)
+        requests = [wanted for wanted in requests if wanted.interface not in self.open]
+        failed = set()
+        for wanted, (device, error) in zip(requests, await together(_open(provider, wanted) for wanted in requests)):
+            if device is not None:
+                self._opened(wanted.interface, device, error)
+                continue
+            self._fail(wanted.interface, error)
+            if error != os.strerror(errno.ENODEV):
+                failed.add(wanted.interface)
+        await together(self._examine(wanted.interface) for wanted in requests if wanted.interface in self.open)
+        if failed:
+            await self._links_changed(failed)
+
+    def _opened(self, name: str, device: _Device, refused: str) -> None:
+        self.open[name], link = device, device.link
         self._refusals.pop(name, None)
         self._tell(name, DeviceOpened(mac_number(link.mac), link.mtu, link.ifindex, link.up))
         if refused:
             self._tell(name, DeviceSet(refused))
-        await self._examine(name)
 
     def _fail(self, name: str, reason: str) -> None:
         """Report to the `Switch` that a device cannot be opened. Repeated failures with the same reason are logged only once."""
@@ -167,9 +178,20 @@ class PortDevices:
         name, error = wanted.interface, await in_worker(_set, wanted)
         if not wanted.may_fail:
             self._tell(name, DeviceSet(error))
-        await self._check_device(name)
+        await self._check([name] if name in self.open else [])
         if (device := self.open.get(name)) and wanted.up not in (None, device.link.up):
             self._report_link(name, device.link)
+        self._link_requests -= _sets_link(wanted)
+
+    async def _close(self, name: str) -> None:
+        self._refusals.pop(name, None)
+        await self._release(name, delete=True)
+        self._closing[name] -= 1
+        if not self._closing[name]:
+            del self._closing[name]
+
+    async def _shape_all(self, requests: Sequence[ShapeDevice]) -> None:
+        await together(self._shape(*request) for request in requests)
 
     async def _shape(self, name: str, qos: Qos | None) -> None:
         refused = ""
@@ -195,11 +217,11 @@ class PortDevices:
         if self.provider is not None:
             await self.provider.close_device(name, delete=delete)
 
-    async def _links_changed(self, failed: str = "") -> None:
+    async def _links_changed(self, failed: Collection[str] = ()) -> None:
         """Check the changed devices, and retry the ports whose device is not open.
 
-        An attempt to open a device changes it, for example to promiscuous mode and back. So right after a failed attempt for the
-        port `failed`, only changes to another port's device cause a retry. Otherwise each failure would cause the next, without end.
+        An attempt to open a device changes it, for example to promiscuous mode and back. So right after failed attempts for the
+        ports in `failed`, only changes to another port's device cause a retry. Otherwise each failure would cause the next, without end.
         """
         messages = self._watch.news()
         if messages == [] or self.provider is None:
@@ -208,21 +230,25 @@ class PortDevices:
         # Use names and ifindexes only to select the ports to check. Both can be reused, so the provider decides whether a device is
         # still the same.
         keys = {key for reply in messages or () for key in netdev.index_and_name(reply.body)}
-        for name, device in list(self.open.items()):
-            if messages is None or name in keys or device.queued in keys or device.link.ifindex in keys:
-                await self._check_device(name)
-        if not failed or messages is None or not self._refusals.keys().isdisjoint(keys - {failed}):
+        names = [name for name, device in self.open.items() if messages is None or keys & {name, device.queued, device.link.ifindex}]
+        for at in range(0, len(names), AT_ONCE):
+            await self._check(names[at : at + AT_ONCE])
+        if not failed or messages is None or not self._refusals.keys().isdisjoint(keys.difference(failed)):
             self._switch.receive(None, DevicesChanged(), self._now())
 
-    async def _check_device(self, name: str) -> None:
-        if self.provider is None or (device := self.open.get(name)) is None:
+    async def _check(self, names: Sequence[str]) -> None:
+        """Report the changes of open devices."""
+        if self.provider is None:
             return
-        if (link := await self.provider.link(name)) is None:
-            await self._lose(name, os.strerror(errno.ENODEV))
-        elif link != device.link:
-            device.link = link
-            self._report_link(name, link)
-            await self._examine(name)
+        changed = []
+        for name, link in zip(names, await together(map(self.provider.link, names))):
+            if link is None:
+                await self._lose(name, os.strerror(errno.ENODEV))
+            elif link != self.open[name].link:
+                self.open[name].link = link
+                self._report_link(name, link)
+                changed.append(name)
+        await together(map(self._examine, changed))
 
     def _report_link(self, name: str, link: LinkState) -> None:
         self._tell(name, DeviceChanged(mac_number(link.mac), link.mtu, link.ifindex, link.up, link.running))
@@ -231,6 +257,25 @@ class PortDevices:
         assert self.provider is not None
         if (examined := await self._survey.examine(name, Kind(self.open[name].kind), self.provider.datapath)) is not None:
             self._tell(name, examined)
+
+
+async def _open(provider: Provider, wanted: OpenDevice) -> tuple[_Device | None, str]:
+    """The opened device and the settings that it has refused, or None and the reason."""
+    name = wanted.interface
+    try:
+        await in_worker(remove_policer, name)
+        queued = await provider.open_device(name, wanted.kind)
+    except (NetdevError, OSError) as error:
+        await provider.close_device(name, delete=False)
+        return None, str(netdev.refusal(error) if isinstance(error, OSError) else error)
+    link, refused = await provider.link(name), ""
+    if link is not None and (missing := _missing(link, wanted)) != SetDevice(name):
+        refused = await in_worker(_set, missing)
+        link = await provider.link(name)
+    if link is None:
+        await provider.close_device(name, delete=False)
+        return None, os.strerror(errno.ENODEV)
+    return _Device(wanted.kind, queued, link), refused
 
 
 def _sets_link(effect: object) -> bool:

@@ -143,6 +143,8 @@ class SwitchTask:
         for effect in others:
             if self._dummies is None or not self._dummies.carry(effect):
                 self._carry(effect)
+        if others:
+            self._devices.end_group()
         return bool(effects)
 
     def _carry(self, effect: Effect) -> None:
