@@ -80,7 +80,7 @@ class Program:
     ready_after_setup: bool = True
     """Whether the daemon is ready when `setup` returns; otherwise `process.ready()` is called later."""
     forwards_packets: bool = False
-    """Whether the daemon forwards packets, so that the garbage collector's pauses must be especially short, and a thread writes the log."""
+    """Whether the daemon forwards packets, so that the garbage collector's pauses must be especially short."""
     capabilities: tuple[int, ...] = (CAP_NET_BIND_SERVICE,)
     """The capabilities that the daemon keeps with `--user`."""
     versions: str = ""
@@ -100,6 +100,8 @@ class Process(DaemonProcess):
         self.daemon = daemons.Daemon()
         self.status = 0
         self.is_ready = False
+        self.logs_in_thread = False
+        """Whether a thread writes the log once the daemon is ready."""
         self.after_start: Callable[[], None] = lambda: None
 
     def absolute(self, path: str) -> str:
@@ -364,7 +366,7 @@ def _serve_commands(process: Process) -> None:
 
 def _after_start(program: Program, process: Process) -> None:
     # Start the log's thread only now, so that no line for the console is still waiting when the daemon detaches.
-    if program.forwards_packets and process.loop.player is None and process.loop.recorder is None:
+    if process.logs_in_thread:
         process.log.writer.start()
     # Warn only after start-up, because callers treat console output before the daemon detaches as an error.
     _warn_of_ignored_options(program, process.options)

@@ -61,6 +61,7 @@ class SwitchTask:
         self._intake = Intake(process.loop, switch, self._carry_out)
         self._intake.serve_without_tasks(self.due)
         is_real = dummies is None and process.loop.player is None and process.loop.recorder is None
+        process.logs_in_thread = is_real
         self.worker = Worker(process.loop, self._on_changes_done, has_thread=is_real)
         self._links = LinkWorker(self.worker, switch, is_enabled=is_real)
         self._devices = PortDevices(switch, self.worker)
