@@ -49,7 +49,7 @@ COMPILED = {
         "vswitch/model": "bits bridge changes classifier flow_table frozen_state ofproto port prefixes rule subtable",
         "vswitch/words": "fields index packet",
         "vswitch/xlate": "actions context fields ingress list_fields loads normal output pipeline prerequisites sampling selection "
-        "shortcuts steps tags tracking translate",
+        "shortcuts snooping steps tags tracking translate",
         "vswitch/datapath": "counters learning megaflow megaflow_cache recirc revalidator upcalls",
         "vswitch/datapath/module": "actions datapath encoding flows key_shapes upcalls",
         "vswitch/datapath/ebpf": "datapath keys tables upcalls",

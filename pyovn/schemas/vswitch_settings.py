@@ -219,6 +219,15 @@ class BridgeConfig(Settings, of="Bridge.other_config"):
     mac_aging_time = Number("mac-aging-time", 1, _UINT32, 300, readers=(SWITCH,))
     """The idle time after which learned MAC addresses expire, in seconds."""
 
+    mcast_snooping_aging_time = Number("mcast-snooping-aging-time", 1, _UINT32, 300, readers=(SWITCH,))
+    """The seconds after which a port leaves a multicast group that it has not reported. It is limited to 15 to 3600."""
+
+    mcast_snooping_table_size = Number("mcast-snooping-table-size", 1, _UINT32, 2048, readers=(SWITCH,))
+    """The most multicast groups that one port can join. It is limited to 10 to 1,000,000."""
+
+    mcast_snooping_disable_flood_unregistered = Flag("mcast-snooping-disable-flood-unregistered", readers=(SWITCH,))
+    """Send the packets of a group without listeners only to multicast routers, instead of flooding them."""
+
     mac_table_size = Number("mac-table-size", 1, _UINT32, 8192, readers=(SWITCH,))
     """The maximum number of learned MAC addresses."""
 
@@ -266,6 +275,12 @@ class BridgeConfig(Settings, of="Bridge.other_config"):
 
 class PortConfig(Settings, of="Port.other_config"):
     """Settings of a port: VLANs, bonds and spanning trees."""
+
+    mcast_snooping_flood = Flag("mcast-snooping-flood", readers=(SWITCH,))
+    """Send all multicast to this port despite snooping, except for IGMP and MLD reports."""
+
+    mcast_snooping_flood_reports = Flag("mcast-snooping-flood-reports", readers=(SWITCH,))
+    """Send all IGMP and MLD reports to this port, even if it has no multicast router."""
 
     priority_tags = Text("priority-tags", "`never`, `if-nonzero` or `always`", readers=(SWITCH,))
     """When frames that leave without a VLAN get a priority tag (VLAN 0); by default never."""
@@ -581,6 +596,12 @@ class InterfaceConfig(Settings, of="Interface.other_config"):
 
 class IPFIXConfig(Settings, of="IPFIX.other_config"):
     """Settings of an IPFIX exporter."""
+
+    enable_input_sampling = Flag("enable-input-sampling", True, readers=(SWITCH,))
+    """With `Bridge.ipfix`, sample packets when a port receives them."""
+
+    enable_output_sampling = Flag("enable-output-sampling", True, readers=(SWITCH,))
+    """With `Bridge.ipfix`, sample packets when a port sends them."""
 
     virtual_obs_id = Text("virtual_obs_id", readers=(SWITCH,))
     """A name for the observation point. It is not supported: ovs-vswitchd reports that, and sends records without it."""

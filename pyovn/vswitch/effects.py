@@ -51,12 +51,21 @@ class Udp(NamedTuple):
         return [self._replace(payload=self.payload[at : at + self.size], size=0) for at in range(0, len(self.payload), self.size)]
 
 
+class AgentAddress(NamedTuple):
+    """The sources of an sFlow agent's address: `sFlow.agent`, and the address of the first collector."""
+
+    configured: str
+    collector: str
+
+
 class Export(NamedTuple):
-    """Send a UDP datagram to an IPFIX collector, through the host's network stack."""
+    """Send a UDP datagram to an IPFIX or sFlow collector, through the host's network stack."""
 
     address: str
     port: int
     payload: bytes
+    agent: AgentAddress | None = None
+    """For sFlow, whose payload lacks its `datagram_start`."""
 
 
 class OpenDevice(NamedTuple):

@@ -48,9 +48,9 @@ from pyovn.vswitch.effects import (
 )
 from pyovn.vswitch.model import bonds, mac_learning
 from pyovn.vswitch.model.bonds import Bond
-from pyovn.vswitch.model.bridge import mac_of, ports_of
+from pyovn.vswitch.model.bridge import Bridge, mac_of, ports_of
 from pyovn.vswitch.model.changes import BOND_CHANGED, MAC_LEARNED, invalidate
-from pyovn.vswitch.model.ofproto import Ofproto, has_few_megaflows
+from pyovn.vswitch.model.ofproto import Ofproto, groups_changed, has_few_megaflows
 from pyovn.vswitch.sessions import dispatch as agents
 from pyovn.vswitch.sessions.notices import follow_listeners, send_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Session
@@ -257,7 +257,7 @@ class Switch:
         protocols = () if ofproto.awaits_flows else (ofproto.bonds.at, link_protocols.due(self.applied))
         parts = (self.userspace.due(), ofproto.rounds.at, *protocols)
         rules_at = ofproto.rules_at if ofproto.rounds.counted >= self._expiry_round else NEVER
-        exports = (exporter.due() for exporter in ofproto.exporters.values())
+        exports = [each.due() for each in ofproto.exporters.values()] + [each.due() for each in ofproto.agents.values()]
         return min(rules_at, self._macs_at, self._silence.at, self._counters_at, self._report_due(), *parts, *exports)
 
     def _bond_changed(self, bond: Bond) -> None:
@@ -302,6 +302,9 @@ class Switch:
             for gone_key in mac_learning.expire(bridge.macs, now):
                 invalidate(self.ofproto.changes, mac_of(bridge, *gone_key), MAC_LEARNED)
             self._macs_at = min(self._macs_at, mac_learning.next_expiry(bridge.macs))
+            if bridge.snooping is not None:
+                groups_changed(self.ofproto, bridge, bridge.snooping.expire(now))
+                self._macs_at = min(self._macs_at, bridge.snooping.due())
 
     def _expire_rules(self, now: float) -> None:
         """Expire flows. Timeouts depend on the datapath's counters, so with many megaflows, flows expire after the next round."""
@@ -318,6 +321,11 @@ class Switch:
         ofproto, observers = self.ofproto, self.ofproto.observers
         for exporter in ofproto.exporters.values():
             ofproto.effects += exporter.expire(now)
+        for name, agent in ofproto.agents.items():
+            if agent.needs_counters(now):
+                self._count(now)
+            bridge = ofproto.bridges.get(name) or Bridge(name, "")
+            ofproto.effects += agent.tick(bridge.ports.values(), bridge.datapath_id, now)
         for name in [name for name, observer in observers.by_name.items() if now >= observer.expires]:
             observers.forget(name, ofproto.changes)
 

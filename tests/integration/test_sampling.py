@@ -70,3 +70,33 @@ def test_ipfix_collector_receives_a_sampled_share_of_the_packets(veths, send):
         message = collector.recv(2000)
     assert (message[:2], message[12:16]) == (b"\0\x0a", (9).to_bytes(4))
     assert 0 < counted(r"sampled pkts=(\d+)", "dump-ipfix-flow br0") < counted(r"n_packets=(\d+)", "dump-flows br0 udp") / 2
+
+
+def test_sflow_collector_receives_the_frame_and_its_interface(veths, send):
+    ip(veths, "a", "link set lo up")
+    with inside(f"{veths.name}-a"):
+        collector, ifindex = socket.socket(type=socket.SOCK_DGRAM), socket.if_nametoindex("p1")
+    with collector:
+        collector.settimeout(PATIENCE_S)
+        collector.bind(("127.0.0.1", 6343))
+        veths.vsctl(
+            "a", "--id=@s", "create", "sflow", "targets=127.0.0.1", "sampling=1", "polling=0", "--", "set", "bridge", "br0", "sflow=@s"
+        )
+        for _ in range(3):
+            send()
+        received = b""
+        while received.count(UDP) < 3:
+            received += collector.recv(2000)
+    assert received[:12] == bytes((0, 0, 0, 5, 0, 0, 0, 1, 127, 0, 0, 1))
+    assert received.count(ifindex.to_bytes(4)) >= 3
+
+
+def test_bridge_learns_the_groups_that_a_linux_guest_joins_and_leaves(veths, send):
+    veths.vsctl("a", "set", "bridge", "br0", "mcast_snooping_enable=true")
+    veths.guest("a", "g1", "10.0.0.1")
+    with inside(f"{veths.name}-g1"):
+        listener = socket.socket(type=socket.SOCK_DGRAM)
+    with listener:
+        listener.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, socket.inet_aton("239.1.1.1") + socket.inet_aton("10.0.0.1"))
+        eventually(lambda: "IGMPv3    239.1.1.1" in appctl(veths, "a", "mdb/show", "br0"))
+    eventually(lambda: "239.1.1.1" not in appctl(veths, "a", "mdb/show", "br0"))

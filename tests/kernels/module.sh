@@ -297,6 +297,19 @@ case_samples() {
     vsctl a --all destroy flow_sample_collector_set
 }
 
+case_snooping_and_sflow() {
+    flows a 'actions=normal'
+    vsctl a -- --id=@s create sflow 'targets="192.0.2.2"' sampling=1 -- set bridge br0 sflow=@s mcast_snooping_enable=true >/dev/null
+    on g2 ip address add 239.1.1.1/32 dev eth0 autojoin
+    eventually has ' 2 .*IGMPv3 +239.1.1.1' appctl a mdb/show br0
+    on g2 sysctl -qw net.ipv4.icmp_echo_ignore_broadcasts=0
+    reaches g1 -I eth0 239.1.1.1
+    eventually has 'dst=239.1.1.1.*actions:.*userspace\(.*\),[0-9]+$' kernel_flows a
+    on g2 ip address del 239.1.1.1/32 dev eth0
+    eventually lacks 239.1.1.1 appctl a mdb/show br0
+    vsctl a clear bridge br0 sflow -- set bridge br0 mcast_snooping_enable=false
+}
+
 case_controller_and_meter() {
     on a ovs-ofctl -O OpenFlow15 add-meter br0 'meter=1,pktps,burst,stats,band=type=drop,rate=1,burst_size=5'
     flows a 'priority=1,actions=normal' 'icmp,in_port=1,actions=meter:1,set_field:9->reg3,set_field:0x2a->pkt_mark,controller,2'

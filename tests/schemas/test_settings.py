@@ -21,7 +21,7 @@ NOT_HERE = {
     "devices of DPDK and AF_XDP": (
         r"dpdk|pmd|vhost|emc|smc|n_[rt]xq|[rt]x-(steering|flow-ctrl|retries|flush)|flow-ctrl|xdp|mempool|per-port-memory|userspace-tso|rxq"
     ),
-    "features that OVN does not use": r"cfm|mcast-snooping|forward-bpdu|in-band|srv6|payload_type|packet_type|exts|qinq|priority-tags",
+    "features that OVN does not use": r"cfm|forward-bpdu|in-band|srv6|payload_type|packet_type|exts|qinq|priority-tags",
     "hardware offload": r"offload|tc-policy",
     "threads and caches of the C implementation": r"threads|max-idle|revalidat|flow-limit|lb-output-action|explicit-sampled|vlan-limit",
     "bonds that measure their traffic": r"bond-(detect|miimon|rebalance)",

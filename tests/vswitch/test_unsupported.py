@@ -13,8 +13,6 @@ from tests.vswitch.test_commands import ask
 TARGETS = {"targets": ("127.0.0.1:9",)}
 ASKED = {
     "NetFlow": [Insert(db.NetFlow, TARGETS, "x"), Update(db.Bridge, EVERY, {"netflow": Named("x")})],
-    "sFlow": [Insert(db.sFlow, TARGETS, "x"), Update(db.Bridge, EVERY, {"sflow": Named("x")})],
-    "IPFIX": [Insert(db.IPFIX, TARGETS, "x"), Update(db.Bridge, EVERY, {"ipfix": Named("x")})],
     "DPDK": [Update(db.OpenvSwitch, EVERY, {"other_config": {"dpdk-init": "true"}})],
     "CFM": [Update(db.Interface, EVERY, {"cfm_mpid": 1})],
 }

@@ -29,6 +29,7 @@ from pyovn.vswitch.effects import (
     Transmit,
     Udp,
 )
+from pyovn.vswitch.sampling.sflow import datagram_start
 from pyovn.vswitch.sessions.session import Session
 from pyovn.vswitch.switch import Switch
 
@@ -122,7 +123,8 @@ class Vswitchd(LabDaemon[Switch]):
                     source = each.local or self.address
                     self.underlay.send(Parcel(source, each.remote, each.port, each.payload, each.source, each.may_fragment))
             elif isinstance(effect, Export):
-                self.underlay.send(Parcel(self.address, int(ip_address(effect.address)), effect.port, effect.payload, effect.port))
+                start = b"" if effect.agent is None else datagram_start(str(ip_address(self.address)))
+                self.underlay.send(Parcel(self.address, int(ip_address(effect.address)), effect.port, start + effect.payload, effect.port))
             elif isinstance(effect, OpenDevice):
                 self._open(effect)
             elif isinstance(effect, SetDevice):

@@ -14,6 +14,7 @@ from pyovn.openflow.text.match_text import format_match, parse_match
 from pyovn.packet import slot
 from pyovn.packet.compose import PAYLOAD, compose
 from pyovn.packet.flow import PacketFields, empty_flow
+from pyovn.packet.membership import parse_membership
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
 from pyovn.vswitch.commands.datapaths import datapaths
@@ -66,6 +67,7 @@ def trace(switch: Switch, arguments: list[str], now: float, actions: str | None 
     packet = Packet(request.frame or compose(flow, request.payload), vlan_limit=ofproto.vlan_limit)
     if request.frame:
         flow[slot.ETH_SRC : slot.REG0] = packet.flow[slot.ETH_SRC : slot.REG0]
+        state = state._replace(membership=parse_membership(request.frame))
     port = ofproto.bridges[state.bridge].ports.get(flow[slot.IN_PORT])
     if port and port.monitor and is_control(port.monitor.config, flow.__getitem__):
         return f"Flow: {flow_text(flow)}\n\n{SLOW_PATH}\n  - Consists of BFD packets.\n"

@@ -37,7 +37,6 @@ class PortState:
     error: str = ""
     unshaped: str = ""
     """The reason why the device's queues could not be configured."""
-    ifindex: int | None = None
     mtu: int = 0
     """The MTU that was last set on this internal port to follow the bridge's other ports, or 0."""
     mac_change: tuple[int, int] = (0, 0)

@@ -26,10 +26,11 @@ from pyovn.vswitch.datapath.counters import settle
 from pyovn.vswitch.datapath.revalidator import forget_points, remove_obsolete
 from pyovn.vswitch.effects import CloseBridge, Connect, Disconnect, OpenBridge
 from pyovn.vswitch.model import classifier
-from pyovn.vswitch.model.bridge import Bridge, Mirror
-from pyovn.vswitch.model.changes import invalidate_all
+from pyovn.vswitch.model.bridge import Bridge, Mirror, macs_of
+from pyovn.vswitch.model.changes import invalidate, invalidate_all
 from pyovn.vswitch.model.flow_table import NO_SETTINGS
 from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.model.snooping import Snooping, SnoopingConfig
 from pyovn.vswitch.tables.flow_mods import change_flows, configure_table, flow_mod
 from pyovn.vswitch.tables.group_mods import group_mod, meter_mod
 from pyovn.vswitch.tables.transaction import Transaction
@@ -242,6 +243,7 @@ def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: Wanted
     note_links(applied, state)
     applied.unreported[bridge.name] = None
     _configure_forwarding(applied, bridge, wanted)
+    _configure_snooping(applied, bridge, wanted.row)
     _configure_mirrors(applied, bridge, wanted.mirrors)
 
 
@@ -275,6 +277,20 @@ def _configure_forwarding(applied: AppliedConfig, bridge: Bridge, wanted: Wanted
     if settings != (bridge.flood_vlans, bridge.forwards_bpdus):
         bridge.flood_vlans, bridge.forwards_bpdus = settings
         invalidate_all(applied.ofproto.changes)
+
+
+def _configure_snooping(applied: AppliedConfig, bridge: Bridge, row: db.Bridge) -> None:
+    """Turn multicast snooping on or off. Other changes keep the learned groups."""
+    other, old = row.other_config, bridge.snooping
+    idle_s = min(max(BridgeConfig.mcast_snooping_aging_time(other), 15), 3600)
+    groups = min(max(BridgeConfig.mcast_snooping_table_size(other), 10), 1_000_000)
+    config = SnoopingConfig(idle_s, groups, not BridgeConfig.mcast_snooping_disable_flood_unregistered(other))
+    if not row.mcast_snooping_enable:
+        bridge.snooping = None
+    elif old is None or old.config != config:
+        bridge.snooping = Snooping(config) if old is None else Snooping(config, old.listeners, old.routers)
+    if bridge.snooping is not old:
+        invalidate(applied.ofproto.changes, macs_of(bridge))
 
 
 def _configure_mirrors(applied: AppliedConfig, bridge: Bridge, wanted: tuple[Mirror, ...]) -> None:

@@ -19,7 +19,7 @@ from pyovn.vswitch.model import bonds, liveness, mac_learning, port_numbers
 from pyovn.vswitch.model.bonds import BondConfig
 from pyovn.vswitch.model.bridge import Bridge, mac_of, port_of, ports_of
 from pyovn.vswitch.model.changes import MAC_LEARNED, PORT_TOGGLED, invalidate
-from pyovn.vswitch.model.ofproto import Ofproto, add_port, received_by, remove_port
+from pyovn.vswitch.model.ofproto import Ofproto, add_port, forget_groups, received_by, remove_port
 from pyovn.vswitch.model.port import BridgePort, Kind
 from pyovn.vswitch.model.qos import Qos, Service, police
 from pyovn.vswitch.model.underlay import forget_device
@@ -149,7 +149,7 @@ def changed(applied: AppliedConfig, interface: str, device: DeviceChanged, now: 
         if entry.port is None:
             continue
         port = entry.port
-        entry.ifindex = device.ifindex
+        port.ifindex = device.ifindex
         before = (port.mac, port.up, port.admin_up)
         applied.ofproto.effects.extend(_correct_device(entry, port, device))
         port.link_resets += port.up != device.link_up
@@ -188,12 +188,12 @@ def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
         return
     port = BridgePort(
         number, wanted.name, wanted.kind, device.mac, wanted.peer, wanted.tunnel, wanted.vlan,
-        up=device.up, admin_up=device.up, mtu=device.mtu, created=now,
+        up=device.up, admin_up=device.up, mtu=device.mtu, ifindex=device.ifindex, created=now,
         lacp_enabled=False if wanted.has_lacp else None, stp_state=State.DISABLED if is_in_tree(state, entry) else None,
     )  # fmt: skip
     if not _add(applied, state, entry, port):
         return
-    entry.port, entry.error, entry.ifindex, entry.number = port, "", device.ifindex, number
+    entry.port, entry.error, entry.number = port, "", number
     entry.mtu, entry.mac_change = 0, (0, wanted.mac)
     note(applied, state, entry)
     configure_bonds(applied, state)
@@ -285,6 +285,7 @@ def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: 
         liveness.follow_port(applied.ofproto.liveness, port, now)
     if old.vlan != wanted.vlan:
         port.vlan = wanted.vlan
+        forget_groups(applied.ofproto, state.bridge, port)
         invalidate(applied.ofproto.changes, ports_of(state.bridge))
         invalidate(applied.ofproto.changes, port_of(state.bridge, port.number))
     if old.row.bfd != wanted.row.bfd:

@@ -114,7 +114,7 @@ def _of_interface(applied: AppliedConfig, state: BridgeState, entry: PortState) 
         "admin_state": "up" if port.admin_up else "down",
         "link_state": "up" if port.up else "down",
         "mtu": port.mtu or None,
-        "ifindex": entry.ifindex,
+        "ifindex": port.ifindex,
         "link_resets": port.link_resets,
         "link_speed": entry.found.link_speed,
         "duplex": entry.found.duplex,

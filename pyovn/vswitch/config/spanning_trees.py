@@ -17,6 +17,7 @@ from pyovn.vswitch.config.wanted import mac_number
 from pyovn.vswitch.model import mac_learning
 from pyovn.vswitch.model.bridge import mac_of
 from pyovn.vswitch.model.changes import MAC_LEARNED, RSTP_CHANGED, STP_CHANGED, invalidate
+from pyovn.vswitch.model.ofproto import forget_groups
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.spanning_tree.rstp import Rstp
 from pyovn.vswitch.spanning_tree.stp import Stp
@@ -182,6 +183,7 @@ def _set_state(applied: AppliedConfig, state: BridgeState, port: BridgePort, new
 
 
 def _flush(applied: AppliedConfig, state: BridgeState, port: BridgePort) -> None:
+    forget_groups(applied.ofproto, state.bridge, port)
     macs = state.bridge.macs
     for key in list(macs.behind.get(port.number, ())):
         mac_learning.forget(macs, key)

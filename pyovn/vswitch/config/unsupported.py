@@ -8,23 +8,22 @@ from __future__ import annotations
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import InterfaceOptions, IPFIXConfig, SwitchSettings
-from pyovn.vswitch.config.collectors import target_of
+from pyovn.vswitch.config.collectors import ipfix_rows, sflow_row, target_of
 
 
 def refused_on_bridge(store: Store, bridge: db.Bridge) -> list[str]:
     """The messages for the unsupported settings of a bridge."""
     collectors = [row for row in store.rows(db.FlowSampleCollectorSet).values() if row.bridge == bridge.uuid]
-    exporters = [row for row in store.rows(db.IPFIX).values() if any(each.ipfix == row.uuid for each in collectors)]
-    targets = [target for row in exporters for target in row.targets if target_of(target) is None]
+    exporters = [row for _, row in ipfix_rows(store, bridge)]
+    targets = [f"the IPFIX target {text!r}" for row in exporters for text in row.targets if target_of(text) is None]
+    if (agent := sflow_row(store, bridge)) is not None:
+        targets += [f"the sFlow target {text!r}" for text in agent.targets if target_of(text) is None]
     configs = [top.other_config for top in store.rows(db.OpenvSwitch).values()]
     return _sentences(
-        (bridge.mcast_snooping_enable, "multicast snooping by the bridge", "NORMAL floods multicast"),
         (bridge.netflow, "NetFlow", "no records are sent"),
-        (bridge.sflow, "sFlow", "no samples are sent"),
-        (bridge.ipfix, "IPFIX", "only the action sample, with a Flow_Sample_Collector_Set, sends samples"),
         (any(row.local_group_id is not None for row in collectors), "psample", "local_group_id has no effect"),
         (any(IPFIXConfig.virtual_obs_id(row.other_config) for row in exporters), IPFIXConfig.virtual_obs_id, "IPFIX records omit it"),
-        (targets, f"the IPFIX target {''.join(targets[:1])!r}", "it must be IP:PORT"),
+        *((True, target, "it must be IP:PORT") for target in targets[:1]),
         (any(SwitchSettings.dpdk_init(config) in ("true", "try") for config in configs), "DPDK", "dpdk-init has no effect"),
         (any(map(SwitchSettings.hw_offload, configs)), "hardware offload", "hw-offload has no effect"),
     )

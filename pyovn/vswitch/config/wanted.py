@@ -226,6 +226,7 @@ def _vlan(port: Port) -> VlanConfig:
     return VlanConfig(
         mode, port.tag or 0, frozenset(port.trunks), priority_tags if priority_tags in ("if-nonzero", "always") else "never",
         frozenset(port.cvlans), ETH_QINQ if is_provider else ETH_VLAN, port.protected,
+        PortConfig.mcast_snooping_flood(port.other_config), PortConfig.mcast_snooping_flood_reports(port.other_config),
     )  # fmt: skip
 
 

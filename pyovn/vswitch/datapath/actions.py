@@ -192,8 +192,27 @@ class SlowPath(NamedTuple):
     userdata: int = 0
 
 
+class Snoop(NamedTuple):
+    """Pass an IGMP or MLD message to ovs-vswitchd, which continues its translation in `state` (`xlate/snooping.py`)."""
+
+    state: FrozenState
+    userdata: int = 0
+
+
+class SflowSample(NamedTuple):
+    """The facts about a megaflow's packets that an sFlow sample reports."""
+
+    bridge: str
+    in_port: BridgePort | None
+    outputs: tuple[Output | TunnelOutput, ...]
+    out_tag: int | None
+    """The VLAN tag with which the packets leave, if the actions change it."""
+    is_final: bool
+    """Whether `outputs` is complete, because the packets do not recirculate."""
+
+
 class FlowSample(NamedTuple):
-    """The parameters of the OpenFlow action `sample`."""
+    """The parameters of an IPFIX sample, from the OpenFlow action `sample` or from `Bridge.ipfix`."""
 
     bridge: str
     collector_set_id: int
@@ -201,6 +220,7 @@ class FlowSample(NamedTuple):
     point: int
     in_port: int
     is_egress: bool
+    out_port: BridgePort | None = None
 
 
 class Fate(Enum):
@@ -232,11 +252,11 @@ class Sample(NamedTuple):
     """Pass a random sample of the packets to ovs-vswitchd, through an upcall identified by `userdata`."""
 
     probability: float
-    cookie: FlowSample | Observed
+    cookie: FlowSample | SflowSample | Observed
     userdata: int = 0
 
 
-Userspace: TypeAlias = Controller | SlowPath | Sample
+Userspace: TypeAlias = Controller | SlowPath | Sample | Snoop
 DpAction: TypeAlias = SetFields | Output | TunnelOutput | Clone | Ct | CtClear | CheckPktLen | Reshape | Recirc | Meter | Userspace
 
 _CHANGES = frozenset((SetFields, Ct, CtClear, Meter, Reshape))

@@ -1,12 +1,12 @@
-"""Applies the side effects of a megaflow's packets: MAC learning, `learn` actions and shortened timeouts."""
+"""Applies the side effects of a megaflow's packets: MAC learning, multicast snooping, `learn` actions and shortened timeouts."""
 
 from __future__ import annotations
 
-from pyovn.vswitch.datapath.megaflow import LearnAddress, LearnRule, Megaflow
+from pyovn.vswitch.datapath.megaflow import LearnAddress, LearnGroups, LearnRule, Megaflow
 from pyovn.vswitch.model import mac_learning
 from pyovn.vswitch.model.bridge import mac_of
 from pyovn.vswitch.model.changes import MAC_LEARNED, invalidate
-from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.model.ofproto import Ofproto, groups_changed
 from pyovn.vswitch.tables.lifetimes import is_learned, learn_rule, may_learn, shorten_timeouts
 
 
@@ -17,6 +17,9 @@ def learn(ofproto: Ofproto, megaflow: Megaflow, now: float) -> None:
             _learn_address(ofproto, learning, now)
         elif isinstance(learning, LearnRule):
             learn_rule(ofproto, learning.bridge, learning.rule, limit=learning.limit, now=now)
+        elif isinstance(learning, LearnGroups):
+            if (snooping := learning.bridge.snooping) is not None:
+                groups_changed(ofproto, learning.bridge, snooping.learn(learning.vlan, learning.port, learning.message, now))
         else:
             shorten_timeouts(ofproto, learning)
 

@@ -9,6 +9,7 @@ from pyovn.core.coverage import Counter
 from pyovn.openflow.message import FlowMod
 from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
+from pyovn.packet.membership import Membership
 from pyovn.vswitch.datapath.actions import DpAction, Meter
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bits import REGISTERS_END, Terms
@@ -39,6 +40,15 @@ class LearnAddress(NamedTuple):
     """Whether the packet is gratuitous ARP."""
 
 
+class LearnGroups(NamedTuple):
+    """Apply an IGMP or MLD message that a port has received."""
+
+    bridge: Bridge
+    vlan: int
+    port: BridgePort
+    message: Membership
+
+
 class ShortenTimeouts(NamedTuple):
     """Reduce the timeouts of a flow whose TCP connection ends (`fin_timeout`). A value of 0 leaves that timeout unchanged."""
 
@@ -48,7 +58,7 @@ class ShortenTimeouts(NamedTuple):
     hard_timeout: int
 
 
-Learning: TypeAlias = LearnRule | LearnAddress | ShortenTimeouts
+Learning: TypeAlias = LearnRule | LearnAddress | LearnGroups | ShortenTimeouts
 """A side effect of a megaflow's packets. The datapath does not apply it, so ovs-vswitchd repeats it whenever the megaflow has counted
 packets.
 """

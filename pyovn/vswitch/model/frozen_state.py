@@ -9,6 +9,7 @@ from pyovn.openflow.action import Actions, GotoTable
 from pyovn.openflow.message import NO_COOKIE, PacketInReason
 from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
+from pyovn.packet.membership import Membership
 from pyovn.vswitch.model.bits import PIPELINE_END, REGISTERS_END
 from pyovn.vswitch.model.bridge import Bridge
 
@@ -63,6 +64,8 @@ class FrozenState(NamedTuple):
     """Whether the recirculation comes from `ct(commit)`. Only recorded for `pyovn observe`."""
     from_host: bool = False
     """Whether the packet may have connection tracking fields from the host's own stack."""
+    membership: Membership | None = None
+    """The packet's IGMP or MLD message, if ovs-vswitchd has read it."""
 
 
 def thaw(flow: PacketFields, state: FrozenState) -> None:

@@ -14,8 +14,8 @@ from pyovn.vswitch.datapath.interface import Datapath
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bonds import Bonds
-from pyovn.vswitch.model.bridge import Bridge, port_of, ports_of
-from pyovn.vswitch.model.changes import Changes, Dependency, invalidate
+from pyovn.vswitch.model.bridge import Bridge, multicast_of, port_of, ports_of
+from pyovn.vswitch.model.changes import GROUPS_LEARNED, Changes, Dependency, invalidate
 from pyovn.vswitch.model.dp_ports import DatapathPorts
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState, fresh_state
 from pyovn.vswitch.model.liveness import Liveness
@@ -24,6 +24,7 @@ from pyovn.vswitch.model.segments import SegmentCache
 from pyovn.vswitch.model.underlay import Underlay
 from pyovn.vswitch.sampling.ipfix import Exporter
 from pyovn.vswitch.sampling.observers import Observers
+from pyovn.vswitch.sampling.sflow import Agent
 
 MAX_ID = (1 << 23) - 1
 """The highest recirculation id. Userdata values lie above it, so that recirculation ids count 1, 2, 3 as in Open vSwitch."""
@@ -131,6 +132,8 @@ class Ofproto:
     """The LACP and spanning tree frames received in this event loop iteration, keyed by port and protocol."""
     exporters: dict[tuple[str, int], Exporter] = field(default_factory=dict)
     """The IPFIX exporters, keyed by bridge and collector set."""
+    agents: dict[str, Agent] = field(default_factory=dict)
+    """The sFlow agents by bridge."""
     observers: Observers = field(default_factory=Observers)
     chance: int = 0
     """The state of the random number generator for samples that ovs-vswitchd takes itself."""
@@ -239,6 +242,7 @@ def remove_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
     ofproto.datapath.remove_port(port)
     ingress = ofproto.ingress_ports.pop(port.name)
     del bridge.ports[port.number]
+    forget_groups(ofproto, bridge, port)
     ofproto.dp_ports.release(port)
     ofproto.by_device.pop(port.name, None)
     ofproto.patches.pop(port.name, None)
@@ -250,6 +254,18 @@ def remove_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
     # Delete the megaflows that output to the port, because the datapath may give its number to the next port.
     invalidate(ofproto.changes, sent_by(port), removes=True)
     _invalidate_port(ofproto, bridge, port)
+
+
+def forget_groups(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
+    """Delete the multicast groups and routers that snooping has learned on a port."""
+    if bridge.snooping is not None:
+        groups_changed(ofproto, bridge, bridge.snooping.forget_port(port))
+
+
+def groups_changed(ofproto: Ofproto, bridge: Bridge, groups: list[tuple[int, int]]) -> None:
+    """Revalidate the megaflows of the multicast groups, given as (VLAN, address), whose ports have changed."""
+    for vlan, address in groups:
+        invalidate(ofproto.changes, multicast_of(bridge, vlan, address), GROUPS_LEARNED)
 
 
 def _invalidate_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:

@@ -81,7 +81,7 @@ class TunnelConfig(NamedTuple):
 
 
 class VlanConfig(NamedTuple):
-    """The VLAN configuration of a port (`Port.tag`, `trunks`, `vlan_mode`)."""
+    """The settings by which NORMAL forwards to and from a port, above all its VLANs (`Port.tag`, `trunks`, `vlan_mode`)."""
 
     mode: str = "trunk"
     tag: int = 0
@@ -93,6 +93,9 @@ class VlanConfig(NamedTuple):
     """The Ethernet type of the service tag that the port's packets get on trunks."""
     protected: bool = False
     """Whether the port is protected. Protected ports cannot forward to each other."""
+    floods_multicast: bool = False
+    floods_reports: bool = False
+    """Whether the port gets all IGMP and MLD reports despite snooping. `floods_multicast` is for all other multicast."""
 
     @property
     def is_qinq(self) -> bool:
@@ -154,6 +157,7 @@ class BridgePort:
     """The number of link state changes."""
     admin_up: bool = True
     mtu: int = 1500
+    ifindex: int = 0
     modes: LinkModes = field(default_factory=LinkModes)
     created: float = 0.0
     rx_packets: int = 0

@@ -14,6 +14,8 @@ from pyovn.vswitch.datapath.actions import FlowSample
 from pyovn.vswitch.effects import Export
 
 VERSION, TEMPLATE_SET, FIRST_TEMPLATE = 10, 2, 256
+WHOLE_BRIDGE = -1
+"""Stands for `Bridge.ipfix` among the ids of collector sets."""
 ACTIVE_TIMEOUT, FORCED_END, LACK_OF_RESOURCES = 2, 4, 5
 """Values of flowEndReason."""
 MAX_DOMAINS = 1 << 16
@@ -29,6 +31,16 @@ _OCTET_DELTA_COUNT = 1, 8
 _HEADER, _SET = struct.Struct(">HHIII"), struct.Struct(">HH")
 
 
+class BridgeSampling(NamedTuple):
+    """The columns of `IPFIX` that apply only to `Bridge.ipfix`."""
+
+    rate: int = 400
+    domain: int = 0
+    point: int = 0
+    of_input: bool = True
+    of_output: bool = True
+
+
 class Settings(NamedTuple):
     """A row of `IPFIX`; a target is (address, port)."""
 
@@ -36,6 +48,7 @@ class Settings(NamedTuple):
     active_timeout_s: int = 0
     max_flows: int = 0
     template_interval_s: int = 600
+    of_bridge: BridgeSampling = BridgeSampling()
 
 
 class Key(NamedTuple):
@@ -67,7 +80,7 @@ class Domain:
 
 
 class Exporter:
-    """The IPFIX exporter of a collector set. `epoch_s` is the wall-clock time at which the event loop's clock was 0."""
+    """The IPFIX exporter of a collector set or a bridge. `epoch_s` is the wall-clock time at which the event loop's clock was 0."""
 
     def __init__(self, settings: Settings, epoch_s: float) -> None:
         self.settings, self._epoch_s = settings, epoch_s
@@ -140,6 +153,8 @@ def _fields(sample: FlowSample, flow: PacketFields) -> Iterator[tuple[Element, i
     yield (138, 4), sample.point  # observationPointId
     yield (61, 1), sample.is_egress  # flowDirection
     yield (10, 4), sample.in_port  # ingressInterface
+    if sample.out_port is not None:
+        yield (14, 4), sample.out_port.number  # egressInterface
     yield (56, 6), flow[slot.ETH_SRC]  # sourceMacAddress
     yield (80, 6), flow[slot.ETH_DST]  # destinationMacAddress
     yield (256, 2), flow[slot.ETH_TYPE]  # ethernetType

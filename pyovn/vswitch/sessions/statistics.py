@@ -17,6 +17,7 @@ from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import Rule, leads_to
+from pyovn.vswitch.sampling.ipfix import WHOLE_BRIDGE, Exporter
 from pyovn.vswitch.sessions.descriptions import asked_ports, describe_port, lasted
 from pyovn.vswitch.sessions.session import Call, Handlers
 from pyovn.vswitch.tables.flow_mods import select
@@ -127,16 +128,22 @@ def _queue_config(call: Call, message: of.QueueConfigRequest) -> Message:
     return of.QueueConfigReply(tuple(of.QueueConfig(*each) for each in _queues(call.bridge, message)), message.port)
 
 
-def _ipfix_bridge(call: Call, message: object) -> None:
-    raise OpenFlowError(Fault.NXST_NOT_CONFIGURED, "per-bridge IPFIX is not supported")
+def _ipfix_counters(exporter: Exporter) -> tuple[int, ...]:
+    packets = sum(exporter.sampled.values()), exporter.sampled[ETH_IPV4], exporter.sampled[ETH_IPV6]
+    return exporter.flows, len(exporter.records), *packets, 0, 0, 0, exporter.messages, NOT_COUNTED
+
+
+def _ipfix_bridge(call: Call, message: object) -> Message:
+    if (exporter := call.ofproto.exporters.get((call.bridge.name, WHOLE_BRIDGE))) is None:
+        raise OpenFlowError(Fault.NXST_NOT_CONFIGURED, "the bridge has no IPFIX row")
+    return of.IpfixBridgeReply(of.IpfixStats(_ipfix_counters(exporter), 0))
 
 
 def _ipfix_flow(call: Call, message: object) -> Message:
     entries = []
-    for (bridge, number), each in sorted(call.ofproto.exporters.items()):
-        packets = sum(each.sampled.values()), each.sampled[ETH_IPV4], each.sampled[ETH_IPV6]
-        counters = each.flows, len(each.records), *packets, 0, 0, 0, each.messages, NOT_COUNTED
-        entries += [of.IpfixStats(counters, number)] if bridge == call.bridge.name else []
+    for (bridge, number), exporter in sorted(call.ofproto.exporters.items()):
+        if bridge == call.bridge.name and number != WHOLE_BRIDGE:
+            entries.append(of.IpfixStats(_ipfix_counters(exporter), number))
     if not entries:
         raise OpenFlowError(Fault.NXST_NOT_CONFIGURED, "the bridge has no Flow_Sample_Collector_Set")
     return of.IpfixFlowReply(tuple(entries))

@@ -20,16 +20,18 @@ from pyovn.vswitch.datapath.actions import (
     Ct,
     CtClear,
     DpAction,
-    FlowSample,
     Meter,
     Nat,
+    Observed,
     Output,
     Recirc,
     Reshape,
     Sample,
     SetFields,
+    SflowSample,
     Shape,
     SlowPath,
+    Snoop,
     TunnelOutput,
 )
 from pyovn.vswitch.datapath.recirc import RecircPoint
@@ -39,6 +41,8 @@ from pyovn.vswitch.model.frozen_state import FROM_THE_START, fresh_state
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.ofproto import Ofproto, recirc_point
 from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.sampling.ipfix import WHOLE_BRIDGE
+from pyovn.vswitch.sampling.sflow import output_of
 from pyovn.vswitch.text.flow_keys import format_key, label_text, option_text, payload_keys
 from pyovn.vswitch.tunnel.encap import outer_of
 from pyovn.vswitch.xlate.native_tunnels import erspan_text, is_native, popped, push
@@ -259,12 +263,21 @@ def _controller_text(op: Controller, words: Words, flow: PacketFields) -> list[s
     return [text if op.meter is None else f"sample(sample=100.0%,actions(meter({words.meter(op.meter)}),{text}))"]
 
 
+_NO_PORT = 0xFFFFFFFF
+
+
 def _sample(op: Sample, words: Words, flow: PacketFields) -> list[str]:
-    if not isinstance(cookie := op.cookie, FlowSample):
+    cookie = op.cookie
+    if isinstance(cookie, Observed):
         return [f"userspace(pid=0,observe({cookie.fate.value}))"]
-    ids = f"collector_set_id={cookie.collector_set_id},obs_domain_id={cookie.domain},obs_point_id={cookie.point}"
-    port = f"output_port=4294967295{',egress' * cookie.is_egress}"
-    text = f"userspace(pid=0,flow_sample(probability={round(op.probability * 0xFFFF)},{ids},{port}))"
+    if isinstance(cookie, SflowSample):
+        text = f"userspace(pid=0,sFlow(output={output_of(cookie)}))"
+    elif cookie.collector_set_id == WHOLE_BRIDGE:
+        text = f"userspace(pid=0,ipfix(output_port={_NO_PORT if cookie.out_port is None else words.port(cookie.out_port)}))"
+    else:
+        ids = f"collector_set_id={cookie.collector_set_id},obs_domain_id={cookie.domain},obs_point_id={cookie.point}"
+        port = f"output_port={_NO_PORT}{',egress' * cookie.is_egress}"
+        text = f"userspace(pid=0,flow_sample(probability={round(op.probability * 0xFFFF)},{ids},{port}))"
     return [text if op.probability == 1 else f"sample(sample={100 * op.probability:.1f}%,actions({text}))"]
 
 
@@ -278,5 +291,6 @@ _WRITE: dict[type[object], Callable[[Any, Words, PacketFields], list[str]]] = {
     Meter: lambda op, words, flow: [f"meter({words.meter(op.meter)})"],
     Controller: _controller_text,
     Sample: _sample,
+    Snoop: lambda op, words, flow: ["userspace(pid=0,slow_path(snooping))"],
     SlowPath: lambda op, words, flow: [f"userspace(pid=0,slow_path({op.protocol}))"],
 }

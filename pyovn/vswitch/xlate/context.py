@@ -143,6 +143,7 @@ class Xlate:
         self.tracked = self.was_tracked = state.tracked
         self.tunnelled, self.hashed, self.is_new = state.tunnelled, state.hashed, state.is_new
         self.mirrored = set(state.mirrored)
+        self.membership = state.membership
         self.budget = MAX_RESUBMITS
         """The number of look-ups that are still allowed."""
         self.copiers: dict[object, int] = {}

@@ -15,6 +15,7 @@ from pyovn.vswitch.model.bonds import Mode
 from pyovn.vswitch.model.bridge import Bridge, mac_of, macs_of, ports_of
 from pyovn.vswitch.model.port import BridgePort, VlanConfig
 from pyovn.vswitch.xlate.context import Xlate, consult, depend, peek, remark
+from pyovn.vswitch.xlate.snooping import choose_ports, is_ip_multicast
 
 _RESERVED = 0x0180C2000000
 _MULTICAST = 1 << 40
@@ -96,11 +97,16 @@ def _targets(xlate: Xlate, in_port: BridgePort | None, vlan: int) -> Iterator[Br
     bridge, target = xlate.bridge, peek(xlate, slot.ETH_DST)
     came_by = None if in_port is None else _whole(bridge, in_port)
     known = None if target & _MULTICAST or vlan in bridge.flood_vlans else _learned(xlate, vlan, target)
-    if known is not None:
+    snooping = bridge.snooping if bridge.snooping is not None and is_ip_multicast(xlate) else None
+    snooped = None if snooping is None else choose_ports(xlate, snooping, came_by, vlan)
+    if snooped is not None:
+        ports = [port for port in dict.fromkeys([_whole(bridge, port) for port in snooped]) if not is_reserved(bridge, port)]
+    elif known is not None:
         remark(xlate, "learned port is input port, dropping" if known is came_by else "forwarding to learned port")
         ports = [known]
     else:
-        remark(xlate, "no learned MAC for destination, flooding")
+        if snooping is None:
+            remark(xlate, "no learned MAC for destination, flooding")
         ports = [port for port in whole_ports(bridge) if not port.config & PortConfig.NO_FLOOD and not is_reserved(bridge, port)]
     return (port for port in ports if port is not came_by and port.vlan.carries(vlan))
 

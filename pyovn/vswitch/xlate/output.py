@@ -37,6 +37,7 @@ from pyovn.vswitch.xlate.context import (
 from pyovn.vswitch.xlate.ingress import is_discarded, to_protocol
 from pyovn.vswitch.xlate.native_tunnels import describe_path, popped
 from pyovn.vswitch.xlate.pipeline import run_apart
+from pyovn.vswitch.xlate.sampling import sample_for_ipfix
 from pyovn.vswitch.xlate.selection import DP_HASH
 
 _NOT_FORWARDING = int(PortConfig.NO_FWD)
@@ -86,6 +87,8 @@ def _leave(xlate: Xlate, port: BridgePort, max_len: int = 0) -> None:
     depend(xlate, sent_by(port))
     mark = port.marks.get(peek(xlate, slot.SKB_PRIORITY)) if port.marks else None
     tos = _mark(xlate, mark) if mark is not None else None
+    if xlate.ofproto.exporters and port.kind is not Kind.PATCH:
+        sample_for_ipfix(xlate, port)
     if port.kind is Kind.PATCH:
         _through_patch(xlate, port)
     elif port.tunnel is not None:

@@ -1,4 +1,4 @@
-"""The action `sample`, and the samples that megaflows take for `pyovn observe`."""
+"""The samples that megaflows take: for the action `sample`, for `Bridge.ipfix` and `Bridge.sflow`, and for `pyovn observe`."""
 
 from __future__ import annotations
 
@@ -8,15 +8,16 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, TCP
 from pyovn.packet.tcp import ACK, SYN
 from pyovn.vswitch.datapath import actions as dp
-from pyovn.vswitch.datapath.actions import Fate, FlowSample, Observed, Sample, flattened
+from pyovn.vswitch.datapath.actions import Fate, FlowSample, Observed, Sample, SflowSample, flattened
+from pyovn.vswitch.model.frozen_state import FrozenState
 from pyovn.vswitch.model.ofproto import with_userdata
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.sampling.ipfix import WHOLE_BRIDGE
 from pyovn.vswitch.sampling.observers import OBSERVED
 from pyovn.vswitch.xlate.context import Xlate, consult, depend, peek, read, userspace
 
 TRAIL = 24
 """The number of most recently matched flows that a sample records. It is enough to find the flow that dropped or forwarded the packet."""
-COLLECTORS = ("", "collectors")
-"""The dependency key for the collector sets that have an exporter."""
 _SOURCE_BITS = {ETH_IPV4: (slot.NW_SRC, 0x071F), ETH_IPV6: (slot.IPV6_SRC, 0xFF)}
 """The source address bits that distinguish senders. They are few, because a spoofed flood creates a megaflow for each value."""
 _EGRESS = 2
@@ -28,13 +29,51 @@ _ICMP_FATES = {
 
 def sample(xlate: Xlate, action: act.Sample) -> None:
     """Translate the `sample` action. It has no effect if the collector set has no exporter."""
-    depend(xlate, COLLECTORS)
     if (xlate.bridge.name, action.collector_set_id) in xlate.ofproto.exporters and action.probability:
         domain, point = (read(xlate, each) if isinstance(each, Subfield) else each for each in (action.obs_domain_id, action.obs_point_id))
         cookie = FlowSample(
             xlate.bridge.name, action.collector_set_id, domain, point, xlate.flow[slot.IN_PORT], action.direction == _EGRESS
         )
         userspace(xlate, Sample(action.probability / 0xFFFF, cookie))
+
+
+def sample_for_ipfix(xlate: Xlate, out_port: BridgePort | None) -> None:
+    """Take the sample of `Bridge.ipfix` for a packet that a port sends or, without `out_port`, for a received packet."""
+    exporter = xlate.ofproto.exporters.get((xlate.bridge.name, WHOLE_BRIDGE))
+    if exporter is None:
+        return
+    wanted, is_output = exporter.settings.of_bridge, out_port is not None
+    if wanted.of_output if is_output else wanted.of_input:
+        cookie = FlowSample(xlate.bridge.name, WHOLE_BRIDGE, wanted.domain, wanted.point, xlate.flow[slot.IN_PORT], is_output, out_port)
+        userspace(xlate, Sample(1 / wanted.rate, cookie))
+
+
+def sample_for_sflow(xlate: Xlate, state: FrozenState) -> None:
+    """Insert the sample of `Bridge.sflow` before the translated actions of a packet that has entered the bridge in `state`."""
+    agent = xlate.ofproto.agents.get(state.bridge)
+    if agent is None or not agent.settings.sampling:
+        return
+    outputs: list[dp.Output | dp.TunnelOutput] = []
+    tag = None
+    for action in flattened(xlate.actions):
+        if isinstance(action, dp.Output | dp.TunnelOutput):
+            outputs.append(action)
+        elif not outputs:
+            tag = _tag_after(action, tag)
+    in_port = xlate.ofproto.bridges[state.bridge].ports.get(state.head[slot.IN_PORT])
+    is_final = _ending(flattened(xlate.actions)) is not Fate.GOES_ON
+    cookie = SflowSample(state.bridge, in_port, tuple(outputs), tag, is_final)
+    xlate.actions.insert(0, with_userdata(xlate.ofproto, Sample(1 / agent.settings.sampling, cookie)))
+
+
+def _tag_after(action: dp.DpAction, tag: int | None) -> int | None:
+    """The VLAN tag that the actions so far have given a packet; None if it still has its own."""
+    if isinstance(action, dp.Reshape) and action.shape is dp.Shape.POP_VLAN:
+        return 0
+    for at, keep, value in action.slots if isinstance(action, dp.SetFields) else ():
+        if at == slot.VLAN_TCI:
+            return (tag or 0) & keep | value
+    return tag
 
 
 def observe(xlate: Xlate) -> None:
@@ -68,7 +107,7 @@ def _source(xlate: Xlate) -> int | None:
 
 def _ending(actions: list[dp.DpAction]) -> Fate:
     """The outcome of packets that leave by no port in this pass."""
-    if any(isinstance(action, dp.SlowPath) for action in actions) or any(True for _ in dp.continuations(actions)):
+    if any(isinstance(action, dp.SlowPath | dp.Snoop) for action in actions) or any(True for _ in dp.continuations(actions)):
         return Fate.GOES_ON
     return Fate.TO_CONTROLLER if any(isinstance(action, dp.Controller) for action in actions) else Fate.DROPPED
 

@@ -21,7 +21,7 @@ from pyovn.vswitch.xlate.ingress import is_discarded, to_protocol
 from pyovn.vswitch.xlate.list_fields import ListFields
 from pyovn.vswitch.xlate.output import arrive
 from pyovn.vswitch.xlate.pipeline import PERFORM, run
-from pyovn.vswitch.xlate.sampling import observe
+from pyovn.vswitch.xlate.sampling import observe, sample_for_ipfix, sample_for_sflow
 from pyovn.vswitch.xlate.steps import prepare
 from pyovn.vswitch.xlate.tracking import note_if_new
 
@@ -66,13 +66,18 @@ def _translate(xlate: Xlate, point: RecircPoint, flow: PacketFields) -> tuple[Me
     if port is not None:
         depend(xlate, received_by(port))
     is_admitted = port is None or not (port.send_only or to_protocol(xlate, port) or is_discarded(xlate, port))
+    is_entering = is_admitted and point.state.todo is FROM_THE_START
     if is_admitted:
-        if point.state.todo is FROM_THE_START:
+        if is_entering:
+            if ofproto.exporters:
+                sample_for_ipfix(xlate, None)
             arrive(xlate)
         if point.state.was_committed:
             note_if_new(xlate)
         run(xlate)
     drops = DROPS[xlate.failed] if xlate.failed or not xlate.actions else None
+    if is_entering and ofproto.agents:
+        sample_for_sflow(xlate, point.state)
     if is_admitted and ofproto.observers.by_name and xlate.events is None:
         observe(xlate)
     megaflow = Megaflow(point, flow.copy(), xlate.flow.mask(), () if xlate.failed else without_final_copy(xlate.actions))

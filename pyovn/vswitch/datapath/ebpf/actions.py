@@ -107,7 +107,7 @@ def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, in
             return _before(Kind.METER, _before(Kind.USERSPACE, rest, userdata, subject=meter), other=True, subject=meter)
         case dp.Sample(probability, _, userdata):
             return _before(Kind.USERSPACE, rest, userdata, int((1 - probability) * 0xFFFFFFFF))
-        case dp.Controller(meter=None, userdata=userdata) | dp.SlowPath(userdata=userdata):
+        case dp.Controller(meter=None, userdata=userdata) | dp.SlowPath(userdata=userdata) | dp.Snoop(userdata=userdata):
             return _before(Kind.PROTOCOL if isinstance(action, dp.SlowPath) else Kind.USERSPACE, rest, userdata)
     raise UnsupportedError
 

@@ -111,7 +111,7 @@ class Encoder:
             case dp.Sample(probability, _, userdata):
                 inside = attribute(uapi.SAMPLE_ATTR_ACTIONS, _userspace(self.kernel.sample_pid, userdata))
                 yield attribute(Action.SAMPLE, u32(uapi.SAMPLE_ATTR_PROBABILITY, int(probability * 0xFFFFFFFF)) + inside)
-            case dp.Controller() | dp.SlowPath():
+            case dp.Controller() | dp.SlowPath() | dp.Snoop():
                 yield _userspace(self.kernel.bfd_pid if isinstance(action, dp.SlowPath) else self.pid, action.userdata)
 
     def _set(self, action: dp.SetFields) -> bytes:

@@ -29,6 +29,7 @@ from pyovn.vswitch.datapath.actions import (
     Sample,
     SetFields,
     SlowPath,
+    Snoop,
     TunnelOutput,
 )
 from pyovn.vswitch.datapath.counters import count
@@ -335,7 +336,7 @@ def _record_meter(trail: Trail, meter: MeterState, packet: Packet, *, must_admit
     trail.meters.append(MeterUse(meter, packet.length - len(trail.received), must_admit))
 
 
-def _userspace(dp: DatapathState, packet: Packet, action: Controller | SlowPath, now: float, depth: int) -> bool:
+def _userspace(dp: DatapathState, packet: Packet, action: Controller | SlowPath | Snoop, now: float, depth: int) -> bool:
     meter = action.meter if isinstance(action, Controller) else None
     if meter is not None:
         if dp.trail is not None:
@@ -369,5 +370,6 @@ _EXECUTE: dict[type[object], Execute] = {
     Meter: _meter,
     Controller: _userspace,
     SlowPath: _userspace,
+    Snoop: _userspace,
     Sample: _sample,
 }
