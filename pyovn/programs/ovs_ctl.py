@@ -196,18 +196,25 @@ class Control:
             if commands.is_ours(switch.name) and not systemd.supervising_unit(switch, self.settings):
                 preloaded = stack.enter_context(closing(service.Preloaded(switch, is_supervised=bool(self.settings["supervised"]))))
                 preloaded.await_loaded()
+            had_saved_flows = self._saved.exists()
             self._save_for_restart()
             with uninterrupted():
                 if self.server:
-                    self._restart_server(self.server)
+                    self._restart_server(self.server, had_saved_flows=had_saved_flows)
                 is_restoring = self._announce_restore()
                 stop(switch, self.settings)
                 self._start_switch(switch, is_restoring=is_restoring, preloaded=preloaded)
 
-    def _restart_server(self, server: Daemon) -> None:
+    def _restart_server(self, server: Daemon, *, had_saved_flows: bool) -> None:
         """Restart ovsdb-server while ovs-vswitchd runs. The flows are already saved, but may change meanwhile."""
-        stop(server, self.settings)
-        self._start_server(server)
+        try:
+            stop(server, self.settings)
+            self._start_server(server)
+        except ServiceError:
+            # ovs-vswitchd keeps running, so a much later start would restore outdated flows.
+            if not had_saved_flows:
+                shutil.rmtree(self._saved, ignore_errors=True)
+            raise
         with suppress(ServiceError):
             self._save_for_restart()
 

@@ -120,6 +120,13 @@ def test_next_switch_is_loaded_before_the_stop_and_ends_if_the_restart_is_killed
     eventually(lambda: switch_processes(host) == [old])
 
 
+def test_switch_keeps_running_and_no_saved_flows_grow_old_if_the_server_does_not_come_back(host):
+    before = switch_processes(host)
+    done = host.ctl("restart", "--extra-dbs=missing.db")
+    assert done.returncode == 1 and "missing.db" in done.stderr
+    assert switch_processes(host) == before and not (host.folder / "saved-flows").exists()
+
+
 def test_restart_is_refused_if_a_daemon_would_refuse_its_options(host):
     for option in ("--db-schema=missing", "--db-file=/proc/none/db", "--db-sock=/proc/none/s", "--rotate=x", "--ovsdb-server-options=--x"):
         assert_refused(host.ctl("restart", option), option.partition("=")[2])
