@@ -411,7 +411,8 @@ case_megaflows_are_kept_over_a_restart() {
     vsctl a remove Open_vSwitch . other_config max-idle
 }
 
-case_new_connections_while_the_rtnl_lock_is_held() { # Each connection is a miss, and ports come and go meanwhile.
+case_new_connections_while_the_rtnl_lock_is_held() {
+    # Each connection is a miss, and ports come and go meanwhile.
     tunnel geneve
     flows a 'priority=9,tcp,actions=move:tcp_src->reg0[0..15],normal' priority=0,actions=normal
     vsctl a add-port br0 old -- set interface old type=internal
