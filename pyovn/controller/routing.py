@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from ipaddress import IPv6Address, ip_address, ip_network
+from itertools import product
 from typing import NamedTuple
 
 from pyovn.controller.binding.local_datapaths import gateway_of, is_local, peer_of, port_ref
@@ -56,7 +57,9 @@ class KernelRoute(NamedTuple):
 
 
 class KernelTable(NamedTuple):
-    """The routes of other programs in a table. Stored as a fact, keyed by the table's number."""
+    """Some routes of other programs in a table, stored as a fact. Its key is the table's number, a space, and any text that tells the
+    parts of the table apart. The fact under the number alone shows that the table has been read.
+    """
 
     routes: tuple[KernelRoute, ...]
 
@@ -205,19 +208,33 @@ class Learned(NamedTuple):
     next_hop: str
 
 
-def _learned(db: Engine, datapath: str) -> Iterator[Learned]:
-    table = db.get(KernelTable, str(table_number(db, datapath)))
+def _reader(db: Engine, datapath: str) -> Iterator[tuple[str, str]]:
+    yield str(table_number(db, datapath)), datapath
+
+
+_READERS = index((SPEAKERS, _reader))
+"""The routers that learn from a routing table, keyed by its number."""
+
+
+@query
+def _learning_ports(db: Engine, datapath: str) -> tuple[tuple[str, str | None], ...]:
+    """The ports of a router that learn routes, each with the device to which it is limited, if any."""
     speakers = SPEAKERS(db, datapath)
-    if any(speaker.listens_to for speaker in speakers):
-        speakers = tuple(speaker for speaker in speakers if speaker.listens_to)
-    for speaker in speakers if table else ():
-        device = device_of(db, speaker.listens_to) if speaker.listens_to else None
-        for route in table.routes if table and speaker.learns else ():
-            if speaker.listens_to is None or device == route.device:
-                yield Learned(datapath, speaker.port, route.prefix, route.next_hop)
+    if not any(speaker.listens_to for speaker in speakers):
+        return tuple((speaker.port, None) for speaker in speakers if speaker.learns)
+    devices = [(speaker.port, device_of(db, speaker.listens_to)) for speaker in speakers if speaker.listens_to and speaker.learns]
+    return tuple((port, device) for port, device in devices if device is not None)
 
 
-LEARNED = each((SPEAKERS, _learned))
+def _learned(db: Engine, key: str) -> Iterator[Learned]:
+    part = db.get(KernelTable, key) or KernelTable(())
+    for datapath in _READERS(db, key.partition(" ")[0]):
+        for (port, device), route in product(_learning_ports(db, datapath), part.routes):
+            if device in (None, route.device):
+                yield Learned(datapath, port, route.prefix, route.next_hop)
+
+
+LEARNED = each((KernelTable, _learned))
 
 
 def _key(_: Engine, route: Learned) -> Iterator[tuple[Learned, bool]]:

@@ -21,7 +21,7 @@ class Tables(Protocol[WantedTable]):
         """The file descriptor that becomes readable when the tables change."""
 
     def follow(self, wanted: Collection[WantedTable]) -> Mapping[Any, object] | None:
-        """Write the wanted entries. Returns the facts about other programs' entries, by key, or None if nothing has changed."""
+        """Write the wanted entries. Returns the changed facts about other programs' entries, if any; a deleted fact is None."""
 
     def close(self) -> None:
         """Stop monitoring, and leave the kernel's entries unchanged."""

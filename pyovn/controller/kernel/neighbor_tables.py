@@ -92,7 +92,7 @@ class NeighborTables:
     def _concerns(self, news: Collection[Reply]) -> bool:
         """Whether any netlink notification in `news` concerns the neighbors of a monitored device, or is about a device itself."""
         devices = {_index(table.device) for table in self._tables}
-        for kind, body in news:
+        for kind, body, _ in news:
             if kind not in (_NEW, _DELETE) or (len(body) >= _NEIGHBOR.size and _NEIGHBOR.unpack_from(body)[2] in devices):
                 return True
         return False
@@ -116,7 +116,7 @@ class NeighborTables:
         question = _NEIGHBOR.pack(_FAMILIES[family], 0, 0, 0, 0, 0) + attribute(_DEVICE, _NUMBER.pack(device))
         # Ignore errors, because the device may have been deleted meanwhile.
         with suppress(OSError):
-            for _, body in self._netlink.request(_GET, question, DUMP):
+            for _, body, _ in self._netlink.request(_GET, question, DUMP):
                 kind, _, index, state, flags, _ = _NEIGHBOR.unpack_from(body)
                 attrs = dict(attributes(body[_NEIGHBOR.size :]))
                 if kind == _FAMILIES[family] and index == device and _VLAN_ID not in attrs:

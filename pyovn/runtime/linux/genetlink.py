@@ -106,7 +106,7 @@ class Channel:
                 OVERFLOWS.count += 1
                 overflow = error
                 continue
-            for number, (kind, body) in messages_in(data):
+            for number, (kind, body, _) in messages_in(data):
                 if (reply := error_in(body) if kind == ERROR else body) is not None:
                     replies[number] = reply
 

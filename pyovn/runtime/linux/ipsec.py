@@ -100,7 +100,7 @@ def _read_selectors() -> list[Selector]:
 
 def _blocked_by_default(netlink: Netlink) -> Iterator[Selector]:
     """The directions in which packets without a policy are dropped (`ip xfrm policy setdefault`)."""
-    ((_, (inward, _, outward, *_)),) = netlink.request(_GET_DEFAULT, bytes(4))
+    inward, _, outward, *_ = netlink.request(_GET_DEFAULT, bytes(4))[0].body
     return (Selector(direction) for direction, action in ((IN, inward), (OUT, outward)) if action == _BLOCK)
 
 

@@ -32,12 +32,13 @@ _NESTED = 0x3FFF
 _MAX_REPLY = 1 << 18
 
 
-class Reply(namedtuple("Reply", "kind body")):
-    """A message from the kernel: its type, and its body after the header."""
+class Reply(namedtuple("Reply", "kind body flags", defaults=(0,))):
+    """A message from the kernel: its type, its body after the header, and its flags."""
 
     __slots__ = ()
     kind: int
     body: bytes
+    flags: int
 
 
 def attribute(kind: int, data: bytes) -> bytes:
@@ -68,8 +69,8 @@ def messages_in(data: bytes) -> Iterator[tuple[int, Reply]]:
     RECEIVED.count += 1
     at = 0
     while at + _HEADER.size <= len(data):
-        size, kind, _, number, _ = _HEADER.unpack_from(data, at)
-        yield number, Reply(kind, data[at + _HEADER.size : at + size])
+        size, kind, flags, number, _ = _HEADER.unpack_from(data, at)
+        yield number, Reply(kind, data[at + _HEADER.size : at + size], flags)
         at += max(size, _HEADER.size) + 3 & ~3
 
 

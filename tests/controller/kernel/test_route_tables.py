@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+from random import Random
 
 import pytest
 
@@ -9,6 +10,7 @@ from pyovn.controller.kernel.kernel_task import KernelTask
 from pyovn.controller.kernel.route_tables import RouteTables
 from pyovn.controller.routing import TABLES, KernelRoute, KernelTable, Route, Table
 from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.linux.netlink import SENT
 from tests.integration.needs import need
 from tests.integration.traffic import inside
 from tests.lab.test_routing import Lab
@@ -43,13 +45,25 @@ def kernel():
         subprocess.run(["ip", "netns", "del", NAME], check=True)
 
 
+class Reader:
+    """Collects the facts that `RouteTables` reports."""
+
+    def __init__(self):
+        self.tables, self.facts = RouteTables(), {}
+
+    def foreign(self, *wanted):
+        self.facts |= self.tables.follow(wanted)
+        return sorted(route for fact in self.facts.values() if fact for route in fact.routes)
+
+
 THEIRS = "203.0.113.0/24 via 192.0.2.7 dev eth0 proto static"
 
 
 def test_ovn_routes_are_installed_in_the_kernel_and_routes_of_other_protocols_are_reported(kernel):
     routes = (Route("10.0.0.0/24", 1000), Route("10.1.0.1/32", 100, "192.0.2.9"), Route("fd00::/64", 1000))
-    tables = RouteTables()
-    assert tables.follow([Table(1337, "", routes)]) == {1337: KernelTable(())}
+    reader = Reader()
+    tables = reader.tables
+    assert reader.foreign(Table(1337, "", routes)) == [] and reader.facts["1337"] == KernelTable(())
     ours = ["blackhole 10.0.0.0/24 proto 84 metric 1000", "10.1.0.1 via 192.0.2.9 dev eth0 proto 84 metric 100"]
     assert shown() == [*ours, THEIRS, "blackhole fd00::/64 dev lo proto 84 metric 1000 pref medium"]
     ip("route", "add", "10.9.0.0/24", "via", "192.0.2.5", "proto", "bgp", "table", "1337")
@@ -60,15 +74,55 @@ def test_ovn_routes_are_installed_in_the_kernel_and_routes_of_other_protocols_ar
         KernelRoute("10.9.1.1", "192.0.2.6", "eth0"),
         KernelRoute("10.9.2.0/24", "fe80::1", "eth0"),
     )  # fmt: skip
-    assert tables.follow([Table(1337, "", routes)]) == {1337: KernelTable(foreign)}
-    assert tables.follow([Table(1337, "", routes)]) is None
+    assert reader.foreign(Table(1337, "", routes)) == list(foreign)
+    assert not tables.follow([Table(1337, "", routes)])
     # A route that another program deletes is restored.
     ip("route", "del", "blackhole", "10.0.0.0/24", "table", "1337")
     tables.follow([Table(1337, "", routes[:1])])
     assert [line for line in shown() if "proto 84" in line] == ours[:1]
-    assert tables.follow([]) == {}
+    assert reader.foreign() == [] and not any(reader.facts.values())
     assert not [line for line in shown() if "proto 84" in line] and THEIRS in shown()
     tables.close()
+
+
+def test_change_of_one_route_reads_no_table(kernel):
+    table, reader = Table(1337, "", ()), Reader()
+    ip("route", "add", "10.9.0.0/24", "via", "192.0.2.5", "proto", "bgp", "table", "1337")
+    reader.foreign(table)
+    requests = SENT.count
+    ip("route", "add", "10.8.0.0/24", "via", "192.0.2.5", "proto", "bgp")
+    ip("link", "add", "vm0", "up", "type", "veth", "peer", "name", "vm1")
+    assert not reader.tables.follow([table])
+    ip("route", "replace", "10.9.0.0/24", "via", "192.0.2.6", "proto", "bgp", "table", "1337")
+    assert reader.foreign(table) == [KernelRoute("10.9.0.0/24", "192.0.2.6", "eth0")]
+    assert SENT.count == requests
+    reader.tables.close()
+
+
+def random_command(random):
+    """An `ip` command that may fail. It concerns few prefixes, so that they meet."""
+    prefix, hop = random.choice((("10.9.0.0/24", "192.0.2."), ("10.9.1.0/24", "198.51.100."), ("fd09::/64", "fd00::")))
+    hops = random.choice((f"via {hop}5", f"via {hop}6", f"nexthop via {hop}5 nexthop via {hop}7", "nhid 1"))
+    route = f"{prefix} table 1337 proto {random.choice(('bgp', 'bgp', 'static'))} metric {random.choice((20, 20, 30))}"
+    changes = [f"route {verb} {route} {hops}" for verb in ("add", "append", "replace", "replace", "del")] + [f"route del {route}"]
+    repairs = ["link set eth0 up", "address add 198.51.100.1/24 dev eth1", "address add fd00::1/64 dev eth0 nodad"]
+    repairs += [f"nexthop replace id 1 via 192.0.2.{random.choice('89')} dev eth0"]
+    accidents = ["link set eth0 down", "address del 198.51.100.1/24 dev eth1", "nexthop del id 1"]
+    return random.choice(3 * changes + 2 * repairs + accidents)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(5))
+def test_copy_of_a_table_stays_equal_to_a_fresh_reading(kernel, seed):
+    random, table, reader, history = Random(seed), Table(1337, "", ()), Reader(), []
+    for _ in range(80):
+        for _ in range(random.randint(1, 3)):
+            history.append(random_command(random))
+            ip(*history[-1].split(), check=False)
+        fresh = Reader()
+        assert reader.foreign(table) == fresh.foreign(table), history
+        fresh.tables.close()
+    reader.tables.close()
 
 
 def test_refused_route_is_logged_and_others_are_installed(kernel, caplog):
