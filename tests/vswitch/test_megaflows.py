@@ -93,6 +93,11 @@ def test_a_trace_shows_nat_and_conjunctions(board: Board) -> None:
     assert {" Modified flow: nw_src=0.0.0.0,tp_src=0,nw_dst=1.1.1.1,tp_dst=80", "     -> conj. tcp", "Datapath actions: 2"} <= set(lines)
 
 
+def test_a_trace_names_the_ports_of_conjunctions(board: Board) -> None:
+    board.add("table=3,in_port=1 actions=conjunction(1,1/2)", "table=3,ip actions=conjunction(1,2/2)", "table=3,conj_id=1 actions=2")
+    assert "     -> conj. in_port=p1" in ask(board, "ofproto/trace-packet-out", "--names", "br0", "in_port=1,ip", "resubmit(,3)")
+
+
 def test_dump_flows_shows_updated_actions_and_omits_idle_megaflows(board: Board) -> None:
     board.add("in_port=3,mpls,mpls_label=1 actions=pop_mpls:0x800,2")
     (line,) = ask(board, "dpctl/dump-flows", "filter=in_port=p3")

@@ -30,6 +30,7 @@ def trace_lines(bridge: str, events: Sequence[TraceEvent], words: Words) -> Iter
         margin, inner = margin + INDENT * is_followed, margin + INDENT * 2 * is_followed
         if isinstance(event, Hit):
             yield f"{margin}{event.table:2d}. {event.otherwise if event.rule is None else _rule(event.rule, names)}"
+            yield from (f"{inner}{INDENT} -> conj. {format_match(part.match, part.priority, names=names)}" for part in event.clauses)
         elif event.is_bridge:
             yield from _heading(event.title, margin)
             names = words.names_on(event.title)

@@ -99,6 +99,8 @@ class Hit(NamedTuple):
     table: int
     rule: Rule | None
     otherwise: str = "No match."
+    clauses: tuple[Rule, ...] = ()
+    """The flows through which the packet satisfies the flow's conjunctive match."""
 
 
 class Did(NamedTuple):

@@ -9,7 +9,6 @@ from pyovn.openflow import ports
 from pyovn.openflow.action import Action, Output
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import PacketInReason, PortConfig, TableMiss
-from pyovn.openflow.text.match_text import format_match
 from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.datapath.actions import IMPLICIT_MISS
@@ -27,7 +26,6 @@ from pyovn.vswitch.xlate.context import (
     Did,
     Excess,
     Hit,
-    Remark,
     Xlate,
     allow_copies,
     exceed,
@@ -119,8 +117,7 @@ def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool
     saved = _show_to_tables(xlate, in_port) if in_port != flow[slot.IN_PORT] or flow[slot.NW_FRAG] else None
     rule = ALONE if bridge.is_alone and number == 0 else flow.search(partition)
     if xlate.events is not None:
-        xlate.events.append(Hit(xlate.explain_depth, number, rule))
-        xlate.events += [Remark(xlate.explain_depth + 1, f" -> conj. {text}") for text in _clauses(table, rule, flow.span(0, slot.SLOTS))]
+        xlate.events.append(Hit(xlate.explain_depth, number, rule, clauses=tuple(_clauses(table, rule, flow.span(0, slot.SLOTS)))))
     if saved is not None:
         flow.restore(saved)
     if rule is None:
@@ -156,12 +153,12 @@ def _show_to_tables(xlate: Xlate, in_port: int) -> object:
     return saved
 
 
-def _clauses(table: OpenFlowTable, rule: Rule | None, flow: PacketFields) -> Iterator[str]:
-    """The matches of the clause flows through which a packet satisfies a flow's conjunctive match, as text for traces."""
+def _clauses(table: OpenFlowTable, rule: Rule | None, flow: PacketFields) -> Iterator[Rule]:
+    """The clause flows through which a packet satisfies a flow's conjunctive match."""
     conj_id = rule.match.at(slot.CONJ_ID) if rule else 0
     for part in classifier.every_rule(table) if conj_id else ():
         if any(clause.conj_id == conj_id for clause in part.conjunctions) and part.match.matches(flow):
-            yield format_match(part.match, part.priority)
+            yield part
 
 
 def go_to(xlate: Xlate, first: int, frame: ActionFrame) -> None:
