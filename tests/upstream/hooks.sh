@@ -7,24 +7,29 @@ unset MALLOC_PERTURB_ MALLOC_CHECK_
 # The script runs this variable at the start of each test, which is after it has defined its functions.
 at_traceon=replace_functions
 
+# Go on after a mismatch, so that a harmless one does not hide a later one. The test still fails.
+record_mismatch () {
+    echo "MISMATCH at $1$2"
+    echo 1 >"$at_status_file"
+    echo "$1" >>"$SCRATCH/mismatches"
+    test "$(wc -l <"$SCRATCH/mismatches")" -lt 30 || exit 1
+}
+
 replace_functions () {
-    # Go on after a mismatch, so that a harmless one does not hide a later one. The test still fails.
     at_fn_log_failure () {
-        echo "MISMATCH at $(cat "$at_check_line_file")"
-        echo 1 >"$at_status_file"
-        cat "$at_check_line_file" >>"$SCRATCH/mismatches"
-        test "$(wc -l <"$SCRATCH/mismatches")" -lt 12 || exit 1
+        record_mismatch "$(cat "$at_check_line_file")"
     }
 
     # Poll more often than once a second, which is where the suites otherwise spend much of their time.
     ovs_wait () {
         local give_up=$((SECONDS + PATIENCE)) pause=0.05
+        test -e "$SCRATCH/mismatches" && give_up=$((SECONDS + 1 + PATIENCE / 4))
         until ovs_wait_cond; do
             if test $SECONDS -ge $give_up; then
                 ovs_wait_failed
-                echo "MISMATCH at $1: waited in vain $2"
-                echo "$1" >>"$SCRATCH/mismatches"
-                exit 1
+                record_mismatch "$1" ": waited in vain $2"
+                test $((++vain_waits)) -lt 3 || exit 1
+                return
             fi
             sleep $pause
             pause=0.2

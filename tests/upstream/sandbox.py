@@ -17,7 +17,8 @@ PATH = f"/usr/sbin:/usr/bin:/sbin:/bin:{os.environ.get('PATH', '')}"
 """The system's `python3` comes first, because it is the one that has scapy."""
 OVS_FOLDERS = ("utilities", "vswitchd", "ovsdb", "vtep")
 OVN_FOLDERS = ("controller-vtep", "northd", "utilities", "controller", "ic")
-UNSHARE = ("unshare", "--net", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc")
+UNSHARE = ("setpriv", "--pdeathsig=KILL", "unshare", "--net", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc")
+"""The namespaces end with the command, even if it is killed."""
 # The last line keeps the shell as process 1, where it collects the daemons that have exited.
 INSIDE = """
 ip link set lo up && mount -t tmpfs none /run && mount -t sysfs none /sys || exit
