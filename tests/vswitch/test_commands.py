@@ -100,6 +100,8 @@ def test_zone_limit_blocks_new_connections_until_it_is_deleted(board: Board) -> 
     assert ask(board, "dpctl/ct-get-limits") == ["default limit=10", "zone=1,limit=15,count=0", "zone=5,limit=3,count=3"]
     board.send("p1", udp("10.0.0.1", "10.0.0.2", 1001, 53))
     assert ask(board, "dpctl/ct-get-nconns") == ["3"]
+    ask(board, "dpctl/ct-del-limits", "zone=")
+    assert ask(board, "dpctl/ct-get-limits", "zone=,") == ask(board, "dpctl/ct-get-limits")
     ask(board, "dpctl/ct-del-limits", "zone=5")
     board.send("p1", udp("10.0.0.1", "10.0.0.2", 1002, 53))
     assert ask(board, "dpctl/ct-get-nconns") == ["4"]

@@ -164,7 +164,7 @@ def _is_zone(text: str) -> bool:
 
 
 def _zones(words: Sequence[str]) -> list[int]:
-    numbers = [text for word in words for text in word.removeprefix("zone=").split(",")]
+    numbers = [text for word in words for text in word.removeprefix("zone=").split(",") if text]
     if not all(map(_is_zone, numbers)):
         raise CommandRefused(f"invalid zone {INVALID}")
     return [int(number) for number in numbers]

@@ -115,6 +115,7 @@ TUNNEL_KEY = 8
 
 _FLAGS = {"ct_state": CT_STATES, "tcp_flags": TCP_FLAGS, "flags": {1: "oam", 2: "df", 4: "csum", TUNNEL_KEY: "key"}}
 _IGNORED = frozenset(("packet_type", "ufid", "pmd", "key32", "nd_ext"))
+_IMPLIED_TYPES = {"ipv4": ETH_IPV4, "ipv6": ETH_IPV6, "arp": ETH_ARP}
 
 
 class FlowKey(NamedTuple):
@@ -147,6 +148,8 @@ def _read(text: str, parsed: FlowKey, ports: Mapping[str, int], depth: int = 0) 
     for name, inside in _keys(text):
         if name in ("encap", "vlan") and depth > 1:
             raise ValueError("more than 2 VLAN tags")
+        if name in _IMPLIED_TYPES:
+            parsed.values.setdefault(slot.ETH_TYPE, _IMPLIED_TYPES[name])
         if name == "encap":
             _read(inside, parsed, ports, depth + 1)
         elif name == "vlan":
