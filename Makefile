@@ -11,13 +11,14 @@ TESTS ?= tests
 COMPILED_TESTS := tests/ovsdb tests/query tests/northd tests/runtime tests/vswitch tests/api/test_stored.py
 WORKERS ?= 2
 KERNELS ?= 6.1 6.12
+CLOUDS ?= $(patsubst tests/clouds/test_%.py,%,$(wildcard tests/clouds/test_*.py))
 IMAGE ?= localhost/pyovn
 BUILDER ?= $(if $(shell command -v podman),podman,buildah)
 LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
+.PHONY: demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -93,6 +94,16 @@ test-dist: dist
 dist: $(VENV)/.developing
 	sh release/build.sh dist $(CURDIR)/$(BIN)/python
 
+# Real cloud software on real daemons, as root: CLOUDS=openstack chooses one. Their databases and probes are recorded in build/clouds.
+test-clouds: $(VENV)/.developing system
+	@sh tests/integration/system.sh iperf3
+	@for cloud in $(CLOUDS); do sh tests/clouds/$$cloud/install.sh || exit; done
+	PYTHONDONTWRITEBYTECODE= tests/clouds/enter.sh $(BIN)/python -m pytest $(CLOUDS:%=tests/clouds/test_%.py)
+
+# A cloud under traffic, changes and faults, as root. SOAK has its options, such as `--minutes 60 --seed 1`.
+soak: $(VENV)/.developing system
+	PYTHONDONTWRITEBYTECODE= tests/clouds/enter.sh $(BIN)/python -m tests.clouds.soak $(SOAK)
+
 # The Debian package, in dist/. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
 deb:
 	sh debian/build.sh dist
@@ -114,7 +125,7 @@ check: lint test
 
 # All suites that .ci/run leaves out, one after the other. Each is a target of its own.
 release-check:
-	$(MAKE) -k -j 1 test-long fuzz-compiled test-kernels test-uplinks test-purge test-clients test-dist
+	$(MAKE) -k -j 1 test-long fuzz-compiled test-kernels test-uplinks test-purge test-clients test-clouds test-dist
 
 # Compiles the modules that setup.py lists with mypyc, in place. Python imports them instead of the sources until `make pure`.
 compiled: $(VENV)/.developing

@@ -1,0 +1,10 @@
+#!/bin/sh
+# Installs Neutron and Octavia's provider from PyPI into .venv/openstack, and unpacks Debian's MariaDB and haproxy into .venv/debian.
+set -eu
+cd "$(dirname "$0")/../../.."
+requirements=tests/clouds/openstack/requirements.txt
+sh tests/integration/system.sh --unpack mariadb-server-core mariadb-server mariadb-client-core mariadb-client haproxy
+cmp -s $requirements .venv/openstack/requirements.txt && exit
+.venv/bin/python -m venv --clear --without-pip .venv/openstack
+.venv/bin/python -m pip --python .venv/openstack/bin/python install -q --disable-pip-version-check -r $requirements
+cp $requirements .venv/openstack

@@ -1,0 +1,112 @@
+"""The machines that run OVN: the central node and the hosts. Their daemons are started as the manual says."""
+
+import re
+import uuid
+
+from tests.clouds.machines import Machine
+from tests.waiting import PATIENCE_S
+
+CENTRAL = "10.255.0.254"
+NORTHBOUND, SOUTHBOUND = f"tcp:{CENTRAL}:6641", f"tcp:{CENTRAL}:6642"
+_COMPLAINT = re.compile(r"^.*\|(?:WARN|ERR|EMER)\|.*$|^Traceback.*$", re.MULTILINE)
+_OF_A_BUSY_MACHINE = re.compile(r"\|timeval\|")
+
+
+class Node(Machine):
+    """A machine with OVN's daemons: ours, or those of the upstream installation in the directory `upstream`."""
+
+    def __init__(self, parent, name, upstream=None):
+        super().__init__(parent, name)
+        self.upstream = upstream
+        for product in ("ovn", "openvswitch") if upstream else ():
+            (self.directory / "etc" / product).mkdir()
+            self.environment["PATH"] = f"{upstream}/share/{product}/scripts:{upstream}/bin:{upstream}/sbin:{self.environment['PATH']}"
+
+    def pid_of(self, daemon):
+        return int((self.directory / "run" / f"{daemon}.pid").read_text())
+
+    def complaints(self):
+        """The warnings, errors and tracebacks in the daemons' logs, without those about a lack of CPU time."""
+        found = []
+        for file in sorted((self.directory / "log").glob("*.log")):
+            lines = _COMPLAINT.findall(file.read_text(errors="replace"))
+            found += [f"{self.name}/{file.name}: {line}" for line in lines if not _OF_A_BUSY_MACHINE.search(line)]
+        return found
+
+
+class Central(Node):
+    """Both databases and ovn-northd, on the segment `mgmt`."""
+
+    def __init__(self, parent, fabric):
+        super().__init__(parent, "central")
+        fabric.connect(self, "mgmt", f"{CENTRAL}/24")
+        self.sh("ovn-ctl start_northd")
+        self.nbctl(f"set-connection ptcp:6641:{CENTRAL} -- set Connection . inactivity_probe=60000")
+        self.sbctl(f"set-connection ptcp:6642:{CENTRAL} -- set Connection . inactivity_probe=60000")
+        self.databases = [self.directory / "etc" / f"ovn{name}_db.db" for name in ("nb", "sb")]
+
+    def nbctl(self, words):
+        return self.sh(f"ovn-nbctl --timeout={PATIENCE_S} {words}")
+
+    def sbctl(self, words):
+        return self.sh(f"ovn-sbctl --timeout={PATIENCE_S} {words}")
+
+    def sync(self):
+        """Wait until all hosts have applied the northbound database."""
+        self.nbctl("--wait=hv sync")
+
+    def hostname_of(self, port):
+        """The hostname of the chassis that has claimed a port; empty if none has."""
+        chassis = self.sbctl(f"--bare --columns=chassis find Port_Binding logical_port={port}")
+        return chassis and self.sbctl(f"--bare --columns=hostname list Chassis {chassis}")
+
+
+class Host(Node):
+    """A hypervisor on the segments `mgmt`, `tunnel` and `public`. The last is in the bridge br-ex, for the physical network `public`."""
+
+    def __init__(self, parent, fabric, number, *, is_gateway=False, remote=SOUTHBOUND, upstream=None):
+        super().__init__(parent, f"h{number}", upstream)
+        self.hostname = f"{self.name}.cloud.test"
+        self.chassis = str(uuid.uuid5(uuid.NAMESPACE_DNS, self.hostname))
+        self._tunnel_address = f"192.168.1.{number}"
+        self.sh("sysctl -qw net.ipv6.conf.default.addr_gen_mode=1 net.ipv6.conf.default.accept_ra=0")
+        fabric.connect(self, "mgmt", f"10.255.0.{number}/24")
+        for segment in ("tunnel", "public"):
+            fabric.connect(self, segment)
+        self.start_switch()
+        settings = {
+            "hostname": self.hostname,
+            "ovn-remote": f"'\"{remote}\"'",
+            "ovn-remote-probe-interval": 60000,
+            "ovn-encap-type": "geneve",
+            "ovn-encap-ip": self._tunnel_address,
+            "ovn-bridge-mappings": "public:br-ex",
+            "ovn-chassis-mac-mappings": f"public:02:00:00:00:ee:{number:02x}",
+        }
+        if is_gateway:
+            settings["ovn-cms-options"] = "enable-chassis-as-gw"
+        if upstream:
+            settings["ovn-bridge-datapath-type"] = "netdev"
+            self._add_bridge("br-tunnel", "tunnel")
+            self.sh("ip link set br-tunnel up; sysctl -qw net.ipv4.conf.tunnel.arp_ignore=8 net.ipv4.conf.tunnel.rp_filter=1")
+        self.sh(f"ip address add {self._tunnel_address}/24 dev {'br-tunnel' if upstream else 'tunnel'}")
+        self._add_bridge("br-ex", "public")
+        self.vsctl("set Open_vSwitch . " + " ".join(f"external_ids:{key}={value}" for key, value in settings.items()))
+        self.start_controller()
+
+    def _add_bridge(self, name, device):
+        """Upstream's switch gets its userspace datapath, because the kernel may lack the module."""
+        self.vsctl(f"add-br {name} -- add-port {name} {device}" + f" -- set Bridge {name} datapath_type=netdev" * bool(self.upstream))
+
+    def start_switch(self, verb="start"):
+        self.sh(f"ovs-ctl {verb} --system-id={self.chassis}")
+
+    def start_controller(self, verb="start"):
+        self.sh(f"ovn-ctl {verb}_controller")
+
+    def vsctl(self, words):
+        return self.sh(f"ovs-vsctl --timeout={PATIENCE_S} {words}")
+
+    def counter(self, name):
+        """A coverage counter of ovs-vswitchd."""
+        return int(self.sh(f"ovs-appctl coverage/read-counter {name}"))

@@ -1,0 +1,136 @@
+"""Runs a cloud under constant traffic and changes, and causes one fault after the other.
+
+It fails on a forbidden packet, a traceback, a broken connection, an outage beyond its fault's bound, a change without effect, a false alarm
+of `pyovn doctor`, flows that differ from those after a fresh start, and a daemon that keeps growing. Its files stay in build/clouds/soak.
+"""
+
+import argparse
+import contextlib
+import time
+from concurrent.futures import ThreadPoolExecutor
+from itertools import cycle
+from pathlib import Path
+from random import Random
+
+from tests.clouds.site import isolated_site
+from tests.clouds.soak import checks
+from tests.clouds.soak.churn import Churn
+from tests.clouds.soak.cloud import FORBIDDEN_PORT, Cloud
+from tests.clouds.soak.faults import FAULTS, UNNOTICED_S
+from tests.clouds.soak.traffic import Traffic
+from tests.waiting import eventually
+
+AFTERMATH_S, CALM_S = 12, 8
+"""The times for which a repaired fault may still cause an outage, as when a gateway returns, and for which there is no fault at all."""
+
+
+class Soak:
+    def __init__(self, cloud, traffic, churn):
+        self._cloud, self._traffic, self._churn = cloud, traffic, churn
+        self._growth, self._examined = checks.Growth(cloud), cycle(cloud.nodes)
+        self.complaints = []
+        self._worst = {}
+        """For each fault, the longest outages of open and of new connections, and the longest wait for a change."""
+
+    def prove_that_forbidden_packets_are_noticed(self):
+        cluster, intruders = self._cloud.cluster, self._traffic.intruders
+        acl = f"t1 to-lport 1003 'outport == @t1 && udp.dst == {FORBIDDEN_PORT}'"
+        with self._churn.paused():
+            assert not intruders.arrived, intruders.arrived
+            cluster.commit(f"acl-add {acl} allow-related")
+            eventually(lambda: intruders.arrived)
+            cluster.commit(f"acl-del {acl}")
+            cluster.sync()
+            time.sleep(1)
+            intruders.arrived = set()
+
+    def suffer(self, fault):
+        began = time.monotonic()
+        with ThreadPoolExecutor(1) as thread, fault.cause(self._cloud):
+            change = thread.submit(self._cloud.cluster.sync)
+            time.sleep(fault.held_s)
+        time.sleep(AFTERMATH_S)
+        figures = [*self._outages(fault.name, began, fault.open_bound_s, fault.new_bound_s), change.result() or float("inf")]
+        self._worst[fault.name] = list(map(max, figures, self._worst.get(fault.name, figures)))
+        print(f"{fault.name}: outages of {figures[0]:.1f} and {figures[1]:.1f} s; a change took {figures[2]:.1f} s", flush=True)
+
+    def rest(self):
+        """Check that the healthy cloud loses no traffic, and that a node's doctor finds nothing."""
+        began = time.monotonic()
+        with self._churn.paused():
+            self._growth.sample()
+            self._complain(checks.false_alarms(next(self._examined)))
+        time.sleep(max(0.0, began + CALM_S - time.monotonic()))
+        self._outages("No fault", began, UNNOTICED_S, UNNOTICED_S)
+
+    def _outages(self, name, began, *bounds):
+        """Wait until all traffic flows. Returns the longest outages of open and of new connections since `began`."""
+        longest = []
+        for pulses, bound_s in zip((self._traffic.open, self._traffic.new), bounds):
+            for pulse in pulses:
+                pulse.await_answer()
+            seconds, victim = max((pulse.longest_silence_s(began), pulse.name) for pulse in pulses)
+            self._complain([f"{name}: {victim} was out for {seconds:.1f} s, which is more than {bound_s} s"] * (seconds > bound_s))
+            longest.append(seconds)
+        return longest
+
+    def _complain(self, lines):
+        for line in lines:
+            self.complaints.append(line)
+            print(f"WRONG: {line}", flush=True)
+
+    def finish(self):
+        self._complain(self._growth.complaints())
+        with self._churn.paused():
+            for host in self._cloud.hosts:
+                self._complain(checks.differences_from_a_fresh_start(self._cloud.cluster, host))
+        self._complain(f"a forbidden packet has arrived: {packet}" for packet in sorted(self._traffic.intruders.arrived))
+        self._complain(f"a change has failed: {failure}" for failure in self._churn.failures)
+        self._complain(line for node in self._cloud.nodes for line in checks.crashes(node))
+
+    def report(self):
+        print(
+            "\n| Fault | Open connections (s) | New connections and DHCP (s) | A change reaches all hosts (s) |\n| --- | --- | --- | --- |"
+        )
+        for name in (fault.name for fault in FAULTS if fault.name in self._worst):
+            print(f"| {name} | " + " | ".join(f"{seconds:.1f}" for seconds in self._worst[name]) + " |")
+        print(
+            f"\n{self._churn.changes} changes. Medians of the run's quarters"
+            + ", too short to judge growth" * (not self._growth.is_conclusive)
+        )
+        for (daemon, unit), medians in self._growth.quarters().items():
+            print(f"  {daemon}: {medians} {unit}")
+        print(f"\n{len(self.complaints)} things were wrong" + "".join(f"\n  {line}" for line in self.complaints))
+
+
+def schedule(random, faults, seconds):
+    """Yield the faults in random orders until the time is over, but each at least once."""
+    end = time.monotonic() + seconds
+    yield from random.sample(faults, len(faults))
+    while time.monotonic() < end:
+        yield from (fault for fault in random.sample(faults, len(faults)) if time.monotonic() < end)
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="python -m tests.clouds.soak", description=__doc__)
+    parser.add_argument("--minutes", type=float, default=60)
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--upstream", type=Path, metavar="DIRECTORY", help="run the daemons of upstream's installation instead of ours")
+    parser.add_argument("--only", default="", metavar="TEXT", help="cause only the faults with this text in their name")
+    options = parser.parse_args()
+    with contextlib.ExitStack() as stack:
+        cloud = Cloud(stack.enter_context(isolated_site("soak-upstream" if options.upstream else "soak")), options.upstream)
+        stack.callback(cloud.keep_small_disk)
+        traffic = stack.enter_context(Traffic(cloud))
+        soak = Soak(cloud, traffic, stack.enter_context(contextlib.closing(Churn(cloud, Random(options.seed)))))
+        stack.callback(soak.report)
+        soak.prove_that_forbidden_packets_are_noticed()
+        for fault in schedule(Random(options.seed), [each for each in FAULTS if options.only in each.name], 60 * options.minutes):
+            soak.rest()
+            soak.suffer(fault)
+        soak.finish()
+    return 1 if soak.complaints else 0
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())
