@@ -97,8 +97,13 @@ dist: $(VENV)/.developing
 # Real cloud software on real daemons, as root: CLOUDS=openstack chooses one. Their databases and probes are recorded in build/clouds.
 test-clouds: $(VENV)/.developing system
 	@sh tests/integration/system.sh iperf3
-	@for cloud in $(CLOUDS); do sh tests/clouds/$$cloud/install.sh || exit; done
-	PYTHONDONTWRITEBYTECODE= tests/clouds/enter.sh $(BIN)/python -m pytest $(CLOUDS:%=tests/clouds/test_%.py)
+	@$(MAKE) -s -k $(CLOUDS:%=test-cloud-%)
+
+# FRR needs a kernel with VRFs.
+test-cloud-%:
+	sh tests/clouds/$*/install.sh
+	PYTHONDONTWRITEBYTECODE= $(if $(filter frr,$*),tests/kernels/run.sh $(lastword $(KERNELS))) tests/clouds/enter.sh \
+	    $(BIN)/python -m pytest tests/clouds/test_$*.py
 
 # A cloud under traffic, changes and faults, as root. SOAK has its options, such as `--minutes 60 --seed 1`.
 soak: $(VENV)/.developing system

@@ -108,13 +108,14 @@ def is_isolated():
 
 @contextlib.contextmanager
 def isolated_site(name):
-    """A new site, whose files stay in build/clouds under this name."""
+    """A new site, whose logs, databases and record are copied to build/clouds at its end."""
     assert is_isolated(), "run this under tests/clouds/enter.sh"
     kept = RECORDS / name
     shutil.rmtree(kept, ignore_errors=True)
-    kept.mkdir(parents=True)
-    # The link keeps the paths of Unix sockets short.
-    with tempfile.TemporaryDirectory(dir="/run") as short:
-        (directory := Path(short, "site")).symlink_to(kept)
-        with contextlib.closing(Site(directory)) as site:
-            yield site
+    # The site works in memory, where the paths of its Unix sockets are short.
+    with tempfile.TemporaryDirectory(dir="/run", ignore_cleanup_errors=True) as directory:
+        try:
+            with contextlib.closing(Site(Path(directory))) as site:
+                yield site
+        finally:
+            shutil.copytree(directory, kept, ignore=shutil.ignore_patterns("run", "sql", "agent", "filler"), symlinks=True)

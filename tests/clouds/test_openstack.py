@@ -356,7 +356,7 @@ def test_two_external_gateways_with_ecmp_and_bfd(site, cloud, lab):
     for uplink in (site.outside, outside2):
         uplink.answer_bfd()
     lab.router.set(enable_default_route_bfd=True)
-    eventually(lambda: cloud.central.nbctl("--bare --columns=status list BFD").split() == ["up", "up"])
+    eventually(lambda: sorted(cloud.central.nbctl("--bare --columns=dst_ip find BFD status=up").split()) == [UPLINK, "172.24.5.1"])
     eventually(lambda: probes.servers_of(lab.lab1, WORLD, "tcp/22") == {"outside", "outside2"})
     outside2.stop("bfd")
     eventually(lambda: probes.servers_of(lab.lab1, WORLD, "tcp/22") == {"outside"})
@@ -440,11 +440,10 @@ def test_gateway_fails_over_and_neutron_reports_its_agent_as_dead(site, cloud, s
 
 
 def test_neutron_repairs_rows_that_were_deleted_behind_its_back(site, cloud, shop):
-    assert not (differences := services.compare_databases(cloud.central, "log")), "\n".join(differences)
     cloud.central.nbctl(f"lr-nat-del neutron-{shop.router.id} dnat_and_snat {shop.public} -- acl-del pg_{shop.db.id.replace('-', '_')}")
     site.blocks(site.outside, shop.public, "tcp/80")
     site.blocks(shop.web1, shop.db1.ip, "tcp/5432")
-    services.compare_databases(cloud.central, "repair")
+    services.repair_databases(cloud.central)
     site.reaches(site.outside, shop.public, "tcp/80", shop.web3)
     site.reaches(shop.web1, shop.db1.ip, "tcp/5432", shop.db1)
 

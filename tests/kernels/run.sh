@@ -17,4 +17,5 @@ fi
 command -v qemu-system-x86_64 >/dev/null || reason="it needs the module or QEMU" skip "$@"
 tests/kernels/guest.sh "$kernel" || reason="apt does not have the kernel $kernel" skip "$@"
 "$PYTHON" -m compileall -q pyovn
-exec tests/kernels/guest.sh -c -t 3000 -r "$("$PYTHON" -c 'import sys; print(sys.base_prefix)')" -r "$PWD" "$kernel" "$@"
+mkdir -p build/clouds
+exec tests/kernels/guest.sh -c -t 3000 -w "$PWD/build/clouds" -r "$("$PYTHON" -c 'import sys; print(sys.base_prefix)')" -r "$PWD" "$kernel" "$@"

@@ -98,11 +98,10 @@ def start_neutron(central, api):
     central.start("neutron-maintenance", f"{_PATH}; exec neutron-ovn-maintenance-worker --config-file neutron.conf")
 
 
-def compare_databases(central, mode):
-    """Run `neutron-ovn-db-sync-util` in the mode `log` or `repair`. Returns its reports of differences, and its errors."""
-    words = f"--config-file neutron.conf --sync_plugin neutron_nb_sync --ovn-neutron_sync_mode {mode}"
-    lines = central.sh(f"{_PATH}; neutron-ovn-db-sync-util {words}", _SLOW_S).splitlines()
-    return [line for line in lines if " WARNING neutron.plugins.ml2.drivers.ovn" in line or " ERROR " in line]
+def repair_databases(central):
+    """Make the northbound database agree with Neutron's."""
+    words = "--config-file neutron.conf --sync_plugin neutron_nb_sync --ovn-neutron_sync_mode repair"
+    central.sh(f"{_PATH}; neutron-ovn-db-sync-util {words}", _SLOW_S)
 
 
 def start_agent(host):

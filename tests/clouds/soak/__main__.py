@@ -120,7 +120,6 @@ def main():
     options = parser.parse_args()
     with contextlib.ExitStack() as stack:
         cloud = Cloud(stack.enter_context(isolated_site("soak-upstream" if options.upstream else "soak")), options.upstream)
-        stack.callback(cloud.keep_small_disk)
         traffic = stack.enter_context(Traffic(cloud))
         soak = Soak(cloud, traffic, stack.enter_context(contextlib.closing(Churn(cloud, Random(options.seed)))))
         stack.callback(soak.report)

@@ -6,6 +6,7 @@ import re
 import sys
 import time
 from collections import Counter, defaultdict
+from itertools import pairwise
 from pathlib import Path
 from statistics import median
 
@@ -36,8 +37,8 @@ class Growth:
         """The median of each quarter of the run, by daemon and unit."""
         found = {}
         for key, values in self._samples.items():
-            size = len(values) / 4
-            found[key] = [round(median(values[int(at * size) : int((at + 1) * size)] or values[-1:]), 1) for at in range(4)]
+            starts = [len(values) * number // 4 for number in range(5)]
+            found[key] = [round(median(values[start : max(end, start + 1)]), 1) for start, end in pairwise(starts)]
         return found
 
     @property

@@ -143,7 +143,3 @@ class Cloud:
             f"add Port_Group t{place.tenant} ports @port",
         )
         return Guest(self.site, place, host)
-
-    def keep_small_disk(self):
-        """Copy the logs from the small disk, which ends with the test."""
-        shutil.copytree(self.small_disk / "log", self.site.directory / "h2-log")

@@ -1,0 +1,1 @@
+"""Debian's FRR for `test_frr.py`."""
