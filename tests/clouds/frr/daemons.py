@@ -6,10 +6,10 @@ from tests.integration.needs import DEBIAN
 from tests.waiting import eventually
 
 _PROGRAMS = DEBIAN / "lib/frr"
-# FRR insists on a group that only its package's scripts would create. Each command has a mount namespace of its own.
+# FRR needs its group and its PAM file, which only an installation would put into /etc. Each command has a mount namespace of its own.
 _PREPARE = f"""
     export LD_LIBRARY_PATH=$(echo {DEBIAN}/lib/*/frr)
-    mount --bind etc/group /etc/group; mount -t tmpfs none /var/tmp
+    mount --bind etc/group /etc/group; mount --bind {DEBIAN.parent}/etc/pam.d /etc/pam.d; mount -t tmpfs none /var/tmp
 """
 
 
