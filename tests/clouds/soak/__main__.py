@@ -28,7 +28,7 @@ class Soak:
     def __init__(self, cloud, traffic, churn):
         self._cloud, self._traffic, self._churn = cloud, traffic, churn
         self._growth, self._examined = checks.Growth(cloud), cycle(cloud.nodes)
-        self.complaints = []
+        self.complaints, self._has_finished = [], False
         self._worst = {}
         """For each fault, the longest outages of open and of new connections, and the longest wait for a change."""
 
@@ -67,12 +67,20 @@ class Soak:
         """Wait until all traffic flows. Returns the longest outages of open and of new connections since `began`."""
         longest = []
         for pulses, bound_s in zip((self._traffic.open, self._traffic.new), bounds):
-            for pulse in pulses:
-                pulse.await_answer()
+            self._await_answers(name, pulses)
             seconds, victim = max((pulse.longest_silence_s(began), pulse.name) for pulse in pulses)
             self._complain([f"{name}: {victim} was out for {seconds:.1f} s, which is more than {bound_s} s"] * (seconds > bound_s))
             longest.append(seconds)
         return longest
+
+    def _await_answers(self, name, pulses):
+        """Give up the traffic that is broken for good."""
+        for pulse in list(pulses):
+            try:
+                pulse.await_answer()
+            except AssertionError as error:
+                self._complain([f"{name}: {error}"])
+                pulses.remove(pulse)
 
     def _complain(self, lines):
         for line in lines:
@@ -87,6 +95,7 @@ class Soak:
         self._complain(f"a forbidden packet has arrived: {packet}" for packet in sorted(self._traffic.intruders.arrived))
         self._complain(f"a change has failed: {failure}" for failure in self._churn.failures)
         self._complain(line for node in self._cloud.nodes for line in checks.crashes(node))
+        self._has_finished = True
 
     def report(self):
         print(
@@ -101,6 +110,7 @@ class Soak:
         for (daemon, unit), medians in self._growth.quarters().items():
             print(f"  {daemon}: {medians} {unit}")
         print(f"\n{len(self.complaints)} things were wrong" + "".join(f"\n  {line}" for line in self.complaints))
+        print("The run has reached its end" if self._has_finished else "The run was cut short, so its last checks are missing")
 
 
 def schedule(random, faults, seconds):

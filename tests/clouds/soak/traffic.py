@@ -17,7 +17,8 @@ _PATHS = (
     ("t3s2n12", WORLD), ("t2s1n11", WORLD), ("t1s2n11", WORLD6), ("outside", DISTRIBUTED_IP), ("outside", CENTRAL_IP),
 )  # fmt: skip
 """Within each host, between the hosts, through each gateway, and to floating IPs."""
-_BALANCED = (("t1s1n11", PRIVATE_VIP), ("outside", PUBLIC_VIP))
+_BALANCED = {("t1s1n11", PRIVATE_VIP): ("tcp/22",), ("outside", PUBLIC_VIP): ()}
+"""The paths to VIPs, with their lasting traffic. A gateway that takes over may choose another backend, which resets the connection."""
 _FORBIDDEN = (
     ("t1s1n11", "", "10.0.2.11", FORBIDDEN_PORT), ("t1s1n11", "", "10.0.2.12", FORBIDDEN_PORT),
     ("t2s2n12", "", "fd00:1::11", FORBIDDEN_PORT), ("outside", "", DISTRIBUTED_IP, FORBIDDEN_PORT),
@@ -35,8 +36,8 @@ class Traffic(contextlib.ExitStack):
         machines = cloud.guests | {"outside": cloud.site.outside}
         self.open, self.new = [], []
         """The `Pulse`s of lasting connections, and those of new connections and DHCP."""
-        for name, address in _PATHS + _BALANCED:
-            for traffic in ("tcp/22",) if (name, address) in _BALANCED else ("tcp/22", "udp/5000"):
+        for name, address in (*_PATHS, *_BALANCED):
+            for traffic in _BALANCED.get((name, address), ("tcp/22", "udp/5000")):
                 self.open.append(self._keep(probes.Stream(machines[name], address, traffic, _INTERVAL_S)))
             connect = partial(probes.probe, machines[name], address, "tcp/22", answer_s=0.5)
             self.new.append(self._keep(probes.Pulse(f"new connections from {name} to {address}", connect, 2 * _INTERVAL_S)))
