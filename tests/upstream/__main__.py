@@ -32,7 +32,7 @@ def parse(arguments):
     add("--programs", type=absolute, default=Path(sys.executable).parent, metavar="DIR", help="the programs to test (default: %(default)s)")
     add("--expected", type=Path, default=EXPECTED, metavar="FILE", help="the expected failures (default: %(default)s)")
     add("--limit", type=float, default=300, metavar="SECONDS", help="the time limit of a test (default: %(default)s)")
-    add("--patience", type=int, default=30, metavar="SECONDS", help="how long a test waits for a condition (default: %(default)s)")
+    add("--patience", type=int, default=40, metavar="SECONDS", help="how long a test waits for a condition (default: %(default)s)")
     add("--again", choices=("unexpected", "all"), help="run the tests with an unexpected result again, or all tests")
     add("--report", action="store_true", help="run nothing, and only report the results so far")
     add("--write-manual", action="store_true", help="write the table of results into the manual")

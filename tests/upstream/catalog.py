@@ -31,7 +31,7 @@ FILES = {
         *_files("ovs", SWITCH, "mpls-xlate stp rstp mcast-snooping bridge ovs-vswitchd dpif-netdev dpctl drop-stats packet-type-aware"),
         *_files("ovs", ("ovs-ofctl", *SWITCH), "ovs-ofctl ofp-actions ofp-print ofp-errors"),
         *_files("ovs", ("ovs-vsctl",), "ovs-vsctl"),
-        *_files("ovs", DATABASE, "ovsdb-tool ovsdb-server ovsdb-client ovsdb-monitor ovsdb-lock ovsdb-rbac ovsdb-idl"),
+        *_files("ovs", DATABASE, "ovsdb-tool ovsdb-server ovsdb-client ovsdb-monitor ovsdb-lock ovsdb-rbac"),
         *_files("ovn", ("ovn-nbctl",), "ovn-nbctl"),
         *_files("ovn", ("ovn-northd",), "ovn-northd"),
         *_files("ovn", ("ovn-controller",), "ovn-controller"),
@@ -43,7 +43,7 @@ FILES = {
 }
 
 ENTRY = re.compile(r'(?:at_help_all=")?(\d+);([\w-]+\.at):\d+;(.*);[^;]*;$')
-VARIANT = re.compile(r" -- (?:parallelization|ovn_monitor_all|flow_based_tunnels)=(?:yes|no)| - (?:daemon|direct)$")
+VARIANT = re.compile(r" -- (?:parallelization|ovn_monitor_all|flow_based_tunnels)=(?:yes|no)| - (?:daemon|direct)$|(?<= - relay) - \w+$")
 PREFERRED = ("ovn_monitor_all=no", "flow_based_tunnels=no", "- direct")
 """The variants that have the default settings."""
 

@@ -7,6 +7,7 @@ import shutil
 import subprocess
 import tempfile
 import time
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
@@ -68,7 +69,29 @@ def search_path(scratch, trees, file):
     return ":".join(map(str, folders))
 
 
-def outcome_of(output, number, scratch):
+def is_stuck(scratch, patience):
+    """Whether a test has failed and then fallen silent, as when it waits for a server that did not start."""
+    if not (scratch / "mismatches").exists():
+        return False
+    return all(time.time() - log.stat().st_mtime > patience for log in scratch.glob("*.dir/[0-9]*/*testsuite.log"))
+
+
+def finish(process, scratch, deadline, patience):
+    """Wait until the test ends or is stuck. Returns False if it does neither before the deadline."""
+    try:
+        while (remaining := deadline - time.monotonic()) > 0:
+            with suppress(subprocess.TimeoutExpired):
+                process.wait(min(1, remaining))
+            if process.returncode is not None or is_stuck(scratch, patience):
+                return True
+        return False
+    finally:
+        process.kill()
+        process.wait()
+
+
+def outcome_of(number, scratch):
+    output = (scratch / "output").read_text(errors="replace")
     verdict = re.search(rf"^ *{number}: .* (ok|skipped \(.*\)|expected failure \(.*\))$", output, re.MULTILINE)
     if not verdict or (scratch / "mismatches").exists():
         return Outcome.FAILED
@@ -89,7 +112,7 @@ def run(case, trees, programs, logs, *, limit, patience):
     """Run a test with the programs in the directory `programs`. If it fails, its logs are in the directory `logs` afterwards."""
     file = case.file
     shutil.rmtree(logs, ignore_errors=True)
-    with tempfile.TemporaryDirectory(prefix="at") as name:
+    with tempfile.TemporaryDirectory(prefix="at", ignore_cleanup_errors=True) as name:
         scratch = Path(name)
         write_wrappers(scratch, programs, file.programs)
         (scratch / "atlocal").write_text(settings(trees.of(file), trees.ovs) + HOOKS.read_text())
@@ -97,11 +120,10 @@ def run(case, trees, programs, logs, *, limit, patience):
         suite = ["bash", trees.suite(file), f"AUTOTEST_PATH={search_path(scratch, trees, file)}", "--debug", str(case.number)]
         command = [*unshare(), "bash", "-c", INSIDE, "-", *suite]
         start = time.monotonic()
-        try:
-            done = subprocess.run(command, cwd=scratch, env=environment, stdin=subprocess.DEVNULL, capture_output=True, timeout=limit)
-            outcome = outcome_of(done.stdout.decode(errors="replace"), case.number, scratch)
-        except subprocess.TimeoutExpired:
-            outcome = Outcome.TIMED_OUT
+        with (scratch / "output").open("w") as output:
+            process = subprocess.Popen(command, cwd=scratch, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+        in_time = finish(process, scratch, start + limit, patience)
+        outcome = outcome_of(case.number, scratch) if in_time else Outcome.TIMED_OUT
         seconds = round(time.monotonic() - start, 1)
         mismatches = scratch / "mismatches"
         places = mismatches.read_text().split() if mismatches.exists() else []

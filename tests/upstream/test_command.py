@@ -17,6 +17,7 @@ at_help_all="1;learn.at:1;works -- ovn_monitor_all=yes;;
 4;learn.at:9;uses no switch;;
 5;learn.at:9;uses no switch;;
 6;bfd.at:1;hangs;;
+7;bfd.at:5;differs and hangs;;
 "
 at_groups_all=
 . ./atlocal
@@ -26,6 +27,7 @@ case $3 in
 2) ovs-vswitchd && test "$(ls /sys/class/net/lo)" && test -z "$(ip route)" || exit;;
 3) for line in 6 7; do echo learn.at:$line >line; at_fn_log_failure; done;;
 6) OVS_RUNDIR=$abs_srcdir setsid sleep 100 & sleep 100;;
+7) echo bfd.at:6 >line; at_fn_log_failure; sleep 100;;
 esac
 echo "  $3: title ok"
 """
@@ -80,9 +82,14 @@ def test_a_run_resumes_and_repeats_only_what_is_asked(command, tmp_path):
 
 
 def test_a_test_that_hangs_is_ended_with_its_daemons(command, tmp_path):
-    assert command("bfd.at", "--limit=0.5") == 1
+    assert command("bfd.at:6", "--limit=0.5") == 1
     assert Results(tmp_path / "results").latest["bfd.at: hangs"].outcome is Outcome.TIMED_OUT
     eventually(lambda: not list(leftovers.daemons(tmp_path)))
+
+
+def test_a_test_that_hangs_after_a_mismatch_is_ended_before_the_limit(command, tmp_path):
+    assert command("bfd.at:7", "--patience=0") == 1
+    assert Results(tmp_path / "results").latest["bfd.at: differs and hangs"].outcome is Outcome.FAILED
 
 
 def test_files_without_a_built_tree_are_skipped_with_the_reason(tmp_path, capsys):
