@@ -19,9 +19,12 @@ _DIRECTORIES = {"RUNDIR": "run", "LOGDIR": "log", "DBDIR": "etc", "SYSCONFDIR": 
 
 
 class Machine:
-    """A network namespace. The OVN and Open vSwitch programs that run in it keep their files in its directory."""
+    """A network namespace. The OVN and Open vSwitch programs that run in it keep their files in its directory.
 
-    def __init__(self, parent, name):
+    The namespace is new, unless it is that of an existing `process`.
+    """
+
+    def __init__(self, parent, name, process=None):
         self.name, self.directory = name, parent / name
         self.port = "internet"
         """The name by which `pyovn why` knows the machine: its logical port, if it has one."""
@@ -30,7 +33,7 @@ class Machine:
             (self.directory / place).mkdir(parents=True, exist_ok=True)
             self.environment[f"OVS_{variable}"] = self.environment[f"OVN_{variable}"] = str(self.directory / place)
         self._services = {}
-        subprocess.run(["ip", "netns", "add", name], check=True)
+        subprocess.run(["ip", "netns", *(("attach", name, str(process)) if process else ("add", name))], check=True)
         self.sh("ip link set lo up")
 
     def __repr__(self):

@@ -64,7 +64,7 @@ prepare() { # The kernel, and the part of the initial RAM disk that all runs sha
 # The guest's root is a tmpfs, with a small /etc of its own.
 cp -a "$kernel/initrd" "$work/initrd"
 root=$work/initrd/skeleton
-mkdir -p "$root"/{job,proc,sys,dev,run,tmp,root,var/{log,lib,tmp},etc/systemd/system}
+mkdir -p "$root"/{job,proc,sys,dev,run,tmp,root,var/{log,lib,tmp},etc/{pam.d,systemd/system}}
 chmod 1777 "$root/tmp" "$root/var/tmp"
 ln -s usr/{bin,sbin,lib,lib64} "$root/"
 ln -s /run "$root/var/run"

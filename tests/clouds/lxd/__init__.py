@@ -1,0 +1,1 @@
+"""Debian's LXD for `test_lxd.py`."""
