@@ -461,11 +461,11 @@ def test_floating_ips_become_distributed_and_migrate(site, cloud, shop):
     assert migrate_under_traffic(site, cloud, shop, "moved2") < 10
 
 
-def plug_many(cloud, network, group, host, machine, count):
-    """Create ports with one request, and plug them into one machine. Returns them."""
+def plug_many(cloud, network, group, host, machine):
+    """Create 25 ports with one request, and plug them into one machine. Returns them."""
     fields = {"network_id": network.id, "project_id": SHOP, "security_groups": [group.id]}
     fields |= {"device_owner": "compute:nova", "binding:host_id": host.hostname}
-    ports = cloud.api.call("POST", "ports", {"ports": [fields | {"device_id": str(uuid.uuid4())} for _ in range(count)]})
+    ports = cloud.api.call("POST", "ports", {"ports": [fields | {"device_id": str(uuid.uuid4())} for _ in range(25)]})
     links, commands = [], []
     for port in ports:
         name = port["id"][:11]
@@ -491,7 +491,7 @@ def test_300_ports_come_up_through_the_api(site, cloud, shop):
     ports, began = [], time.monotonic()
     with probes.lasting_traffic(shop.paths) as silences:
         for host in 4 * cloud.hosts:
-            ports += plug_many(cloud, network, group, host, crowd, 25)
+            ports += plug_many(cloud, network, group, host, crowd)
             await_active(cloud, network, len(ports) + 1)
     print(f"{len(ports)} ports are active after {time.monotonic() - began:.0f} s; {silences}")
     for port in ports[::10]:
