@@ -172,8 +172,8 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     separate process.
     """
 
-    bundle_idle_timeout = Number("bundle-idle-timeout", 1, _UINT32, 10, readers=(SWITCH,))
-    """Seconds after which an OpenFlow bundle without new messages is discarded."""
+    bundle_idle_timeout = Number("bundle-idle-timeout", 0, _UINT32, 10, readers=(SWITCH,))
+    """Seconds after which an OpenFlow bundle without new messages is discarded. 0 means the default."""
 
     certificate = Text("certificate", "a file", readers=(IPSEC,))
     """IPsec: this host's certificate, which has the host's name as a DNS name."""

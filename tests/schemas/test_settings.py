@@ -26,10 +26,7 @@ NOT_HERE = {
     "threads and caches of the C implementation": r"threads|max-idle|revalidat|flow-limit|lb-output-action|explicit-sampled|vlan-limit",
     "bonds that measure their traffic": r"bond-(detect|miimon|rebalance)",
     "kinds of QoS besides linux-htb": r"cir|cbs|eir|ebs|perturb|quantum|latency|limit|loss|jitter",
-    "keys of other programs": (
-        r"bridge-id|fake-bridge|transient|dp-(desc|sn)|egress_pkt_mark"
-        r"|controller-queue-size|bundle-idle-timeout"
-    ),
+    "keys of other programs": r"bridge-id|fake-bridge|transient|dp-(desc|sn)|egress_pkt_mark|controller-queue-size",
 }
 """Patterns for the upstream keys that need no declaration, keyed by the reason."""
 
@@ -69,6 +66,7 @@ FAULTS = [
     (SwitchPortOptions.activation_strategy, "rarp,na", ""),
     (SwitchPortOptions.activation_strategy, "rarp,arp", "is not any of rarp, garp, na"),
     (SwitchPortOptions.ethtype, "802.1ad", ""),
+    (vswitch_settings.SwitchSettings.bundle_idle_timeout, "0", ""),
 ]
 
 
