@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.integration.test_link_process import is_gone
 from tests.integration.test_qos import QOS
 from tests.integration.test_system_ports import interface, veths
 from tests.integration.two_switches import appctl, connect, ip, need_fast_path, silent_port, start_with, stop_switch
@@ -153,3 +154,20 @@ def test_ports_that_are_opened_in_batches_get_their_numbers_in_order(veths):
     await_configuration(veths)
     numbers = vsctl(veths, " ".join(f"-- get interface {name} ofport" for name in names)).split()
     assert list(map(int, numbers)) == [-1, *range(1, 40)]
+
+
+def test_switch_exits_although_its_log_hangs(veths):
+    """A FIFO that nobody reads stands for the disk."""
+    log, pid = veths.folder / "a/ovs-vswitchd.log", int((veths.folder / "a/ovs-vswitchd.pid").read_text())
+    log.unlink()
+    os.mkfifo(log)
+    with open(log, "r+b", buffering=0) as fifo:
+        appctl(veths, "a", "vlog/reopen")
+        os.set_blocking(fifo.fileno(), False)
+        while fifo.write(b"\n" * 4096) or fifo.write(b"\n"):
+            pass
+        log.unlink()
+        log.touch()
+        vsctl(veths, "add-br br1")
+        appctl(veths, "a", "exit")
+        eventually(lambda: is_gone(pid))

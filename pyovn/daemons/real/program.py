@@ -284,6 +284,9 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
     if loop.stopped_by is not None:
         signal.signal(loop.stopped_by, signal.SIG_DFL)
         os.kill(os.getpid(), loop.stopped_by)
+    if log.writer.has_thread:
+        # The log's disk hangs, and Python would wait for it without a limit when it closes the file.
+        os._exit(process.status)
     return process.status
 
 
