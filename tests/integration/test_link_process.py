@@ -147,6 +147,17 @@ def test_sessions_survive_a_blocked_main_thread_without_their_megaflows(pair):
     assert history(pair) == before
 
 
+def test_working_tunnel_needs_no_arp_probes(pair):
+    """If the tunnel's address were on a bridge, the probes would wait for a stalled switch. Here the peer just ignores them."""
+    before = history(pair)
+    ip(pair, "b", "neighbor change 192.0.2.1 dev underlay nud permanent")
+    pair.run("sysctl", "-w", "net.ipv4.conf.underlay.arp_ignore=8", host="b")
+    ip(pair, "a", "ntable change name arp_cache dev underlay delay_probe 1000 retrans 100")
+    ip(pair, "a", "neighbor change 192.0.2.2 dev underlay nud stale")
+    time.sleep(STALL_S)
+    assert history(pair) == before
+
+
 def test_stalled_switch_answers_its_peers(pair):
     """A session comes up again only if the link process receives the peer's frames itself."""
     assert_stall_changes_nothing(pair, "blocks")

@@ -68,6 +68,8 @@ class SendOptions(NamedTuple):
     may_fragment: bool = False
     priority: int = 0
     """The socket priority (SO_PRIORITY), which selects the device's QoS queue."""
+    flags: int = 0
+    """The flags of sendmsg(2)."""
 
 
 DEFAULT_OPTIONS = SendOptions()
@@ -145,9 +147,9 @@ class UdpPort:
             )
         try:
             if size and size < len(payload):
-                sender.sendmsg((payload,), (*ancillary, (_UDP, _SEGMENT, struct.pack("H", size))), 0, to)
+                sender.sendmsg((payload,), (*ancillary, (_UDP, _SEGMENT, struct.pack("H", size))), options.flags, to)
             else:
-                sender.sendmsg((payload,), ancillary, 0, to)
+                sender.sendmsg((payload,), ancillary, options.flags, to)
         except OSError as error:
             if not size or size >= len(payload) or error.errno not in _SEGMENTATION_ERRORS:
                 raise

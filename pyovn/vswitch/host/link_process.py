@@ -16,6 +16,7 @@ from contextlib import suppress
 from typing import Any
 
 from pyovn.core.machine import NEVER
+from pyovn.packet import bfd
 from pyovn.runtime.process.child_channel import ChildChannel
 from pyovn.runtime.process.title import set_title
 from pyovn.vswitch.host.link_messages import (
@@ -159,9 +160,12 @@ class LinkProcess:
         for name, frame in self._sessions.take():
             if name not in self._routes:
                 self._unsent.append((name, frame))
-            elif self._routes.send(name, frame):
+            elif self._routes.send(name, frame, is_heard=self._is_up(name)):
                 self._traffic[name].tx_packets += 1
                 self._traffic[name].tx_bytes += len(frame)
+
+    def _is_up(self, name: str) -> bool:
+        return name in self._sessions.bfd and self._sessions.bfd[name].session.state == bfd.UP
 
     def _report_due(self) -> float:
         sessions = self._sessions

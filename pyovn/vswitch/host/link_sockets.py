@@ -81,8 +81,12 @@ class Routes:
         if route is not None:
             self._routes[name] = route
 
-    def send(self, name: str, frame: bytes) -> bool:
-        """Send a frame out of an interface that has a route. Returns False if the kernel refuses it."""
+    def send(self, name: str, frame: bytes, *, is_heard: bool) -> bool:
+        """Send a frame out of an interface that has a route. Returns False if the kernel refuses it.
+
+        If the peer hears a tunnel's frames, the kernel is told so. It would otherwise probe the next hop from time to time, and those
+        ARP packets may need the main loop.
+        """
         route = self._routes[name]
         with suppress(OSError, UdpError):
             if isinstance(route, socket.socket):
@@ -90,6 +94,7 @@ class Routes:
                 return True
             if route.family not in self._udp:
                 self._udp[route.family] = open_udp(0, version=route.family)
-            self._udp[route.family].send(route.header + frame, route.to, route.options, flow=crc32(name.encode()))
+            options = route.options._replace(flags=socket.MSG_CONFIRM if is_heard else 0)
+            self._udp[route.family].send(route.header + frame, route.to, options, flow=crc32(name.encode()))
             return True
         return False
