@@ -12,7 +12,7 @@ record_mismatch () {
     echo "MISMATCH at $1$2"
     echo 1 >"$at_status_file"
     echo "$1" >>"$SCRATCH/mismatches"
-    test "$(wc -l <"$SCRATCH/mismatches")" -lt 30 || exit 1
+    test "$(wc -l <"$SCRATCH/mismatches")" -lt 500 || exit 1
 }
 
 replace_functions () {

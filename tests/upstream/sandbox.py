@@ -20,6 +20,8 @@ OVS_FOLDERS = ("utilities", "vswitchd", "ovsdb", "vtep")
 OVN_FOLDERS = ("controller-vtep", "northd", "utilities", "controller", "ic")
 UNSHARE = ("setpriv", "--pdeathsig=KILL", "unshare", "--net", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc")
 """The namespaces end with the command, even if it is killed."""
+NO_SUCH_KIND = b"\n+Error: Unknown device type."
+"""The unexpected output of `ip link add` for a kind of device that the kernel lacks."""
 # The last line keeps the shell as process 1, where it collects the daemons that have exited.
 INSIDE = """
 ip link set lo up && mount -t tmpfs none /run && mount -t sysfs none /sys || exit
@@ -69,11 +71,16 @@ def search_path(scratch, trees, file):
     return ":".join(map(str, folders))
 
 
+def own_logs(scratch):
+    """The log of the test's commands, once the test has begun."""
+    return scratch.glob("*.dir/[0-9]*/*testsuite.log")
+
+
 def is_stuck(scratch, patience):
     """Whether a test has failed and then fallen silent, as when it waits for a server that did not start."""
     if not (scratch / "mismatches").exists():
         return False
-    return all(time.time() - log.stat().st_mtime > patience for log in scratch.glob("*.dir/[0-9]*/*testsuite.log"))
+    return all(time.time() - log.stat().st_mtime > patience for log in own_logs(scratch))
 
 
 def finish(process, scratch, deadline, patience):
@@ -91,6 +98,8 @@ def finish(process, scratch, deadline, patience):
 
 
 def outcome_of(number, scratch):
+    if any(NO_SUCH_KIND in log.read_bytes() for log in own_logs(scratch)):
+        return Outcome.SKIPPED
     output = (scratch / "output").read_text(errors="replace")
     verdict = re.search(rf"^ *{number}: .* (ok|skipped \(.*\)|expected failure \(.*\))$", output, re.MULTILINE)
     if not verdict or (scratch / "mismatches").exists():
@@ -126,7 +135,7 @@ def run(case, trees, programs, logs, *, limit, patience):
         outcome = outcome_of(case.number, scratch) if in_time else Outcome.TIMED_OUT
         seconds = round(time.monotonic() - start, 1)
         mismatches = scratch / "mismatches"
-        places = mismatches.read_text().split() if mismatches.exists() else []
+        places = mismatches.read_text().splitlines() if mismatches.exists() else []
         if outcome.is_failure:
             keep_logs(scratch, file.suite, logs)
     return Result(case.name, case.number, outcome, seconds, places)
