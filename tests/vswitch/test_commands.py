@@ -55,6 +55,8 @@ def test_a_connection_is_assured_after_its_handshake() -> None:
 FLUSHES = [
     ((), 0), (("zone=5",), 0), (("zone=6",), 3), (("mark=7/7",), 0), (("mark=8",), 3), (("labels=1",), 3), (("ct_nw_proto=6",), 1),
     (("zone=5", "ct_nw_src=10.0.0.1,ct_nw_dst=10.0.0.2,ct_nw_proto=6,ct_tp_src=1000,ct_tp_dst=80"), 2),
+    (("zone=5", "ct_nw_src=10.0.0.2,ct_nw_dst=10.0.0.1,ct_nw_proto=6,ct_tp_src=80,ct_tp_dst=1000"), 2),
+    (("zone=5", "ct_nw_src=10.0.0.2,ct_nw_dst=10.0.0.1,ct_nw_proto=6,ct_tp_src=80"), 3),
     (("ct_tp_dst=53", "ct_tp_dst=1000"), 2), (("", "ct_nw_src=10.0.0.9"), 3), (("ovs-system", "ct_ipv6_src=::1"), 3),
 ]  # fmt: skip
 
@@ -71,11 +73,18 @@ def test_flush_by_port_keeps_icmp_connections(board: Board) -> None:
     assert ask(board, "dpctl/ct-stats-show")[2:] == ["  TCP: 2", "  ICMP: 1"]
 
 
+def test_a_reply_tuple_of_zeros_does_not_limit_an_icmp_flush(board: Board) -> None:
+    board.send("p1", icmp("10.0.0.1", "10.0.0.2", 8))
+    ask(board, "dpctl/flush-conntrack", "ct_nw_proto=1,icmp_type=8", "icmp_id=0,icmp_type=0,icmp_code=0")
+    assert ask(board, "dpctl/ct-get-nconns") == ["3"]
+
+
 WRONG = [
     ("dpctl/flush-conntrack", ("bogus=1",), "invalid conntrack tuple field: bogus"),
     ("dpctl/flush-conntrack", ("ct_nw_src=10.0.0.1,ct_ipv6_dst=::1",), "the L3 protocol does not match ::1"),
     ("dpctl/flush-conntrack", ("zone=x",), "failed to parse zone"),
     ("dpctl/flush-conntrack", ("ct_nw_src",), "field ct_nw_src missing value"),
+    ("dpctl/flush-conntrack", ("ct_nw_src=x",), "failed to parse field ct_nw_src"),
     ("dpctl/ct-set-limits", ("zone=0",), "failed to parse zone limit"),
     ("dpctl/ct-set-maxconns", ("many",), "maxconns missing or malformed"),
     ("dpctl/dump-flows", ("ovs-other",), "datapath not found"),

@@ -232,6 +232,7 @@ def test_fragments_are_counted_and_their_limits_can_be_set() -> None:
     assert answers["set-min-frag"](board.switch, ["v4", "400"], 0.0) == "setting minimum fragment size successful\n"
     assert board.send("p1", FIRST) == []
     shown = answers["get-status"](board.switch, [], 0.0).splitlines()
+    assert shown[-1] == "        v6 frags purged: 0"
     assert [line.strip() for line in shown[6:13]] == [
         "min v4 frag size: 400", "v4 frags accepted: 4", "v4 frags completed: 3", "v4 frags expired: 0", "v4 frags too small: 1",
         "v4 frags overlapped: 1", "v4 frags purged: 0",

@@ -62,7 +62,7 @@ def _parse_tuple(text: str) -> dict[str, int]:
             end, family = _ADDRESSES[name]
             if values.setdefault("family", family) != family:
                 raise ValueError(f"the L3 protocol does not match {value}")
-            values[end] = _parse_address(value, family)
+            values[end] = _parse_address(name, value, family)
         elif name == "ct_nw_proto":
             values["protocol"] = _parse_number(name, value)
         elif name in _NUMBERS:
@@ -72,13 +72,13 @@ def _parse_tuple(text: str) -> dict[str, int]:
     return values
 
 
-def _parse_address(text: str, family: int) -> int:
+def _parse_address(name: str, text: str, family: int) -> int:
     from ipaddress import ip_address
 
     try:
         address = ip_address(text)
     except ValueError:
-        raise ValueError(f"failed to parse field {text}") from None
+        raise ValueError(f"failed to parse field {name}") from None
     if address.version != family:
-        raise ValueError(f"failed to parse field {text}")
+        raise ValueError(f"failed to parse field {name}")
     return int(address)

@@ -12,6 +12,7 @@ from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.commands.datapaths import datapath_command, datapaths
 from pyovn.vswitch.conntrack.entry import Conntrack
 from pyovn.vswitch.conntrack.key import Key
+from pyovn.vswitch.conntrack.selection import directed
 from pyovn.vswitch.datapath.interface import Connection
 from pyovn.vswitch.switch import Switch
 
@@ -87,7 +88,7 @@ def flush_connections(switch: Switch, words: list[str], now: float) -> Iterator[
         wanted = parse_flush(_without_datapath(switch, words))
     except ValueError as error:
         raise CommandRefused(f"{error} {INVALID}") from None
-    return ("" for _ in switch.ofproto.datapath.connections.flush(wanted))
+    return ("" for request in directed(wanted) for _ in switch.ofproto.datapath.connections.flush(request))
 
 
 def show_statistics(switch: Switch, words: list[str], now: float) -> Iterator[str]:

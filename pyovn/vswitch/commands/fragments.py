@@ -34,7 +34,7 @@ def show(switch: Switch, words: list[str], now: float) -> str:
     for name, version in VERSIONS.items():
         lines.append(f"min {name} frag size: {fragments.min_size[version]}")
         lines += [f"{name} frags {kind}: {fragments.seen[version, kind]}" for kind in KINDS]
-    return "".join(f"\t{line}\n" for line in lines) + "\n"
+    return "".join(f"        {line}\n" for line in lines)
 
 
 def enable(switch: Switch, words: list[str], now: float) -> str:

@@ -7,6 +7,7 @@ from pyovn.core.coverage import counter
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.packet.packet import Packet
+from pyovn.vswitch.conntrack.selection import directed
 from pyovn.vswitch.datapath.upcalls import packet_out
 from pyovn.vswitch.model.frozen_state import by_packet_out, fresh_state
 from pyovn.vswitch.sessions.notices import send_packet_ins
@@ -52,7 +53,8 @@ def _flush_zone(call: Call, message: of.CtFlushZone) -> Steps:
 
 
 def _flush(call: Call, message: of.CtFlush) -> Steps:
-    return call.ofproto.datapath.connections.flush(message)
+    for request in directed(message):
+        yield from call.ofproto.datapath.connections.flush(request)
 
 
 HANDLERS: Handlers = {of.PacketOut: _packet_out, of.Resume: _resume, of.CtFlushZone: _flush_zone, of.CtFlush: _flush}
