@@ -208,7 +208,8 @@ def number_interfaces(client: BlockingClient, first: int) -> None:
 
 def cpu_s(pid: int) -> float:
     """Processor time that a process's threads have used."""
-    return sum(int(path.read_text().split()[0]) for path in Path(f"/proc/{pid}/task").glob("*/schedstat")) / 1e9
+    # This is the clock that clock_getcpuclockid(3) returns. It includes the threads that have ended.
+    return time.clock_gettime(~pid << 3 | 2)
 
 
 def measured(programs: Path, kept: Path, shape: Shape, asked: argparse.Namespace) -> dict[str, Any]:

@@ -8,7 +8,7 @@ import socket
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from itertools import groupby
 from pathlib import Path
 
@@ -194,7 +194,7 @@ class Site:
         self.appctl("netdev-dummy/receive", port, *(frame.hex() for frame in frames))
         # Wait until ovs-vswitchd sleeps, so that the dummy device's queue cannot overflow. Open vSwitch may accept many commands
         # before it empties the queue, but it always empties the queue before it sleeps.
-        while _is_running(Path(f"/proc/{self.pid}/stat")):
+        while _is_running(Path(f"/proc/{self.pid}/stat").read_text()):
             time.sleep(0.0005)
 
     def transmitted(self) -> int:
@@ -242,18 +242,25 @@ class Site:
 
     def _runnable_s(self) -> float:
         """The seconds that ovs-vswitchd has spent running or waiting for a CPU."""
-        return sum(sum(map(int, path.read_text().split()[:2])) for path in Path(f"/proc/{self.pid}/task").glob("*/schedstat")) / 1e9
+        return sum(sum(map(int, text.split()[:2])) for text in _of_threads(self.pid, "schedstat")) / 1e9
 
     def _is_runnable(self) -> bool:
-        return any(map(_is_running, Path(f"/proc/{self.pid}/task").glob("*/stat")))
+        return any(map(_is_running, _of_threads(self.pid, "stat")))
 
 
 def _ip(*commands: str) -> None:
     subprocess.run(["ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
 
 
-def _is_running(stat: Path) -> bool:
-    return stat.read_text().rpartition(") ")[2][0] == "R"
+def _is_running(stat: str) -> bool:
+    return stat.rpartition(") ")[2][0] == "R"
+
+
+def _of_threads(pid: int, name: str) -> Iterator[str]:
+    """The text of a file in /proc for each thread of a process. A thread may end meanwhile."""
+    for path in Path(f"/proc/{pid}/task").glob(f"*/{name}"):
+        with suppress(FileNotFoundError, ProcessLookupError):
+            yield path.read_text()
 
 
 def _decoded(data: bytearray) -> dict[str, str] | None:
