@@ -91,7 +91,7 @@ case_fragments_stay_in_the_kernel() {
 }
 
 case_geneve_options() { # The peer sends each datagram back as it is.
-    on b "$PYTHON" -ISc 'import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(("", 6081))
+    nsenter --net=/run/netns/b "$PYTHON" -ISc 'import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(("", 6081))
 while True: s.sendto(s.recv(2000), ("192.0.2.1", 6081))' &
     ovs-ofctl add-tlv-map br0 '{class=0x102,type=0x80,len=4}->tun_metadata0'
     vsctl add-port br0 tun -- set interface tun type=geneve options:remote_ip=flow options:key=flow
