@@ -281,11 +281,16 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
             tape.close()
         log.writer.stop()
         daemons.finish(daemon)
-    if loop.stopped_by is not None:
-        signal.signal(loop.stopped_by, signal.SIG_DFL)
-        os.kill(os.getpid(), loop.stopped_by)
-    if log.writer.has_thread:
-        # The log's disk hangs, and Python would wait for it without a limit when it closes the file.
+    return _exit_status(process)
+
+
+def _exit_status(process: Process) -> int:
+    """The status of a daemon that has cleaned up. If a signal has stopped it, or its log hangs, the process ends here."""
+    if (number := process.loop.stopped_by) is not None:
+        signal.signal(number, signal.SIG_DFL)
+        os.kill(os.getpid(), number)
+    if process.log.writer.has_thread:
+        # Python would wait for the log's disk without a limit when it closes the file.
         os._exit(process.status)
     return process.status
 
