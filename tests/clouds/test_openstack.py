@@ -49,6 +49,7 @@ def shop(site, cloud):
     made.web1, made.web2, made.web3 = (cloud.boot(f"web{number}", front, host, (base, web)) for number, host in enumerate((h1, h2, h3), 1))
     made.db1, made.app1 = cloud.boot("db1", back, h3, (base, db)), cloud.boot("app1", back, h2, (base,))
     for instance in (made.db1, made.app1):
+        eventually(lambda instance=instance: instance.sh("ip -6 address show dev eth0 scope link -tentative"))
         instance.lease6 = probes.lease(instance, "-6")
     made.floating_ip = cloud.floating_ip(made.web3.port)
     made.public = made.floating_ip.address
