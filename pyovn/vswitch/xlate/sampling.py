@@ -54,14 +54,14 @@ def sample_for_sflow(xlate: Xlate, state: FrozenState) -> None:
     if agent is None or not agent.settings.sampling:
         return
     outputs: list[dp.Output | dp.TunnelOutput] = []
-    tag = None
-    for action in flattened(xlate.actions):
+    actions, tag = flattened(xlate.actions), None
+    for action in actions:
         if isinstance(action, dp.Output | dp.TunnelOutput):
             outputs.append(action)
         elif not outputs:
             tag = _tag_after(action, tag)
     in_port = xlate.ofproto.bridges[state.bridge].ports.get(state.head[slot.IN_PORT])
-    is_final = _ending(flattened(xlate.actions)) is not Fate.GOES_ON
+    is_final = _ending(actions) is not Fate.GOES_ON
     cookie = SflowSample(state.bridge, in_port, tuple(outputs), tag, is_final)
     xlate.actions.insert(0, with_userdata(xlate.ofproto, Sample(1 / agent.settings.sampling, cookie)))
 
