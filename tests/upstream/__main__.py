@@ -3,6 +3,7 @@
 import argparse
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import replace
 from pathlib import Path
 
@@ -33,6 +34,7 @@ def parse(arguments):
     add("--expected", type=Path, default=EXPECTED, metavar="FILE", help="the expected failures (default: %(default)s)")
     add("--limit", type=float, default=300, metavar="SECONDS", help="the time limit of a test (default: %(default)s)")
     add("--patience", type=int, default=40, metavar="SECONDS", help="how long a test waits for a condition (default: %(default)s)")
+    add("--jobs", type=int, default=1, metavar="N", help="how many tests run at once (default: %(default)s)")
     add("--again", choices=("unexpected", "all"), help="run the tests with an unexpected result again, or all tests")
     add("--report", action="store_true", help="run nothing, and only report the results so far")
     add("--write-manual", action="store_true", help="write the table of results into the manual")
@@ -68,10 +70,16 @@ def commit_of(programs):
 
 def run(cases, options, trees, results):
     commit = commit_of(options.programs) if cases else ""
-    for case in cases:
-        result = sandbox.run(case, trees, options.programs, results.logs(case), limit=options.limit, patience=options.patience)
-        results.add(replace(result, commit=commit))
-        print(f"{case.number:5} {result.outcome:9} {result.seconds:5.1f} s  {case.name}", flush=True)
+    limits = {"limit": options.limit, "patience": options.patience}
+    pool = ThreadPoolExecutor(options.jobs)
+    try:
+        running = [pool.submit(sandbox.run, case, trees, options.programs, results.logs(case), **limits) for case in cases]
+        for finished in as_completed(running):
+            result = finished.result()
+            results.add(replace(result, commit=commit))
+            print(f"{result.number:5} {result.outcome:9} {result.seconds:5.1f} s  {result.name}", flush=True)
+    finally:
+        pool.shutdown(wait=False, cancel_futures=True)
 
 
 def main(arguments):
