@@ -10,9 +10,11 @@ from hypothesis import strategies as st
 
 from pyovn.northd.corrections import LARGE, corrections
 from pyovn.ovsdb.engine.database import Database
-from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Operation, Update, by_uuid
+from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
 from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.schemas import nb, sb
+from tests.northd.compiled import port, switch
+from tests.northd.stores import Pair
 
 ROW = "00000000-0000-4000-8000-000000000001"
 MANY = tuple(f"10.0.0.{number}" for number in range(10, 10 + LARGE))
@@ -49,6 +51,25 @@ def test_large_set_with_few_changes_is_mutated_and_any_other_set_is_rewritten(
 def test_one_row_gets_a_mutation_for_a_large_set_and_an_update_for_a_scalar() -> None:
     found = said({"name": "a", "addresses": MANY}, {"name": "b", "addresses": (*MANY, "2.0.0.1")})
     assert [type(operation) for operation in found] == [Mutate, Update]
+
+
+def test_new_member_of_large_sets_is_the_only_element_that_northd_sends(monkeypatch):
+    ports = [port(f"vm{number}", f"02:00:00:00:00:01 {address}") for number, address in enumerate(MANY)]
+    group = nb.PortGroup("group", name="group", ports=tuple(sorted(each.uuid for each in ports)))
+    pair = Pair()
+    pair.load([nb.NBGlobal("global"), nb.AddressSet("set", name="set", addresses=MANY), group, *switch(*ports)])
+    sent, transact = [], pair.northd.sb.transact
+    monkeypatch.setattr(pair.northd.sb, "transact", lambda operations: sent.extend(operations) or transact(operations))
+    pair.say(
+        Insert(nb.LogicalSwitchPort, {"name": "new", "addresses": ("02:00:00:00:00:02 2.0.0.1",)}, "new"),
+        Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "insert", (Named("new"),))]),
+        Mutate(nb.PortGroup, by_uuid("group"), [Mutation("ports", "insert", (Named("new"),))]),
+        Mutate(nb.AddressSet, by_uuid("set"), [Mutation("addresses", "insert", ("2.0.0.1",))]),
+    )
+    for table, count in ((sb.AddressSet, 2), (sb.PortGroup, 1), (sb.MulticastGroup, 2)):
+        operations = [operation for operation in sent if operation.table is table]
+        assert [type(operation) for operation in operations] == [Mutate] * count
+        assert [len(mutation.value) for operation in operations for mutation in operation.mutations] == [1] * count
 
 
 def test_unchanged_row_needs_no_operation() -> None:

@@ -22,6 +22,7 @@ MAP = Type(BaseType("string"), BaseType("string"), 0, None)
         (MAYBE, "a", None, None),
         (MAYBE, None, "b", "b"),
         (SET, (1, 2), (2, 3), (1, 3)),
+        (SET, tuple(range(100)), tuple(range(50, 150)), (*range(50), *range(100, 150))),
         (MAP, {"a": "b", "c": "d"}, {"c": "d", "e": "f"}, {"a": "b", "e": "f"}),
         (MAP, {"c": "d", "e": "f"}, {"c": "x"}, {"c": "x", "e": "f"}),
     ],

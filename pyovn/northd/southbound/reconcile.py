@@ -349,7 +349,8 @@ class Reconciler:
             return {name: item if type(item) in ATOMS else self._thawed(item, False) for name, item in value}
         if isinstance(value, tuple):
             are_references = bool(value) and isinstance(value[0], Key)
-            return tuple(sorted(set(self._uuids(value) if are_references else value)))
+            # Unlike a set, a dict keeps the order, so a large value that is already sorted is not sorted again.
+            return tuple(sorted(dict.fromkeys(self._uuids(value) if are_references else value)))
         return value
 
     def _uuids(self, keys: tuple[Key, ...]) -> list[str]:

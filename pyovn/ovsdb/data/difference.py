@@ -7,10 +7,14 @@ map it is the added and removed pairs, and the new pairs of keys whose value cha
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from typing import Any
 
 from pyovn.core.value import replace as with_fields
 from pyovn.ovsdb.data.schema import Type
+
+FEW = 64
+"""Up to this many changes are applied to a sorted set by binary search. For more, the set is sorted again."""
 
 
 def diff_type(type_: Type) -> Type:
@@ -37,4 +41,13 @@ def patched(type_: Type, old: Any, diff: Any) -> Any:
         kept = {key: value for key, value in old.items() if key not in diff}
         added = {key: value for key, value in diff.items() if key not in old or old[key] != value}
         return dict(sorted((kept | added).items()))
-    return tuple(sorted(set(old) ^ set(diff)))
+    if len(diff) > FEW:
+        return tuple(sorted(set(old) ^ set(diff)))
+    members = list(old)
+    for atom in diff:
+        place = bisect_left(members, atom)
+        if members[place : place + 1] == [atom]:
+            del members[place]
+        else:
+            members.insert(place, atom)
+    return tuple(members)
