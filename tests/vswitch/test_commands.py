@@ -133,6 +133,22 @@ def test_database_sets_timeouts_and_zone_limits(board: Board) -> None:
     assert ask(board, "dpctl/ct-get-limits") == ["default limit=0"]
 
 
+@pytest.mark.parametrize(
+    "words",
+    ["ct-set-limits zone=6,limit=1 zone=5,limit=1", "ct-set-limits default=1", "ct-del-limits zone=7,5", "ct-del-limits default"],
+)
+def test_dpctl_cannot_change_a_limit_that_the_database_sets(board, words):
+    board.transact(
+        Insert(db.CTZone, {"limit": 5}, "zone"),
+        Insert(db.Datapath, {"datapath_version": "1", "ct_zones": {5: Named("zone")}, "ct_zone_default_limit": 9}, "datapath"),
+        Update(db.OpenvSwitch, EVERY, {"datapaths": {"system": Named("datapath")}}),
+    )
+    ask(board, "dpctl/ct-set-limits", "zone=7,limit=2")
+    with pytest.raises(CommandRefused, match="the database sets"):
+        ask(board, *f"dpctl/{words}".split())
+    assert ask(board, "dpctl/ct-get-limits") == ["default limit=9", "zone=5,limit=5,count=3", "zone=7,limit=2,count=0"]
+
+
 def test_static_mac_addresses_survive_aging_and_flush(board: Board) -> None:
     ask(board, "fdb/add", "br0", "p2", "0", "02:00:00:00:00:04")
     assert "    2     0  02:00:00:00:00:04  static" in ask(board, "fdb/show", "br0")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from pyovn.openflow.text.flush_text import parse_flush
 from pyovn.packet.address import format_ipv4, format_ipv6
@@ -180,17 +180,26 @@ def set_limits(switch: Switch, words: list[str], now: float) -> str:
         if not limit.isdecimal() or int(limit) >> 32 or ("default" not in parts and not _is_zone(zone)):
             raise CommandRefused(f"failed to parse zone limit {INVALID}")
         limits[None if "default" in parts else int(zone)] = int(limit)
-    for number, maximum in limits.items():
-        switch.ofproto.datapath.connections.set_limit(number, maximum)
+    _change_limits(switch, limits)
     return ""
 
 
 def remove_limits(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-del-limits [DATAPATH] [default] [zone=N[,N]…]`: remove the connection limits of zones."""
     rest = _without_datapath(switch, words)
-    for zone in (*_zones([word for word in rest if word != "default"]), *[None] * ("default" in rest)):
-        switch.ofproto.datapath.connections.set_limit(zone, None)
+    zones = (*_zones([word for word in rest if word != "default"]), *[None] * ("default" in rest))
+    _change_limits(switch, dict.fromkeys(zones))
     return ""
+
+
+def _change_limits(switch: Switch, limits: Mapping[int | None, int | None]) -> None:
+    """Set or remove limits, unless the database sets one of them. The zone None is the default."""
+    for zone in limits:
+        if zone in switch.applied.ct_limits:
+            which = "the default limit" if zone is None else f"the limit of zone {zone}"
+            raise CommandRefused(f"the database sets {which}; use ovs-vsctl set-zone-limit or del-zone-limit (Operation not permitted)")
+    for zone, limit in limits.items():
+        switch.ofproto.datapath.connections.set_limit(zone, limit)
 
 
 def show_sequence_check(switch: Switch, words: list[str], now: float) -> str:
