@@ -119,7 +119,7 @@ def test_netdev_dummy_commands_inject_frames_and_set_the_admin_state(hosts: list
         assert problem in host.ask(*words)
     assert host.seen("p2") == []
     key = "eth(src=02:00:00:00:00:01,dst=ff:ff:ff:ff:ff:ff),eth_type(0x0800),ipv4(src=1.1.1.1,dst=2.2.2.2,proto=17,ttl=9),udp(src=1,dst=2)"
-    host.ask("netdev-dummy/receive", "p1", key, "--len", "100")
-    assert [len(frame) // 2 for frame in host.seen("p2")] == [100]
+    host.ask("netdev-dummy/receive", "p1", key, "--len", "100", key, "--len", "60")
+    assert [len(frame) // 2 for frame in host.seen("p2")] == [100, 60]
     host.ask("netdev-dummy/set-admin-state", "p1", "down")
     eventually(lambda: host.vsctl("get", "Interface", "p1", "admin_state").strip() == "down")

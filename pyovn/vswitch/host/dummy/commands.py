@@ -10,7 +10,7 @@ from pyovn.vswitch.host.dummy.devices import Dummies, DummyDevice
 from pyovn.vswitch.model.underlay import add_address
 from pyovn.vswitch.text.flow_keys import parse_flow_key
 
-MIN_FRAME, MIN_LENGTH = 14, 64
+MIN_FRAME, MIN_LENGTH = 14, 60
 
 
 def offer_dummies(commands: Commands, dummies: Dummies) -> None:
