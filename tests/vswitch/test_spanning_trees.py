@@ -20,6 +20,7 @@ from pyovn.vswitch.spanning_tree.tree import BridgeSettings, PortSettings, Send
 from tests.vswitch.board import bridge_operations, ethernet
 from tests.vswitch.fabric import Fabric, Mixed
 from tests.vswitch.reference import reference
+from tests.vswitch.test_snooping import GROUP, join, query
 from tests.vswitch.topologies import KINDS, history
 
 pytestmark = pytest.mark.long
@@ -76,6 +77,29 @@ def test_ring_is_loop_free_and_reconverges_after_a_link_failure(protocol):
     fabric.link(True, "ab", "ba")
     fabric.wait(33 if protocol == "stp" else 0)
     assert (blocked(fabric), fabric.send("b", frame(4))) == (["cb"], ["a", "c"])
+
+
+def test_stp_topology_change_makes_every_bridge_forget_its_multicast_groups_and_routers():
+    fabric = ring("stp")
+    fabric.board.transact(Update(db.Bridge, EVERY, {"mcast_snooping_enable": True}))
+
+    def learn():
+        fabric.send("a", query())
+        fabric.send("c", join(GROUP))
+
+    def entries():
+        return [len(fabric.ask("mdb/show", name).splitlines()) - 1 for name in "ABC"]
+
+    fabric.wait(SETTLED_S["stp"] + 40)
+    learn()
+    assert entries() == [2, 1, 2]
+    fabric.link(False, "ab", "ba")
+    fabric.wait(55)
+    assert entries() == [0, 0, 0]
+    # What is learned while the change is still being announced stays.
+    learn()
+    fabric.wait(20)
+    assert entries() == [2, 1, 2]
 
 
 def test_stp_port_goes_through_listening_learning_and_forwarding():

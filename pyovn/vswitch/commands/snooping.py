@@ -6,9 +6,8 @@ from ipaddress import ip_address
 
 from pyovn.openflow import ports
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
-from pyovn.vswitch.model.bridge import macs_of
-from pyovn.vswitch.model.changes import GROUPS_LEARNED, invalidate
-from pyovn.vswitch.model.snooping import ROUTERS, Snooping
+from pyovn.vswitch.model.ofproto import forget_all_groups
+from pyovn.vswitch.model.snooping import ROUTERS
 from pyovn.vswitch.switch import Switch
 
 _DISABLED = "multicast snooping is disabled"
@@ -31,8 +30,7 @@ def flush_groups(switch: Switch, words: list[str], now: float) -> str:
     """`mdb/flush [BRIDGE]`."""
     for bridge in [bridge_of(switch, words[0])] if words else switch.ofproto.bridges.values():
         if bridge.snooping is not None:
-            bridge.snooping = Snooping(bridge.snooping.config)
-            invalidate(switch.ofproto.changes, macs_of(bridge), GROUPS_LEARNED)
+            forget_all_groups(switch.ofproto, bridge)
         elif words:
             raise CommandRefused(_DISABLED)
     return "table successfully flushed"

@@ -91,6 +91,8 @@ class BridgeState:
     """The members of each LACP aggregator, keyed by the name of the `Port` row."""
     tree: SpanningTree | None = None
     tree_members: dict[str, TreeMember] = field(default_factory=dict)
+    is_topology_changing: bool = False
+    """Whether STP is announcing a topology change."""
     has_new_links: bool = False
     """Whether the LACP aggregators and the spanning tree need to be reconfigured."""
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Iterator, Mapping
 
+from pyovn.core.machine import NEVER
 from pyovn.openflow.message import PortConfig as OpenFlowConfig
 from pyovn.packet import bpdu
 from pyovn.packet.bpdu import Times
@@ -17,7 +18,7 @@ from pyovn.vswitch.config.wanted import mac_number
 from pyovn.vswitch.model import mac_learning
 from pyovn.vswitch.model.bridge import mac_of
 from pyovn.vswitch.model.changes import MAC_LEARNED, RSTP_CHANGED, STP_CHANGED, invalidate
-from pyovn.vswitch.model.ofproto import forget_groups
+from pyovn.vswitch.model.ofproto import forget_all_groups, forget_groups
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.spanning_tree.rstp import Rstp
 from pyovn.vswitch.spanning_tree.stp import Stp
@@ -152,6 +153,9 @@ def tick(applied: AppliedConfig, state: BridgeState, now: float) -> Iterator[tup
         return
     tree.tick(now)
     state.bridge.macs.idle_s = min(state.wanted.mac_idle_s, tree.ageing_time)
+    was_changing, state.is_topology_changing = state.is_topology_changing, tree.ageing_time < NEVER
+    if state.is_topology_changing and not was_changing:
+        forget_all_groups(applied.ofproto, state.bridge)
     for name, member in state.tree_members.items():
         port = tree.ports[name]
         if member.port.stp_state is not port.state:

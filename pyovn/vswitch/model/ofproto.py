@@ -262,6 +262,12 @@ def forget_groups(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
         groups_changed(ofproto, bridge, bridge.snooping.forget_port(port))
 
 
+def forget_all_groups(ofproto: Ofproto, bridge: Bridge) -> None:
+    """Delete the multicast groups and routers that snooping has learned on a bridge."""
+    for port in bridge.ports.values():
+        forget_groups(ofproto, bridge, port)
+
+
 def groups_changed(ofproto: Ofproto, bridge: Bridge, groups: list[tuple[int, int]]) -> None:
     """Revalidate the megaflows of the multicast groups, given as (VLAN, address), whose ports have changed."""
     for vlan, address in groups:
