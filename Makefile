@@ -99,10 +99,10 @@ test-clouds: $(VENV)/.developing system
 	@sh tests/integration/system.sh iperf3
 	@$(MAKE) -s -k $(CLOUDS:%=test-cloud-%)
 
-# FRR needs a kernel with VRFs.
+# Two of them need a kernel with VRFs.
 test-cloud-%:
-	sh tests/clouds/$*/install.sh
-	PYTHONDONTWRITEBYTECODE= $(if $(filter frr,$*),tests/kernels/run.sh $(lastword $(KERNELS))) tests/clouds/enter.sh \
+	OVNKUBE=$(OVNKUBE) sh tests/clouds/$(*:_module=)/install.sh
+	PYTHONDONTWRITEBYTECODE= $(if $(filter frr kubernetes_module,$*),tests/kernels/run.sh $(lastword $(KERNELS))) tests/clouds/enter.sh \
 	    $(BIN)/python -m pytest tests/clouds/test_$*.py
 
 # A cloud under traffic, changes and faults, as root. SOAK has its options, such as `--minutes 60 --seed 1`.

@@ -1,4 +1,4 @@
-"""The programs that run inside the machines: `serve NAME`, `vlan DEVICE TAG`, `bfd` and `nova`."""
+"""The programs that run inside the machines: `serve NAME`, `vlan DEVICE TAG`, `bfd`, `nova` and `systemd`."""
 
 import contextlib
 import fcntl
@@ -19,6 +19,9 @@ _SOL_PACKET, _PACKET_AUXDATA, _HAS_TAG, _ETH_P_ALL = 263, 8, 16, 3
 _TUNSETIFF, _TAP_WITHOUT_HEADER = 0x400454CA, 0x1002
 _BFD = struct.Struct("!4B5I")
 _BFD_INIT, _BFD_UP, _BFD_POLL = 2, 3, 0x20
+_DBUS_ANSWERS = {b"AUTH": b"REJECTED EXTERNAL", b"NEGOTIATE_UNIX_FD": b"AGREE_UNIX_FD"}
+_DBUS_REPLY = b"l\2\1\1" + struct.pack("<III", 0, 1, 8) + b"\5\1u\0"
+"""A reply without a body, up to the serial number of its call."""
 _WANTED = {
     socket.AF_INET: (socket.IPPROTO_IP, (_IP_PKTINFO, socket.IP_RECVTOS)),
     socket.AF_INET6: (socket.IPPROTO_IPV6, (socket.IPV6_RECVPKTINFO, socket.IPV6_RECVTCLASS)),
@@ -121,5 +124,18 @@ def nova():
     http.server.ThreadingHTTPServer(("127.0.0.1", 8775), _Metadata).serve_forever()
 
 
+def systemd():
+    """A mock of systemd's private D-Bus socket. It accepts a client, and gives each call an empty reply."""
+    listener = socket.create_server("/run/systemd/private", family=socket.AF_UNIX)
+    while True:
+        with listener.accept()[0] as connection, connection.makefile("rb") as stream:
+            while (line := stream.readline().strip(b"\0\r\n")) not in (b"BEGIN", b""):
+                connection.sendall(_DBUS_ANSWERS.get(line, b"OK " + b"0" * 32) + b"\r\n")
+            while header := stream.read(16):
+                body_size, serial, fields_size = struct.unpack("<4xIII", header)
+                stream.read(fields_size + -fields_size % 8 + body_size)
+                connection.sendall(_DBUS_REPLY + struct.pack("<I", serial))
+
+
 if __name__ == "__main__":
-    {"serve": serve, "vlan": vlan, "bfd": bfd, "nova": nova}[sys.argv[1]](*sys.argv[2:])
+    {"serve": serve, "vlan": vlan, "bfd": bfd, "nova": nova, "systemd": systemd}[sys.argv[1]](*sys.argv[2:])

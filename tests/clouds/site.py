@@ -1,7 +1,7 @@
 """The machines of one cloud, and the record of its probes.
 
 The record is `probes.jsonl` in the site's directory. Each line has a probe, its outcome, and the subdirectory of `databases/` that holds
-compressed copies of the database files at that time. The diagnostics can be compared with it.
+compressed copies of each machine's database files at that time. The diagnostics can be compared with it.
 """
 
 import contextlib
@@ -93,7 +93,8 @@ class Site:
             place = self.directory / "databases" / str(self._copies)
             place.mkdir(parents=True)
             for file in self.central.databases:
-                (place / f"{file.name}.gz").write_bytes(gzip.compress(file.read_bytes(), compresslevel=1))
+                machine = file.relative_to(self.directory).parts[0]
+                (place / f"{machine}-{file.name}.gz").write_bytes(gzip.compress(file.read_bytes(), compresslevel=1))
         return str(self._copies)
 
     def close(self):
