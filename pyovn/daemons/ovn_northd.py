@@ -11,11 +11,11 @@ from pyovn.core.failure import LeftOut
 from pyovn.core.management import CommandError, Later
 from pyovn.core.paths import default_nb_db, default_sb_db
 from pyovn.daemons.expiry import ExpiryWatch
+from pyovn.daemons.problem_log import ProblemLog
 from pyovn.daemons.process import DaemonProcess
 from pyovn.daemons.standby import follow_lock, offer_left_out, offer_standby
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.northd import chassis_features, stopwatches
-from pyovn.northd.flow import Problem
 from pyovn.northd.global_options import global_option
 from pyovn.northd.northd import LOCK, Northd
 from pyovn.northd.statistics import Statistics
@@ -54,7 +54,7 @@ class NorthdTask:
         self._replicas = replicas
         self._trim = trim
         self._was_active = False
-        self._logged: set[object] = set()
+        self._problem_log = ProblemLog()
         self._is_checked = True
         """Whether the configuration problems have been logged since the last recomputation (`Northd.rounds`)."""
 
@@ -66,7 +66,7 @@ class NorthdTask:
         asks = bool(self._replicas) and follow_lock(machine, LOCK, self._replicas[1], [machine.nb])
         has_more = machine.is_waiting and not machine.work_ahead()
         if not has_more:
-            self._tidy_up()
+            self._tidy_up(now)
         transactions, rounds = machine.transactions, machine.rounds
         machine.tick(now)
         if machine.rounds != rounds or machine.is_active is not self._was_active:
@@ -77,39 +77,33 @@ class NorthdTask:
         return machine.transactions != transactions or asks or has_more or not self._is_checked
 
     def due(self) -> float:
-        return self._machine.due()
+        return min(self._machine.due(), self._problem_log.due())
 
     def _log_status(self) -> None:
         machine = self._machine
         if machine.is_active is self._was_active:
             return
-        self._was_active, self._logged = machine.is_active, set()
+        self._was_active, self._problem_log = machine.is_active, ProblemLog()
         words = ("acquired", "active") if self._was_active else ("lost", "on standby")
         log.info("ovn-northd lock %s. This ovn-northd instance is now %s.", *words)
         if self._was_active:
             # Keep the previous instance's number of problems until this instance has checked the database.
             machine.count_problems(reported_mistakes(machine.nb.rows(nb.NBGlobal).values()))
 
-    def _tidy_up(self) -> None:
+    def _tidy_up(self, now: float) -> None:
         """Log configuration problems and trim memory. This is deferred until the transactions of a recomputation have been sent, so
         that it does not delay them.
         """
         machine = self._machine
         if not self._is_checked and self._was_active:
-            self._log_problems(machine.problems)
+            problems = machine.problems
+            self._problem_log.update(problems, now)
+            machine.count_problems(len(problems))
         self._is_checked = True
+        self._problem_log.warn(now)
         if machine.had_bulk and not machine.is_waiting:
             machine.had_bulk = False
             self._trim()
-
-    def _log_problems(self, problems: list[Problem]) -> None:
-        for problem in problems:
-            if problem not in self._logged:
-                log.warning("%s%s", problem.text, f"; {problem.remedy}" if problem.remedy else "")
-        if problems and not self._logged:
-            log.warning("`ovn-nbctl problems` lists these errors with commands that fix them")
-        self._logged = set(problems)
-        self._machine.count_problems(len(problems))
 
 
 def setup(process: DaemonProcess) -> Northd:

@@ -99,8 +99,9 @@ def test_gateway_router_gets_its_requested_zone_and_uuid_based_zone_keys_are_res
     assert User("lr_snat", 9) in db.items(USERS)
 
 
-@pytest.mark.parametrize(("version", "zone", "warnings"), [("<built-in>", "0", 1), ("<unknown>", "0", 0), ("<built-in>", "9", 0)])
-def test_snat_ct_zone_0_without_the_kernel_module_logs_one_warning(caplog, version, zone, warnings):
+@pytest.mark.parametrize(("version", "zone", "lines"), [("<built-in>", "0", 1), ("<unknown>", "0", 0), ("<built-in>", "9", 0)])
+def test_snat_ct_zone_0_without_the_kernel_module_is_logged_once(caplog, version, zone, lines):
+    caplog.set_level("INFO", "ct_zone")
     db = host()
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_version=version)
     feed(db, sb.DatapathBinding, uuid(0x20), tunnel_key=1, external_ids={"name": "lr", "snat-ct-zone": zone})
@@ -110,4 +111,4 @@ def test_snat_ct_zone_0_without_the_kernel_module_logs_one_warning(caplog, versi
     for _ in range(2):
         zones.follow(0.0)
         zones.operations(db.get(vswitch.Bridge, BRIDGE), ())
-    assert caplog.text.count("snat-ct-zone=0 needs the openvswitch kernel module") == warnings
+    assert caplog.text.count("snat-ct-zone=0 needs the openvswitch kernel module") == lines

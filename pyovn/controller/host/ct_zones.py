@@ -144,7 +144,7 @@ class CtZones:
         self.grace = Grace(db)
         self._chassis: str | None = None
         self._reconnections = 0
-        self._uses_shared = self._has_warned = False
+        self._uses_shared = self._has_logged = False
 
     def restore(self, external_ids: Mapping[str, str]) -> None:
         """Restore the conntrack zones from the integration bridge's `external_ids`."""
@@ -194,9 +194,9 @@ class CtZones:
         are left out.
         """
         held, is_private = bridge.external_ids, self._uses_shared and has_own_conntrack(self._db)
-        if is_private and not self._has_warned:
-            log.warning("snat-ct-zone=0 needs the openvswitch kernel module; without it, SNAT can break the host's connections")
-        self._has_warned = is_private
+        if is_private and not self._has_logged:
+            log.info("snat-ct-zone=0 needs the openvswitch kernel module; without it, SNAT can break the host's connections")
+        self._has_logged = is_private
         if self._stored and (held is self._stored or not any(key.startswith(PREFIX) for key, _ in held.items() ^ self._stored.items())):
             self._stored = held
             return []
