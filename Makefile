@@ -94,7 +94,7 @@ test-dist: dist
 dist: $(VENV)/.developing
 	sh release/build.sh dist $(CURDIR)/$(BIN)/python
 
-# Real cloud software on real daemons, as root: CLOUDS=openstack chooses one. Their databases and probes are recorded in build/clouds.
+# Real cloud software on real daemons, as root: CLOUDS=openstack chooses one. OVNKUBE is the directory with the programs of ovn-kubernetes.
 test-clouds: $(VENV)/.developing system
 	@sh tests/integration/system.sh iperf3
 	@$(MAKE) -s -k $(CLOUDS:%=test-cloud-%)
