@@ -16,7 +16,7 @@ from pyovn.northd import topology
 from pyovn.northd.addresses import eui64, number_of, parse_addresses, parse_mac, parse_network
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.northd.global_options import global_option
-from pyovn.northd.southbound.global_rows import made_mac
+from pyovn.northd.southbound.global_rows import usable_mac_prefix
 from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas.nb import LogicalRouterPort, LogicalSwitchPort, NBGlobal
 from pyovn.schemas.nb_settings import GlobalOptions, SwitchConfig
@@ -77,8 +77,7 @@ def good_prefix(text: str) -> str:
 def mac_prefix(db: Engine) -> str:
     """The first three octets of generated MAC addresses; empty until the NB_Global row exists."""
     for ref in db.every(NBGlobal):
-        octets = global_option(db, GlobalOptions.mac_prefix).split(":")[:3]
-        return (parse_mac(":".join([*octets, "00:00:00"])) or made_mac(f"{ref} prefix"))[:8]
+        return usable_mac_prefix(ref, global_option(db, GlobalOptions.mac_prefix))
     return ""
 
 

@@ -53,6 +53,15 @@ def test_only_the_first_three_octets_of_mac_prefix_are_used(prefix: str) -> None
     assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == ["0a:00:00:00:00:01"]
 
 
+@pytest.mark.parametrize("prefix", ["00:00:00", "00:00:00:00:00:00", "0a:00", ""])
+def test_zero_or_invalid_mac_prefix_is_replaced_by_a_generated_one(prefix: str) -> None:
+    pair = Pair()
+    pair.load([nb.NBGlobal("global", options={"mac_prefix": prefix}), *switch(port("a", "dynamic"), other_config={"mac_only": "true"})])
+    (generated,) = (row.options["mac_prefix"] for row in pair.northbound(nb.NBGlobal))
+    assert generated != prefix
+    assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == [f"{generated}:00:00:01"]
+
+
 def test_ipv6_address_is_derived_from_the_mac() -> None:
     check({"ipv6_prefix": "fd05::"}, {"a": f"{MAC} dynamic"}, {"a": f"{MAC} fd05::200:ff:fe00:1"})
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY
+from pyovn.northd.addresses import parse_mac
 from pyovn.northd.allotted import RetiredKeys
 from pyovn.northd.global_options import is_on
 from pyovn.northd.southbound.wanted import Wanted, wanted
@@ -31,6 +32,14 @@ def made_mac(seed: str) -> str:
     return octets.hex(":")
 
 
+def usable_mac_prefix(ref: str, chosen: str) -> str:
+    """The first three octets of `chosen`. If they are invalid or zero, three that are derived from the UUID of NB_Global."""
+    mac = parse_mac(":".join([*chosen.split(":")[:3], "00:00:00"]))
+    if mac is None or mac == "00:00:00:00:00:00":
+        mac = made_mac(f"{ref} prefix")
+    return mac[:8]
+
+
 @projection
 def _chosen_options(db: Engine, ref: str) -> dict[str, str] | None:
     row = db.get(nb.NBGlobal, ref)
@@ -44,11 +53,11 @@ def completed_options(db: Engine, ref: str) -> dict[str, str]:
     if chosen is None:
         return {}
     options = {
-        GlobalOptions.mac_prefix: made_mac(f"{ref} prefix")[:8],
         GlobalOptions.svc_monitor_mac: made_mac(f"{ref} monitor"),
         GlobalOptions.svc_monitor_mac_dst: made_mac(f"{ref} monitored"),
         **chosen,
     }
+    options[GlobalOptions.mac_prefix] = usable_mac_prefix(ref, chosen.get(GlobalOptions.mac_prefix, ""))
     options[GlobalOptions.max_tunid] = str(max_tunnel_id(db))
     options[GlobalOptions.northd_internal_version] = INTERNAL_VERSION
     return dict(sorted(options.items()))
