@@ -28,12 +28,17 @@ def host(**settings: str) -> Engine:
     """An engine for the chassis hv1, with an empty integration bridge. `settings` are further `external_ids`, with `_` for `-`."""
     db = Engine()
     db.feed([Fact(Process, PROCESS, None, Process("", "h", 7, "0e:00:00:00:00:01")), Fact(Allocators, ALLOCATORS, None, Allocators())])
-    usual = {"system-id": "hv1", "ovn-encap-type": "geneve", "ovn-encap-ip": "192.0.2.1"}
-    given = {key.replace("_", "-"): value for key, value in settings.items()}
-    feed(db, vswitch.OpenvSwitch, uuid(0xA), external_ids={**usual, **given}, bridges=(BRIDGE,))
+    configure(db, **settings)
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_type="system", ports=())
     feed(db, sb.Chassis, OURS, name="hv1", hostname="h", encaps=())
     return db
+
+
+def configure(db: Engine, **settings: str) -> None:
+    """Replace the settings that `host` was given."""
+    usual = {"system-id": "hv1", "ovn-encap-type": "geneve", "ovn-encap-ip": "192.0.2.1"}
+    given = {key.replace("_", "-"): value for key, value in settings.items()}
+    feed(db, vswitch.OpenvSwitch, uuid(0xA), external_ids={**usual, **given}, bridges=(BRIDGE,))
 
 
 def chassis(db: Engine, number: int, name: str, ip: str, *, type: str = "geneve", zones: tuple[str, ...] = ()) -> str:

@@ -179,7 +179,7 @@ class GarpSender:
 
     def __init__(self, db: Engine) -> None:
         self._db = db
-        self._timers = Timers(db, ANNOUNCED)
+        self._timers = Timers(db, ANNOUNCED, longest_wait)
         self._last_learned: tuple[Neighbor, ...] = ()
         self._again: tuple[Neighbor, ...] = ()
         self._floods, self._counted_at = FLOOD_BURST, 0.0

@@ -51,18 +51,22 @@ ASKED = each((sb.ECMPNexthop, _asked))
 """All next hops that this host resolves."""
 
 
+def _longest_wait(db: Engine) -> float | None:
+    return whole_number(setting(db, HostIds.arp_nd_max_timeout_sec) or "", MAX_S)
+
+
 class NextHopResolver:
     """Sends ARP and ND requests for next hops."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
-        self._timers = Timers(db, ASKED)
+        self._timers = Timers(db, ASKED, _longest_wait)
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The requests that are due."""
         for question, times in self._timers.pop_expired(now):
             yield leave(ask(question.mac, question.source, question.target), question.datapath, question.port)
-            longest_s = whole_number(setting(self._db, HostIds.arp_nd_max_timeout_sec) or "", MAX_S)
+            longest_s = _longest_wait(self._db)
             if longest_s or times < TIMES:
                 self._timers.schedule(question, now + min(FIRST_S * 2 ** min(times - 1, DOUBLINGS), longest_s or MAX_S))
 

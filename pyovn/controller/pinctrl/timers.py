@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator
 from typing import Generic, TypeVar
 
 from pyovn.core.timer_queue import TimerQueue
@@ -12,10 +12,15 @@ Key = TypeVar("Key", bound=Hashable)
 
 
 class Timers(Generic[Key]):
-    """The timers of a collection's elements; an element that is removed and added again starts anew."""
+    """The timers of a collection's elements; an element that is removed and added again starts anew.
 
-    def __init__(self, db: Engine, collection: Each[Key]) -> None:
+    All timers start anew when the result of `schedule_setting` changes, including those that have stopped.
+    """
+
+    def __init__(self, db: Engine, collection: Each[Key], schedule_setting: Callable[[Engine], object] = lambda _: None) -> None:
         self._db, self._collection = db, collection
+        self._read_setting = schedule_setting
+        self._setting: object = None
         self._queue: TimerQueue[Key] = TimerQueue()
         self._times: dict[Key, int] = {}
         """The number of times that each timer has expired."""
@@ -26,6 +31,10 @@ class Timers(Generic[Key]):
         for gone in lost:
             self._times.pop(gone, None)
             self._queue.forget(gone)
+        before, self._setting = self._setting, self._read_setting(self._db)
+        if self._setting != before:
+            for key in self._times:
+                self.start_again(key, now)
         for new in gained:
             self._times[new] = 0
             self._queue.plan(new, now)

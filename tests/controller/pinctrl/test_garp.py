@@ -9,7 +9,7 @@ from pyovn.controller.pinctrl.learning import Neighbor, learning_operations
 from pyovn.core.machine import NEVER
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
-from tests.controller.rows import BRIDGE, OURS, chassis, feed, host, tunnel, uuid
+from tests.controller.rows import BRIDGE, OURS, chassis, configure, feed, host, tunnel, uuid
 from tests.vswitch.test_turns import calls_of
 
 SWITCH, PATCH, MACHINE, GATEWAY, WIRE = (uuid(number) for number in (0x51, 0x52, 0x53, 0x54, 0x55))
@@ -148,6 +148,13 @@ def finished(db: Engine) -> GarpSender:
     announcer = GarpSender(db)
     assert sum(len(list(announcer.tick(now))) for now in range(20)) == 5
     return announcer
+
+
+def test_finished_announcements_resume_when_a_maximum_interval_is_set() -> None:
+    db = physical()
+    announcer = finished(db)
+    configure(db, garp_max_timeout_sec="2")
+    assert [now for now in range(100, 108) if list(announcer.tick(now))] == [100, 101, 103, 105, 107]
 
 
 def test_gateway_announces_again_when_it_claims_its_port_back() -> None:

@@ -9,7 +9,7 @@ from pyovn.controller.host.ct_zones import BY_NEXT_HOP
 from pyovn.controller.pinctrl.next_hops import NextHopResolver
 from pyovn.openflow.message import CtFlush
 from pyovn.schemas import sb
-from tests.controller.rows import feed, host, uuid
+from tests.controller.rows import configure, feed, host, uuid
 
 ROUTER, PORT, HOP = uuid(0x51), uuid(0x52), uuid(0x53)
 
@@ -48,6 +48,14 @@ def test_gateway_resolves_a_next_hop_in_its_address_family(hop, frame):
 def test_next_hop_is_resolved_again_at_the_configured_interval(settings, times):
     asker = NextHopResolver(gateway(**settings))
     assert [now for now in range(48) if list(asker.tick(float(now)))][:7] == times
+
+
+def test_finished_requests_resume_when_the_interval_changes():
+    db = gateway(arp_nd_max_timeout_sec="0")
+    asker = NextHopResolver(db)
+    assert sum(len(list(asker.tick(now))) for now in range(100)) == 5
+    configure(db, arp_nd_max_timeout_sec="2")
+    assert [now for now in range(100, 106) if list(asker.tick(now))] == [100, 101, 103, 105]
 
 
 def test_connections_through_a_removed_next_hop_are_flushed():
