@@ -20,6 +20,13 @@ replace_functions () {
         record_mismatch "$(cat "$at_check_line_file")"
     }
 
+    at_fn_check_skip () {
+        case $1 in
+        99) record_mismatch "${2##*/}" ": hard failure";;
+        77) echo 77 >"$at_status_file"; exit 77;;
+        esac
+    }
+
     # Poll more often than once a second, which is where the suites otherwise spend much of their time.
     ovs_wait () {
         local give_up=$((SECONDS + PATIENCE)) pause=0.05
