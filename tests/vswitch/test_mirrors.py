@@ -7,8 +7,12 @@ from typing import NamedTuple
 
 import pytest
 
+from pyovn.openflow.message import PacketOut
+from pyovn.openflow.ports import CONTROLLER
+from pyovn.openflow.text.action_text import parse_actions
 from pyovn.ovsdb.operation import EVERY, Condition, Insert, Named, Operation, Update
 from pyovn.schemas import vswitch as db
+from pyovn.vswitch.effects import Transmit
 from tests.ovsdb.reference import need_reference
 from tests.vswitch.board import Board, ethernet, make_board, parse_rule, udp
 from tests.vswitch.reference import Reference, reference
@@ -105,6 +109,13 @@ def ours(case: Case) -> list[list[tuple[int, bytes]]]:
 @pytest.mark.parametrize("name", CASES)
 def test_mirror_copies_the_selected_frames(name: str) -> None:
     assert ours(CASES[name]) == CASES[name].expected
+
+
+@pytest.mark.parametrize(("in_port", "outputs"), [(1, ["p2", "p3"]), (CONTROLLER, ["p2"])])
+def test_packet_out_is_mirrored_as_a_packet_of_its_input_port(in_port: int, outputs: list[str]) -> None:
+    board = watched(CASES["ingress"])
+    board.ask(PacketOut(OUT, parse_actions("resubmit(,0)"), in_port))
+    assert sorted(effect.interface for effect in board.other_effects if isinstance(effect, Transmit)) == outputs
 
 
 def test_mirrored_packets_are_counted_and_a_mirror_can_be_removed() -> None:

@@ -122,5 +122,10 @@ def by_packet_out(actions: Actions) -> tuple[Todo, ...]:
     return (Todo(actions, cookie=NO_COOKIE, reason=PacketInReason.PACKET_OUT),)
 
 
+def is_by_packet_out(todo: tuple[Todo, ...]) -> bool:
+    """Whether only the actions of a packet-out itself remain."""
+    return len(todo) == 1 and todo == by_packet_out(todo[0].actions)
+
+
 FROM_THE_START = from_table(0)
 """The first action for received packets: a look-up in table 0."""

@@ -12,7 +12,7 @@ from pyovn.vswitch.datapath.actions import without_final_copy
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bits import Unrepresentable
-from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState
+from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState, is_by_packet_out
 from pyovn.vswitch.model.ofproto import Ofproto, received_by
 from pyovn.vswitch.xlate import actions
 from pyovn.vswitch.xlate.context import Excess, Xlate, depend
@@ -71,6 +71,8 @@ def _translate(xlate: Xlate, point: RecircPoint, flow: PacketFields) -> tuple[Me
         if is_entering:
             if ofproto.exporters:
                 sample_for_ipfix(xlate, None)
+            arrive(xlate)
+        elif xlate.bridge.mirrors and not point.recirc_id and is_by_packet_out(point.state.todo):
             arrive(xlate)
         if point.state.was_committed:
             note_if_new(xlate)
