@@ -110,6 +110,19 @@ def test_trace_learns_the_source_mac_only_with_the_generate_option(board: Board)
     assert ask(board, "fdb/show", "br0").splitlines()[1].split() == ["1", "0", "02:00:00:00:00:02", "0"]
 
 
+@pytest.mark.parametrize(("length", "source"), [(20, "02:00:00:00:00:01"), (1000, "02:00:00:00:00:02")])
+def test_traced_frame_has_side_effects_after_recirculation(length: int, source: str) -> None:
+    board = make_board("p1", "p2")
+    board.add(
+        "ip actions=ct(table=1)",
+        f"table=1 actions=check_pkt_larger({length})->NXM_NX_REG0[0],resubmit(,2)",
+        "table=2,reg0=1 actions=mod_dl_src:02:00:00:00:00:01,NORMAL",
+        "table=2,reg0=0 actions=mod_dl_src:02:00:00:00:00:02,NORMAL",
+    )
+    ask(board, "ofproto/trace", "br0", "in_port=1", udp("10.0.0.1", "10.0.0.2", 1, 2).hex())
+    assert [line.split()[2] for line in ask(board, "fdb/show", "br0").splitlines()[1:]] == [source]
+
+
 def test_traced_megaflow_matches_ecn_for_tunnels_and_omits_an_absent_vlan_tag() -> None:
     board = make_board("p1", ("t", "geneve", {"remote_ip": "192.0.2.2"}))
     board.ask(parse_rule("priority=9,vlan_tci=0x1000/0x1000 actions=drop"), parse_rule("priority=8 actions=output:1"))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
 from pyovn.core.number import whole_number
@@ -18,6 +18,7 @@ from pyovn.packet.membership import parse_membership
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
 from pyovn.vswitch.commands.datapaths import datapaths
+from pyovn.vswitch.datapath.actions import CheckPktLen, DpAction
 from pyovn.vswitch.datapath.learning import learn
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.datapath.upcalls import execute_with_help
@@ -29,7 +30,7 @@ from pyovn.vswitch.model.frozen_state import FROM_THE_START, FrozenState, by_pac
 from pyovn.vswitch.model.ofproto import IngressPort, Ofproto
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitch.text.datapath_actions import Words
-from pyovn.vswitch.text.explain import SLOW_PATH, explain, flow_text, parse_ct_state
+from pyovn.vswitch.text.explain import MAX_RECIRC_DEPTH, SLOW_PATH, explain, flow_text, later_passes, parse_ct_state
 from pyovn.vswitch.text.flow_keys import parse_flow_key
 from pyovn.vswitch.tunnel.arrivals import accepts
 from pyovn.vswitch.tunnel.encap import Decapsulated, write_options
@@ -73,11 +74,35 @@ def trace(switch: Switch, arguments: list[str], now: float, actions: str | None 
         return f"Flow: {flow_text(flow)}\n\n{SLOW_PATH}\n  - Consists of BFD packets.\n"
     text = explain(ofproto, state, flow, request.ct_states, names=request.names)
     if request.frame or request.generate:
-        # With a packet given, apply the side effects (learning, sending to controllers), but do not forward the packet.
-        megaflow, _ = translate(ofproto, RecircPoint(state, 0), flow)
-        learn(ofproto, megaflow, now)
-        execute_with_help(ofproto, packet, megaflow.actions, now, lambda packet, actions: False)
+        packet.flow[: slot.ETH_SRC], packet.flow[slot.REG0 :] = flow[: slot.ETH_SRC], flow[slot.REG0 :]
+        _apply_side_effects(ofproto, state, packet, iter(request.ct_states), now)
     return text
+
+
+def _apply_side_effects(ofproto: Ofproto, first: FrozenState, packet: Packet, ct_states: Iterator[int], now: float) -> None:
+    """Learn from a traced packet and send it to controllers, in each of its passes. It is not forwarded, and creates no connection."""
+    waiting = [(first, packet)]
+
+    def recirculate(current: Packet, actions: Sequence[DpAction]) -> bool:
+        action = actions[0]
+        if isinstance(action, CheckPktLen):
+            point = action.longer if current.length > action.length else action.other
+            waiting.append((point.state, current.copy()))
+            return False
+        for _, state, flow in later_passes((action,), current.flow, ct_states):
+            copy = current.copy()
+            copy.flow = flow
+            waiting.append((state, copy))
+        return False
+
+    for _pass in range(MAX_RECIRC_DEPTH):
+        if not waiting:
+            return
+        state, packet = waiting.pop(0)
+        if state.bridge in ofproto.bridges:
+            megaflow, _ = translate(ofproto, RecircPoint(state, 0), packet.flow)
+            learn(ofproto, megaflow, now)
+            execute_with_help(ofproto, packet, megaflow.actions, now, recirculate)
 
 
 def trace_actions(switch: Switch, arguments: list[str], now: float) -> str:

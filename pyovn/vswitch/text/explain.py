@@ -68,7 +68,7 @@ def passes(ofproto: Ofproto, state: FrozenState, flow: PacketFields, ct_next: Se
         megaflow, xlate = _translate(ofproto, here, packet)
         start[slot.RECIRC_ID] = xlate.flow[slot.RECIRC_ID] = packet[slot.RECIRC_ID]
         yield Round(title, here, start, xlate, megaflow)
-        waiting += _later_passes(megaflow.actions, packet.copy(), states)
+        waiting += later_passes(megaflow.actions, packet.copy(), states)
 
 
 def _translate(ofproto: Ofproto, state: FrozenState, flow: PacketFields) -> tuple[Megaflow, Xlate]:
@@ -84,15 +84,13 @@ def _translate(ofproto: Ofproto, state: FrozenState, flow: PacketFields) -> tupl
     return megaflow, xlate
 
 
-def _later_passes(
-    actions: Sequence[DpAction], flow: PacketFields, states: Iterator[int]
-) -> Iterator[tuple[str, FrozenState, PacketFields]]:
+def later_passes(actions: Sequence[DpAction], flow: PacketFields, states: Iterator[int]) -> Iterator[tuple[str, FrozenState, PacketFields]]:
     """Yield the title, state and packet fields of each later pass that a megaflow's actions lead to."""
     for op in actions:
         if isinstance(op, SetFields):
             op.apply(flow)
         elif isinstance(op, Clone):
-            yield from _later_passes(op.actions, flow.copy(), states)
+            yield from later_passes(op.actions, flow.copy(), states)
         elif isinstance(op, Ct) and op.then is not None:
             yield _tracked(op, op.then, flow, next(states, None))
         elif isinstance(op, Recirc) and op.hash_basis is not None:
