@@ -111,6 +111,14 @@ def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem("Load_Balancer", row.name, fact, remedy)
 
 
+def sctp_health_checks(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports the health checks of an SCTP load balancer."""
+    row = db.get(LoadBalancer, ref)
+    if row is not None and row.protocol == "sctp" and row.health_check:
+        fact = "health_check is ignored, because OVN cannot probe SCTP; all backends get connections"
+        yield Problem("Load_Balancer", row.name, fact, nbctl("clear", "Load_Balancer", ref, "health_check"))
+
+
 def qos(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a DSCP value above 63."""
     row = db.get(QoS, ref)
@@ -175,7 +183,7 @@ def reachable_functions(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
-    (LogicalSwitch, switch), (LoadBalancer, load_balancer), (LoadBalancer, port_mappings), (QoS, qos), (ACL, acl),
-    (NetworkFunctionGroup, group), (NetworkFunction, function), (topology.SIDES, routed_vlan),
+    (LogicalSwitch, switch), (LoadBalancer, load_balancer), (LoadBalancer, port_mappings), (LoadBalancer, sctp_health_checks),
+    (QoS, qos), (ACL, acl), (NetworkFunctionGroup, group), (NetworkFunction, function), (topology.SIDES, routed_vlan),
 )  # fmt: skip
 """The checks of this module, each with the table or collection whose items it checks."""
