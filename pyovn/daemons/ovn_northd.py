@@ -100,6 +100,9 @@ class NorthdTask:
             self._problem_log.update(problems, now)
             machine.count_problems(len(problems))
         self._is_checked = True
+        if machine.paused:
+            # A paused instance would not notice that a problem has been fixed.
+            self._problem_log = ProblemLog()
         self._problem_log.warn(now)
         if machine.had_bulk and not machine.is_waiting:
             machine.had_bulk = False

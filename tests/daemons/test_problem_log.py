@@ -35,3 +35,10 @@ def test_lasting_problem_gets_one_warning_with_its_fix(caplog):
     network.wait(2 * GRACE_S)
     assert levels_of(caplog, "names no router port") == ["INFO", "WARNING"]
     assert levels_of(caplog, "ovn-nbctl problems") == ["WARNING"]
+
+
+def test_paused_instance_does_not_warn(caplog):
+    network = network_with_half_a_link(caplog)
+    network.must("central", "ovn-appctl -t ovn-northd pause; ovn-nbctl lsp-del net-gw")
+    network.wait(2 * GRACE_S)
+    assert levels_of(caplog, "names no router port") == ["INFO"]

@@ -11,8 +11,10 @@ import pytest
 from pyovn.openflow.message import IpfixBridgeRequest
 from pyovn.ovsdb.operation import EVERY, Insert, Named, Update
 from pyovn.schemas import vswitch as db
+from pyovn.vswitch.config.collectors import pending_exports
 from pyovn.vswitch.effects import AgentAddress, Export
 from pyovn.vswitch.host.collectors import Collectors
+from pyovn.vswitch.model.ofproto import count_lost
 from pyovn.vswitch.sampling.sflow import datagram_start
 from tests.vswitch.board import ipv4, make_board, udp
 
@@ -103,8 +105,29 @@ def test_sflow_agent_address_comes_from_its_setting_or_the_route(configured):
 def test_ipfix_of_a_bridge_reports_input_and_output(disabled, directions):
     settings = {"obs_domain_id": 5, "obs_point_id": 6, "other_config": {f"enable-{disabled}-sampling": "false"} if disabled else {}}
     board = sampling_board(db.IPFIX, "{p2}", **settings)
-    fields = "od_id", "observation_point_id", "direction", "dstport", "packets", "outputint"
+    fields = "od_id", "observation_point_id", "direction", "dstport", "packets", "inputint", "outputint"
     assert decoded(exports_after(board, [FRAME]), *(f"cflow.{field}" for field in fields)) == [
-        ["5", "6", direction, "53", "1", *[str(board.numbers()["p2"])] * int(direction)] for direction in directions
+        ["5", "6", direction, "53", "1", "101", *["102"] * int(direction)] for direction in directions
     ]
     assert board.ask(IpfixBridgeRequest())[0].exporter.counters[2] == len(directions)
+
+
+@pytest.mark.long
+def test_sflow_sample_counts_the_upcalls_that_the_datapath_has_lost():
+    board = sampling_board(db.sFlow, "{p2}", polling=0)
+    count_lost(board.switch.ofproto, "p1", 7)
+    assert decoded(exports_after(board, [FRAME]), "sflow.flow_sample.dropped_packets") == [["7"]]
+
+
+def test_ipfix_sequence_numbers_continue_after_a_change_of_a_setting():
+    board = sampling_board(db.IPFIX, "drop")
+    exports = exports_after(board, [FRAME])
+    board.transact(Update(db.IPFIX, EVERY, {"template_interval": 60}))
+    exports += exports_after(board, [FRAME])
+    assert [int.from_bytes(export.payload[8:12]) for export in exports] == [0, 1]
+
+
+def test_cached_ipfix_records_can_be_sent_before_an_exit():
+    board = sampling_board(db.IPFIX, "drop", cache_active_timeout=60, cache_max_flows=10)
+    assert exports_after(board, [FRAME]) == []
+    assert len(list(pending_exports(board.switch.ofproto, board.now))) == 1

@@ -113,6 +113,13 @@ def test_ports_can_ask_for_all_groups_or_all_reports():
     assert receivers(board, "p1", data(GROUP)) == "p2 p3"
 
 
+def test_flood_setting_of_a_port_keeps_its_groups():
+    board = snooping_board(disable_flood_unregistered="true")
+    board.send("p2", join(GROUP))
+    board.set(db.Port, "p2", other_config={"mcast-snooping-flood-reports": "true"})
+    assert receivers(board, "p1", data(GROUP)) == "p2"
+
+
 def test_groups_belong_to_one_vlan_and_end_when_their_port_changes_it():
     board = snooping_board(disable_flood_unregistered="true")
     for port, tag in (("p1", 5), ("p2", 5), ("p3", 6)):

@@ -10,6 +10,7 @@ from pyovn.core.remote import RemoteError, parse_remote
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import IPFIXConfig
+from pyovn.vswitch.effects import Export
 from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.sampling import ipfix, sflow
@@ -39,14 +40,28 @@ def configure(ofproto: Ofproto, store: Store, now: float) -> None:
         return
     invalidate_all(ofproto.changes)
     for key in [key for key, settings in before[0].items() if exporters.get(key) != settings]:
-        ofproto.effects += ofproto.exporters.pop(key).expire(now, is_final=True)
+        exporter = ofproto.exporters[key]
+        if key in exporters and exporters[key].targets == exporter.settings.targets:
+            # The collectors expect the sequence numbers to continue.
+            exporter.settings = exporters[key]
+        else:
+            ofproto.effects += ofproto.exporters.pop(key).expire(now, is_final=True)
     for name in [name for name, settings in before[1].items() if agents.get(name) != settings]:
         ofproto.effects += ofproto.agents.pop(name).flush(now)
     for key in exporters.keys() - ofproto.exporters.keys():
         ofproto.exporters[key] = ipfix.Exporter(exporters[key], ofproto.epoch_s)
     for name in sorted(agents.keys() - ofproto.agents.keys()):
         taken = {agent.number for agent in ofproto.agents.values()}
-        ofproto.agents[name] = sflow.Agent(agents[name], next(each for each in count(sflow.FIRST_SUB_AGENT) if each not in taken), now)
+        number = next(each for each in count(sflow.FIRST_SUB_AGENT) if each not in taken)
+        ofproto.agents[name] = sflow.Agent(agents[name], number, now, ofproto.lost)
+
+
+def pending_exports(ofproto: Ofproto, now: float) -> Iterator[Export]:
+    """The datagrams with all records that have not been sent yet."""
+    for exporter in ofproto.exporters.values():
+        yield from exporter.expire(now, is_final=True)
+    for agent in ofproto.agents.values():
+        yield from agent.flush(now)
 
 
 def ipfix_rows(store: Store, bridge: db.Bridge) -> Iterator[tuple[int, db.IPFIX]]:

@@ -285,7 +285,8 @@ def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: 
         liveness.follow_port(applied.ofproto.liveness, port, now)
     if old.vlan != wanted.vlan:
         port.vlan = wanted.vlan
-        forget_groups(applied.ofproto, state.bridge, port)
+        if old.vlan.membership != wanted.vlan.membership:
+            forget_groups(applied.ofproto, state.bridge, port)
         invalidate(applied.ofproto.changes, ports_of(state.bridge))
         invalidate(applied.ofproto.changes, port_of(state.bridge, port.number))
     if old.row.bfd != wanted.row.bfd:

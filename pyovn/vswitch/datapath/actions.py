@@ -218,7 +218,7 @@ class FlowSample(NamedTuple):
     collector_set_id: int
     domain: int
     point: int
-    in_port: int
+    in_port: BridgePort | None
     is_egress: bool
     out_port: BridgePort | None = None
 

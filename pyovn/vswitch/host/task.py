@@ -16,6 +16,7 @@ from pyovn.core.machine import NEVER
 from pyovn.daemons.real.program import Process
 from pyovn.runtime.io.worker import Chore, Worker, in_worker, run_blocking
 from pyovn.schemas.vswitch import OpenvSwitch
+from pyovn.vswitch.config.collectors import pending_exports
 from pyovn.vswitch.effects import (
     CloseBridge,
     CloseDevice,
@@ -124,6 +125,8 @@ class SwitchTask:
         self._intake.close()
         self._sessions.close()
         self._devices.close()
+        for export in pending_exports(self.switch.ofproto, self._now()):
+            self._collectors.send(export)
         self._collectors.close()
         self._claim.release()
 

@@ -98,6 +98,11 @@ class VlanConfig(NamedTuple):
     """Whether the port gets all IGMP and MLD reports despite snooping. `floods_multicast` is for all other multicast."""
 
     @property
+    def membership(self) -> tuple[object, ...]:
+        """The settings that decide which VLANs the port is in."""
+        return self.mode, self.tag, self.trunks, self.cvlans
+
+    @property
     def is_qinq(self) -> bool:
         """Whether the port uses QinQ: customer tags are kept inside the tag of the port's VLAN (IEEE 802.1ad)."""
         return self.mode == "dot1q-tunnel"

@@ -152,9 +152,9 @@ def _fields(sample: FlowSample, flow: PacketFields) -> Iterator[tuple[Element, i
     tag = flow[slot.VLAN_TCI]
     yield (138, 4), sample.point  # observationPointId
     yield (61, 1), sample.is_egress  # flowDirection
-    yield (10, 4), sample.in_port  # ingressInterface
+    yield (10, 4), 0 if sample.in_port is None else sample.in_port.ifindex  # ingressInterface
     if sample.out_port is not None:
-        yield (14, 4), sample.out_port.number  # egressInterface
+        yield (14, 4), sample.out_port.ifindex  # egressInterface
     yield (56, 6), flow[slot.ETH_SRC]  # sourceMacAddress
     yield (80, 6), flow[slot.ETH_DST]  # destinationMacAddress
     yield (256, 2), flow[slot.ETH_TYPE]  # ethernetType

@@ -51,10 +51,10 @@ class Settings(NamedTuple):
 
 
 class Agent:
-    """The agent of one bridge. `number` tells the bridges of a host apart."""
+    """The agent of one bridge. `number` tells the bridges of a host apart. `lost` is the datapath's count of lost upcalls."""
 
-    def __init__(self, settings: Settings, number: int, now: float) -> None:
-        self.settings, self.number, self._began = settings, number, now
+    def __init__(self, settings: Settings, number: int, now: float, lost: int) -> None:
+        self.settings, self.number, self._began, self._lost_before = settings, number, now, lost
         self._samples: list[bytes] = []
         self._send_at = NEVER
         self._poll_at = now + 1 if settings.polling_s else NEVER
@@ -70,7 +70,7 @@ class Agent:
         """Whether `tick` is about to read the ports' counters."""
         return now >= self._poll_at
 
-    def count(self, sample: SflowSample, flow: PacketFields, frame: bytes, now: float) -> list[Export]:
+    def count(self, sample: SflowSample, flow: PacketFields, frame: bytes, now: float, lost: int) -> list[Export]:
         """Report a sampled frame, whose tunnel metadata is in `flow`. Returns the datagrams to send now."""
         self._packets += 1
         header, tag, rate = frame[: self.settings.header], parse_flow(frame)[slot.VLAN_TCI], self.settings.sampling
@@ -81,7 +81,8 @@ class Agent:
             *_tunnels(sample, flow),
         ]
         came_by = 0 if sample.in_port is None else sample.in_port.ifindex
-        start = _words(self._packets, _PHYSICAL_ENTITY | self.number, rate, self._packets * rate, 0, came_by, output_of(sample))
+        drops = lost - self._lost_before
+        start = _words(self._packets, _PHYSICAL_ENTITY | self.number, rate, self._packets * rate, drops, came_by, output_of(sample))
         return self._add(_record(_FLOW_SAMPLE, start + _list(records)), now)
 
     def tick(self, ports: Iterable[BridgePort], datapath_id: int, now: float) -> list[Export]:

@@ -31,10 +31,12 @@ def sample(xlate: Xlate, action: act.Sample) -> None:
     """Translate the `sample` action. It has no effect if the collector set has no exporter."""
     if (xlate.bridge.name, action.collector_set_id) in xlate.ofproto.exporters and action.probability:
         domain, point = (read(xlate, each) if isinstance(each, Subfield) else each for each in (action.obs_domain_id, action.obs_point_id))
-        cookie = FlowSample(
-            xlate.bridge.name, action.collector_set_id, domain, point, xlate.flow[slot.IN_PORT], action.direction == _EGRESS
-        )
+        cookie = FlowSample(xlate.bridge.name, action.collector_set_id, domain, point, _in_port(xlate), action.direction == _EGRESS)
         userspace(xlate, Sample(action.probability / 0xFFFF, cookie))
+
+
+def _in_port(xlate: Xlate) -> BridgePort | None:
+    return xlate.bridge.ports.get(xlate.flow[slot.IN_PORT])
 
 
 def sample_for_ipfix(xlate: Xlate, out_port: BridgePort | None) -> None:
@@ -44,7 +46,7 @@ def sample_for_ipfix(xlate: Xlate, out_port: BridgePort | None) -> None:
         return
     wanted, is_output = exporter.settings.of_bridge, out_port is not None
     if wanted.of_output if is_output else wanted.of_input:
-        cookie = FlowSample(xlate.bridge.name, WHOLE_BRIDGE, wanted.domain, wanted.point, xlate.flow[slot.IN_PORT], is_output, out_port)
+        cookie = FlowSample(xlate.bridge.name, WHOLE_BRIDGE, wanted.domain, wanted.point, _in_port(xlate), is_output, out_port)
         userspace(xlate, Sample(1 / wanted.rate, cookie))
 
 
