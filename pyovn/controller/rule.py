@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from functools import cache, lru_cache
+from functools import cache
 
+from pyovn.core.caches import clearable_cache
 from pyovn.core.value import Value
 from pyovn.openflow import action
 from pyovn.openflow.action import Action, Actions
@@ -45,7 +46,7 @@ def resubmit(table: int) -> Action:
     return action.Resubmit(table=table)
 
 
-@lru_cache(maxsize=1 << 12)
+@clearable_cache(1 << 12)
 def put(field: str, value: int, mask: int | None = None) -> Action:
     """Set a field, or its bits under `mask`."""
     return action.set_field(field, value, mask)

@@ -22,7 +22,14 @@ def clearable_cache(size: int) -> Callable[[F], F]:
     return decorate
 
 
+def clearable_dict() -> dict[Any, Any]:
+    """A new dictionary that `clear_caches` empties."""
+    made: dict[Any, Any] = {}
+    _clearers.append(made.clear)
+    return made
+
+
 def clear_caches() -> None:
-    """Empty every cache that was declared with `clearable_cache`."""
+    """Empty every cache that was declared with `clearable_cache` or `clearable_dict`."""
     for clear in _clearers:
         clear()

@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from functools import cache, lru_cache
+from functools import cache
 from typing import NamedTuple
 
+from pyovn.core.caches import clearable_cache, clearable_dict
 from pyovn.core.value import Value
 from pyovn.logical.annotate import annotate, field_needs
 from pyovn.logical.compile import Compiled, Lookups, Part, Rule, Term, combine_terms, compile_match, terms_of
@@ -105,7 +106,7 @@ def _fill_field(symbol: Symbol, value: int, mask: int) -> tuple[Term, ...]:
     return tuple([(at, found, part) for (at, found, _), part in zip(terms, asked) if part])
 
 
-@lru_cache(maxsize=1 << 12)
+@clearable_cache(1 << 12)
 def read_part(text: str) -> FilledPart | None:
     """Parse `FIELD == CONSTANT` or `[!]is_chassis_resident("PORT")`; None for any other part of a match."""
     match = _SIMPLE.fullmatch(text[:-1].replace(" == {", " == ", 1) if text.endswith("}") and " == {" in text else text)
@@ -177,7 +178,7 @@ def _kind_of(match: str, filled: Sequence[FilledPart], needs: Expression | None)
     return _Kind(tuple((rule.match.terms, rule.conjunction, rule.parts) for rule in common.rules), common.conjunctions, any(overlaps))
 
 
-_kinds: dict[tuple[object, ...], tuple[_Kind | None, Expression | None]] = {}
+_kinds: dict[tuple[object, ...], tuple[_Kind | None, Expression | None]] = clearable_dict()
 """The cache of compiled matches, keyed by the match's form and the actions' prerequisites."""
 
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from pyovn.logical.actions.statements import read_statements
 from pyovn.logical.parser import parse_member
 from pyovn.ovsdb.operation import EVERY, Delete, Insert
 from pyovn.schemas import sb
@@ -23,3 +24,18 @@ def test_address_parse_cache_is_cleared_when_the_logical_flows_are_deleted(monke
     host.network(Delete(sb.LogicalFlow, EVERY))
     host.run()
     assert parse_member.cache_info().currsize < 1000
+
+
+def test_parsed_actions_are_forgotten_when_the_logical_flows_are_deleted(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pyovn.controller.controller.MIN_REMOVED", 0)
+    host = Host()
+    network(host)
+    host.run()
+    host.plug("tap1", "p1", 1)
+    flow = {"logical_datapath": port(host).datapath, "pipeline": "ingress", "match": "1"}
+    host.network(*(Insert(sb.LogicalFlow, flow | {"priority": number, "actions": f"reg0 = {number};"}) for number in range(500)))
+    host.run()
+    assert read_statements.cache_info().currsize >= 500
+    host.network(Delete(sb.LogicalFlow, EVERY))
+    host.run()
+    assert read_statements.cache_info().currsize < 500

@@ -9,9 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from functools import cache, lru_cache
+from functools import cache
 from typing import Any
 
+from pyovn.core.caches import clearable_cache, clearable_dict
 from pyovn.core.value import Value
 from pyovn.logical.actions.environment import Action, EncodeEnvironment, encode_all
 from pyovn.logical.actions.fields import Load
@@ -95,7 +96,7 @@ def _load(text: str) -> Statement | None:
     return Statement(needs, text, (), openflow.SetField(field.field, value[0] << field.offset & mask, mask))
 
 
-@lru_cache(maxsize=_KEPT)
+@clearable_cache(_KEPT)
 def _read(text: str, pipeline: Pipeline, table: int) -> Statement:
     """Parse one statement without its semicolon."""
     load = _load(text)
@@ -105,13 +106,13 @@ def _read(text: str, pipeline: Pipeline, table: int) -> Statement:
     return Statement(_one(parsed.needs), text, parsed.actions)
 
 
-@lru_cache(maxsize=_KEPT)
+@clearable_cache(_KEPT)
 def _one(needs: Expression | None) -> Expression | None:
     """Intern prerequisites: equal ones become the same object, so that they can be compared by `id`."""
     return needs
 
 
-_needs: dict[tuple[int, ...], tuple[Expression, tuple[Expression, ...]]] = {}
+_needs: dict[tuple[int, ...], tuple[Expression, tuple[Expression, ...]]] = clearable_dict()
 
 
 def _joined(needs: tuple[Expression, ...]) -> Expression | None:
@@ -127,7 +128,7 @@ def _joined(needs: tuple[Expression, ...]) -> Expression | None:
     return known[0]
 
 
-@lru_cache(maxsize=_KEPT)
+@clearable_cache(_KEPT)
 def read_statements(text: str, pipeline: Pipeline, table: int) -> Statements:
     """Parse the actions of a flow in the given logical table. Raises LogicalError with the message for the user."""
     if "{" not in text and text.endswith(";") and "drop;" not in text:
@@ -149,14 +150,14 @@ def read_with_options(text: str, pipeline: Pipeline, table: int, published: Publ
     return Statements((Statement(_one(parsed.needs), text, parsed.actions),), _one(parsed.needs))
 
 
-@lru_cache(maxsize=_KEPT)
+@clearable_cache(_KEPT)
 def parse_whole(text: str, pipeline: Pipeline, table: int) -> Parsed:
     """Parse the whole text with the general parser, without splitting it into statements."""
     parsed = parse_actions(text, ActionContext(pipeline, table))
     return parsed._replace(needs=_one(parsed.needs))
 
 
-_encoded: dict[tuple[str, Pipeline, int], openflow.Actions] = {}
+_encoded: dict[tuple[str, Pipeline, int], openflow.Actions] = clearable_dict()
 
 
 def encode_statements(

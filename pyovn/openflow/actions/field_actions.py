@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from struct import Struct
 
+from pyovn.core.caches import clearable_dict
 from pyovn.openflow.action import MODIFIERS, ModField, Move, PushVlan, SetField, SetVlanPcp, SetVlanVid
 from pyovn.openflow.actions.bitmap import action_types
 from pyovn.openflow.actions.registry import ONF_COPY_FIELD, decodes, decodes_nicira, encode_actions, encodes, nicira, standard
@@ -34,7 +35,7 @@ _WORDS |= {"udp_src": "mod_tp_src", "udp_dst": "mod_tp_dst"}
 """For each field, the name of the action that sets it before OpenFlow 1.2, where Set-Field does not exist."""
 
 MAX_REMEMBERED = 4096
-_encoded: dict[tuple[Field, int, int, int], bytes] = {}
+_encoded: dict[tuple[Field, int, int, int], bytes] = clearable_dict()
 _decoded: dict[bytes, SetField] = {}
 """Caches of recently encoded and decoded Set-Field actions. A flow that floods to a logical switch's ports has two such actions per
 port, and is sent again whenever a port is added.

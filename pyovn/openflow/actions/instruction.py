@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from struct import Struct
 
+from pyovn.core.caches import clearable_dict
 from pyovn.openflow.action import Action, Actions, ClearActions, GotoTable, Meter, WriteActions, WriteMetadata
 from pyovn.openflow.actions.registry import decode_actions, encode_actions
 from pyovn.openflow.error import Fault, OpenFlowError
@@ -30,7 +31,7 @@ _decoded: dict[tuple[bytes, int], Actions | None] = {}
 """A cache of decoded instructions, keyed by bytes and version. Most never recur, so the first occurrence stores only None and the
 second stores the result.
 """
-_kept: dict[tuple[int, int], tuple[Actions, bytes]] = {}
+_kept: dict[tuple[int, int], tuple[Actions, bytes]] = clearable_dict()
 """A cache of encoded instructions, keyed by the `id` of their actions. It keeps the actions alive, so that the `id` is not reused."""
 
 

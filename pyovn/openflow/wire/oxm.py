@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from struct import Struct
 
+from pyovn.core.caches import clearable_dict
 from pyovn.core.value import Value
 from pyovn.openflow import ports
 from pyovn.openflow.error import Fault, OpenFlowError
@@ -55,7 +56,7 @@ class _Plan(Value, frozen=True):
 
 
 _METADATA = FIELDS["metadata"]
-_but_metadata: dict[tuple[object, ...], tuple[bytes, bytes]] = {}
+_but_metadata: dict[tuple[object, ...], tuple[bytes, bytes]] = clearable_dict()
 """A cache for matches with `metadata`: the encoded bytes before and after its value, keyed by the other terms and the version."""
 _read: dict[bytes, tuple[str | None, tuple[Term, ...]] | None] = {}
 """A cache of decoded match entries, keyed by their bytes. Most addresses never recur, so the first occurrence stores only None and the
