@@ -73,9 +73,8 @@ class Machine:
         with contextlib.suppress(ProcessLookupError, subprocess.TimeoutExpired):
             os.killpg(process.pid, signal.SIGTERM)
             process.wait(_STOP_S)
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(process.pid, signal.SIGKILL)
-        process.wait()
+        # A child keeps its sockets until it has ended too.
+        eventually(lambda: _is_gone_after_kill(process))
 
     def log(self, name):
         """The text of a file in the log directory."""
@@ -106,6 +105,16 @@ class Machine:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(int(pid), signal.SIGKILL)
         subprocess.run(["ip", "netns", "del", self.name], check=True)
+
+
+def _is_gone_after_kill(leader):
+    """Kill a process group. Returns whether it had ended already."""
+    leader.poll()
+    try:
+        os.killpg(leader.pid, signal.SIGKILL)
+    except ProcessLookupError:
+        return True
+    return False
 
 
 class Fabric(Machine):
