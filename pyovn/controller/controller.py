@@ -80,8 +80,8 @@ CHANGES_A_TURN = 500
 MAX_CATCH_UPS = 3
 """The maximum number of consecutive large batches that ovn-controller reads before it acts on them."""
 MIN_REMOVED = 5000
-"""The caches of parsed addresses, matches and actions are cleared when the removed flows outnumber the current flows by this much, so that the caches do not
-grow without limit.
+"""The caches of addresses, matches and actions are cleared when the removed flows outnumber the current flows by this much, so that their
+size follows that of the network.
 """
 
 HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
