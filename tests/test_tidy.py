@@ -26,7 +26,8 @@ LAYERS = (
     ("core",), ("packet", "ebpf"), ("vswitch.datapath.ebpf.program",), ("ovsdb",), ("runtime",), ("schemas",), ("query",),
     ("query.edits",), ("openflow",), ("logical",),
     ("northd", "controller", "vswitch", "vswitch.ipsec", "interconnect", "vtep", "diagnostics.trace"),
-    ("diagnostics.reach",), ("diagnostics.why", "diagnostics.picture"), ("diagnostics.map", "diagnostics.observe", "diagnostics.doctor"),
+    ("diagnostics.reach",), ("diagnostics.twin",),
+    ("diagnostics.why", "diagnostics.picture"), ("diagnostics.map", "diagnostics.observe", "diagnostics.doctor"),
     ("cli", "diagnostics.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"), ("programs",),
     ("forwards", "programs.manual", "pytest_plugin"),
 )  # fmt: skip

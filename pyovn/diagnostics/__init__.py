@@ -2,6 +2,7 @@
 
 - `trace/` follows one packet through the logical flows (`ovn-trace`).
 - `reach/` follows sets of packets, and `why/` turns its results into answers, checks and previews.
+- `twin/` runs one connection through the real `ovn-controller` and switch, on a copy of some hosts.
 - `picture/` draws a network, and `map/` serves it to a browser.
 - `observe/` reports ovs-vswitchd's drops and new connections in terms of the logical network.
 - `doctor/` checks a host or central node, and `monitoring/` exports its metrics.

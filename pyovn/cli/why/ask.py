@@ -44,6 +44,7 @@ OPTIONS
   --packets           add an example packet for ovn-trace to each line of a table
   --preview           test the fix on a copy even in a large network, and with forged packets
   --no-preview        do not test the fix, even in a small network
+  --pipeline          also send the packet through a copy of the hosts' ovn-controller and switch
   --direct            read the databases instead of asking the local ovn-northd
 {OPTIONS_HELP}
 
@@ -56,7 +57,7 @@ INTERFACE = ("name", "external_ids", "error", "mtu", "options", "status", "bfd_s
 
 def run(argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer, connect: Connect, host: HostAccess | None = None) -> int:
     """The whole command; returns the exit status."""
-    return QuestionRun(env, out, err, connect, host).run("pyovn why", "from= to= packets direct preview no-preview", argv, _why)
+    return QuestionRun(env, out, err, connect, host).run("pyovn why", "from= to= packets pipeline direct preview no-preview", argv, _why)
 
 
 def _why(call: QuestionRun) -> int:
@@ -68,9 +69,11 @@ def _why(call: QuestionRun) -> int:
         words = [options.get("from", "any"), options.get("to", "any"), *words]
     if len(words) < 2:
         raise CommandError("a source and a destination are required, for example: pyovn why vm1 vm2 tcp/443")
+    if "pipeline" in options and "no-hosts" in options:
+        raise CommandError("--pipeline needs the hosts of a southbound database")
     interfaces = [] if "no-hosts" in options else _interfaces(call)
     request = [[call.remote(NORTHBOUND), call.remote(SOUTHBOUND)], words, list(options), interfaces]
-    reply = None if "direct" in options else call.host.ask_compiler(text_of(request))
+    reply = None if "direct" in options or "pipeline" in options else call.host.ask_compiler(text_of(request))
     result = value_at(reply)[0] if reply else None
     # Use ovn-northd's answer if there is one. Compute the answer here if there is none, or if `pyovn doctor` finds faults on this host
     # that must be added to it.

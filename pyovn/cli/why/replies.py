@@ -14,6 +14,7 @@ from pyovn.diagnostics.why.answer import decide, is_one_kind, traffic_of
 from pyovn.diagnostics.why.groups import single_end
 from pyovn.diagnostics.why.listing import passing, table_of
 from pyovn.diagnostics.why.question import Question, kind_of
+from pyovn.diagnostics.why.result import Unclear
 from pyovn.diagnostics.why.survey import SurveyTerms
 from pyovn.diagnostics.why.words import is_complete
 
@@ -47,7 +48,7 @@ def about_pair(
     if start is None or goal is None:
         return None
     question = Question(network, start, goal, kind_of(traffic[0]), "no-hosts" not in options, interfaces)
-    decision = decide(question)
+    decision = decide(replace(question, by_pipeline="pipeline" in options))
     if not words[2:] and (decision.certain or decision.reached) and decision.destination == goal.name:
         decision = replace(decision, passes=passing(question))
     if is_complete(decision.remedy) and "no-preview" not in options and ("preview" in options or is_small(network)):
@@ -66,6 +67,8 @@ def about_pair(
 
 def about_groups(network: ReadNetwork, words: Sequence[str], options: Collection[str]) -> tuple[int, str]:
     """Answer a question about groups with a table of the pairs that can reach each other. Returns (exit status, output)."""
+    if "pipeline" in options:
+        raise Unclear("--pipeline needs two single endpoints and one kind of packet")
     table = table_of(network, words[0], words[1], SurveyTerms(traffic_of(words[2:]), "no-hosts" not in options, by_aliases=True))
     lines = table_lines(table, everything="all" in options, packets="packets" in options)
     return YES if table.reached else NO if table.certain else WRONG, as_json(table) if "json" in options else as_text(lines)

@@ -58,6 +58,7 @@ def _details(answer: Answer) -> Iterator[str]:
     parts = {
         "path": [" → ".join(map(_place, answer.way))],
         "back": [] if is_mirrored else [" → ".join(map(_place, answer.back))],
+        "hosts": answer.pipeline,
         "row": [f"{answer.row.table} {answer.row.name}, column {answer.row.column}"] if answer.row else [],
         "packet": [answer.packet],
         "owner": answer.owner,

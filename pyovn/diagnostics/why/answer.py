@@ -36,7 +36,7 @@ from pyovn.diagnostics.why.path import hops
 from pyovn.diagnostics.why.question import Question, kind_of
 from pyovn.diagnostics.why.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Cause, Unclear
 from pyovn.diagnostics.why.sample_address import without_sample_address
-from pyovn.diagnostics.why.unverified import unverified_features
+from pyovn.diagnostics.why.unverified import unmodelled_features, unverified_features
 from pyovn.northd.pipeline import Stage
 
 MAX_ADDRESSES = 8
@@ -147,9 +147,16 @@ def explain(question: Question) -> Answer:
         result = _no(*min(attempts, key=lambda attempt: attempt[1][0].certain))
     else:
         result = _yes([each for each, reasons in attempts if not reasons], [reasons[0] for _, reasons in attempts if reasons])
-    journeys = (journey for each, _ in attempts for journey in each.journeys)
+    journeys = [journey for each, _ in attempts for journey in each.journeys]
     unverified = dict.fromkeys(line for journey in journeys for line, _ in unverified_features(network, journey))
-    return _doubted(result, list(unverified)) if unverified else result
+    doubted = _doubted(result, list(unverified)) if unverified else result
+    if not question.by_pipeline:
+        return doubted
+    from pyovn.diagnostics.why.pipeline import compared
+
+    unmodelled = {line for journey in journeys for line, _ in unmodelled_features(network, journey)}
+    is_for_twin = bool(unverified) and result.certain and unmodelled.issuperset(unverified)
+    return compared([each for each, _ in attempts], doubted, result if is_for_twin else None)
 
 
 def _doubted(found: Answer, reasons: list[str]) -> Answer:

@@ -72,6 +72,8 @@ class Question(Value, frozen=True):
     back: Leg | None = None
     later: Leg | None = None
     """The sender's second packet, if it can be treated differently from the first."""
+    by_pipeline: bool = False
+    """Whether to send the packet through a copy of the hosts too."""
 
     @property
     def northbound(self) -> FetchedRows:

@@ -74,6 +74,8 @@ class Answer(Value, frozen=True):
     """If the answer is *yes*, the sorted pairs of hosts between which the request or the reply takes a tunnel."""
     uplinks: tuple[str, ...] = ()
     """If the answer is *yes*, the hosts on which the request or the reply leaves for a physical network or arrives from one."""
+    pipeline: tuple[str, ...] = ()
+    """With `--pipeline`, the paths and the result of a connection through a copy of the hosts."""
 
 
 class Cause(Value, frozen=True):

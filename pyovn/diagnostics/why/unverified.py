@@ -6,7 +6,7 @@ An answer whose path uses one of them is *unknown*, and a `must` line is unclear
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.exchange import Journey
@@ -74,6 +74,14 @@ def unverified_features(network: ReadNetwork, journey: Journey) -> Iterator[Doub
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
 
 
+def unmodelled_features(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Those of the `unverified_features` whose outcome the hosts' flows decide, so that a twin can show it."""
+    of_requests = (_committing_routers, _bridged_hairpin, _balanced_on_return, from_external_ports, to_external_ports)
+    for find in (_learned_routes, *(of_requests if journey.is_request else ())):
+        yield from find(network, journey)
+    yield from _ports(network, journey, kinds=("external", "l2gateway"))
+
+
 def _link_local(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The requests from a global IPv6 address to a link-local one. A real VM would send them from its link-local address."""
     sent = journey.sent
@@ -82,13 +90,14 @@ def _link_local(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
         yield sentence, within(sent.source, _LINK_LOCAL, boxes)[1]
 
 
-def _ports(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+def _ports(network: ReadNetwork, journey: Journey, kinds: Sequence[str] = ()) -> Iterator[Doubt]:
     sent = journey.sent
     entry = sent.datapath.uuid, sent.fields[INPORT], sent.boxes
     passed = ((step.datapath.uuid, step.fields[at], step.boxes) for step in journey.steps for at in (INPORT, OUTPORT))
     for datapath, number, boxes in (entry, *passed) if journey.steps else ():
         for own, sentence in _unverified_ports(network, datapath, number if isinstance(number, int) else None):
-            yield sentence, equal(number, own, boxes)[0]
+            if not kinds or network.kind_at(own) in kinds:
+                yield sentence, equal(number, own, boxes)[0]
 
 
 @remembered

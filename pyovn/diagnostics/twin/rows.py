@@ -1,0 +1,122 @@
+"""Copies the southbound rows of some datapaths and hosts into a database in memory."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from itertools import count
+from types import ModuleType
+from typing import Any, TypeVar
+
+from pyovn.controller.lflow.address_sets import SET_NAMES
+from pyovn.controller.lflow.names import PORT_GROUP_NAMES
+from pyovn.diagnostics.reach.rows import Fetch
+from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.logical.templates import expand_templates
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.row import Table, defaults_of, replace, schema_of, table_schema, tables_of
+from pyovn.schemas import sb
+
+T = TypeVar("T", bound=Table)
+
+_WHOLE = (sb.SBGlobal, sb.Meter, sb.MeterBand, sb.DHCPOptions, sb.DHCPv6Options, sb.ACLID)
+_OF_DATAPATH = (sb.PortBinding, sb.MulticastGroup, sb.MACBinding, sb.StaticMACBinding)
+
+
+def empty_database(schema: ModuleType) -> Database:
+    return Database(schema_of(schema), tables_of(schema), map("{:08x}-0000-4000-8000-000000007717".format, count(1)).__next__)
+
+
+class _Copy:
+    """The rows that have been fetched so far."""
+
+    def __init__(self, fetch: Fetch) -> None:
+        self._fetch = fetch
+        self.rows: dict[str, Table] = {}
+
+    def read(self, table: type[T], column: str = "", values: Iterable[object] = ("",), function: str = "==") -> list[T]:
+        """The rows in which a column has one of the values; all rows without a column."""
+        conditions = [[column, function, value] if column else [] for value in values]
+        found = self._fetch(table.__table__, conditions, ("_uuid", *table.__columns__)) if conditions else []
+        return [_typed(table, row) for rows in found for row in rows]
+
+    def keep(self, rows: list[T]) -> list[T]:
+        self.rows.update((row.uuid, row) for row in rows)
+        return rows
+
+    def take(self, table: type[T], column: str = "", values: Iterable[object] = ("",), function: str = "==") -> list[T]:
+        return self.keep(self.read(table, column, values, function))
+
+
+def _typed(table: type[T], row: Row) -> T:
+    columns: dict[str, Any] = {}
+    for name, default in defaults_of(table).items():
+        value = row[name]
+        if value in ([], {}):
+            continue
+        columns[name] = tuple(sorted(as_list(value))) if isinstance(default, tuple) else as_list(value)[0]
+    return table(row["_uuid"], **columns)
+
+
+def _references(uuids: Iterable[str]) -> list[list[str]]:
+    return [["uuid", uuid] for uuid in sorted(set(uuids))]
+
+
+def copy_southbound(fetch: Fetch, datapaths: Collection[str], hosts: Collection[str]) -> Database:
+    """A database with only these datapaths and hosts, which are given by the UUIDs of their rows."""
+    copy = _Copy(fetch)
+    for table in _WHOLE:
+        copy.take(table)
+    chassis = copy.take(sb.Chassis, "_uuid", _references(hosts))
+    copy.take(sb.Encap, "_uuid", _references(uuid for row in chassis for uuid in row.encaps))
+    variables = copy.take(sb.ChassisTemplateVar, "chassis", [row.name for row in chassis])
+    keys = [row.tunnel_key for row in copy.take(sb.DatapathBinding, "_uuid", _references(datapaths))]
+    copy.take(sb.FDB, "dp_key", keys)
+    for own_table in _OF_DATAPATH:
+        copy.take(own_table, "datapath", _references(datapaths))
+    groups = {row.uuid for row in copy.take(sb.LogicalDPGroup, "datapaths", _references(datapaths), "includes")}
+    flows = copy.take(sb.LogicalFlow, "logical_datapath", _references(datapaths))
+    flows += copy.take(sb.LogicalFlow, "logical_dp_group", _references(groups))
+    _copy_sets(copy, flows, variables, keys)
+    for balancer in copy.read(sb.LoadBalancer):
+        users = {*balancer.datapaths, balancer.datapath_group, balancer.ls_datapath_group, balancer.lr_datapath_group}
+        if not users.isdisjoint({*groups, *datapaths}):
+            copy.keep([balancer])
+    _pin_gateways(copy)
+    return _database_of(copy.rows)
+
+
+def _copy_sets(copy: _Copy, flows: list[sb.LogicalFlow], variables: list[sb.ChassisTemplateVar], keys: list[int]) -> None:
+    """Copy the address sets and port groups that the flows name."""
+    text = " ".join(flow.match for flow in flows)
+    text += " ".join(expand_templates(text, row.variables) for row in variables)
+    copy.take(sb.AddressSet, "name", sorted(set(SET_NAMES.findall(text))))
+    groups = sorted(set(PORT_GROUP_NAMES.findall(text)))
+    copy.take(sb.PortGroup, "name", [*groups, *(f"{key}_{name}" for key in keys for name in groups)])
+
+
+def _pin_gateways(copy: _Copy) -> None:
+    """Give each port with an HA chassis group a group of only the host that has it now, so that no failover moves it."""
+    for port in [row for row in copy.rows.values() if isinstance(row, sb.PortBinding) and row.ha_chassis_group]:
+        member = sb.HAChassis(f"{port.uuid}-member", chassis=port.chassis)
+        group = sb.HAChassisGroup(f"{port.uuid}-group", name=port.logical_port, ha_chassis=(member.uuid,))
+        copy.keep([member, group, replace(port, ha_chassis_group=group.uuid)])
+
+
+def _database_of(rows: dict[str, Table]) -> Database:
+    """A database with these rows, and without their references to others."""
+    database = empty_database(sb)
+    for data in database.tables.values():
+        columns = [name for name, column in table_schema(data.table).columns.items() if column.type.key.ref_table]
+        data.add({uuid: _without_dangling(row, columns, rows) for uuid, row in rows.items() if type(row) is data.table})
+    return database
+
+
+def _without_dangling(row: Table, columns: list[str], present: Collection[str]) -> Table:
+    changed: dict[str, object] = {}
+    for column in columns:
+        value = getattr(row, column)
+        if isinstance(value, tuple):
+            changed[column] = tuple(uuid for uuid in value if uuid in present)
+        elif value is not None and value not in present:
+            changed[column] = None
+    return replace(row, **changed) if changed else row

@@ -1,0 +1,167 @@
+"""Chooses the datapaths, hosts and machines that a twin needs for a question."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, is_private, mac_in, macs_in, parse_address
+from pyovn.diagnostics.reach.links import links
+from pyovn.diagnostics.reach.network import MACHINES, PHYSICAL, ReadNetwork
+from pyovn.diagnostics.reach.outside import physical_ports
+from pyovn.diagnostics.reach.physical import external_macs, physical_routers
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.twin.connection import NextHop, Scene
+from pyovn.diagnostics.twin.machine import Attachment, Identity
+from pyovn.diagnostics.twin.packets import Packet
+from pyovn.diagnostics.why.endpoints import INTERNET, member_of, owners
+from pyovn.diagnostics.why.entry import balanced, external_addresses, is_inside_address, translated_to, translating
+from pyovn.diagnostics.why.packet_trace import Leg
+from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.words import called
+from pyovn.packet.flow import ICMP
+
+MANY_LINKS = 32
+"""The neighbors of a datapath with more links than this are copied only if the question leads to them."""
+_GATEWAYS = ("chassisredirect", "l3gateway", "l2gateway", "external")
+
+
+class NoScene(Exception):
+    """The twin cannot represent the connection. The message says why."""
+
+
+def scene_of(attempts: Sequence[Question]) -> Scene:
+    """The scene for a question, from its traces through each backend or route. Raises `NoScene`."""
+    question, network = attempts[0], attempts[0].network
+    if question.there is None or not question.there.next_hop:
+        raise NoScene("the sender has no route")
+    legs = [leg for attempt in attempts for leg in attempt.legs]
+    destination = question.there.destination
+    if question.start.key == INTERNET.key and is_private(destination) and question.there.next_hop != destination:
+        raise NoScene(f"the internet has no route to {destination}")
+    receivers = [question.goal.port, *(leg.departed for leg in legs)]
+    datapaths = {table.datapath.uuid for leg in legs for table in leg.tables} | {question.there.port.datapath}
+    datapaths = _with_neighbors(
+        network, {*datapaths, *translating(network, destination)[:1], *(port.datapath for port in receivers if port)}
+    )
+    receivers += [port for address in sorted(translated_to(network, destination)) for port in owners(network, address)]
+    ports = [port for datapath in sorted(datapaths) for port in network.ports(datapath)]
+    sender = _sender(question, question.there, ports)
+    machines = {sender.name: sender}
+    for port in receivers:
+        if port and port.kind in MACHINES and port.datapath in datapaths and (attachment := _attachment(network, port, sender)):
+            machines.setdefault(called(port), _machine(question, port, attachment))
+    for port in ports:
+        if port.kind in PHYSICAL and (outside := _outside(question, port, ports)).attachment != sender.attachment:
+            machines.setdefault(outside.name, outside)
+    hosts = {machine.attachment.host for machine in machines.values()} | {port.chassis for port in ports if port.kind in _GATEWAYS}
+    kind = question.traffic
+    request = Packet(question.ipv6, _number(question.there.source), _number(destination), kind.number)
+    if kind.number != ICMP:
+        request = request._replace(source_port=kind.source_port, destination_port=kind.port)
+    behavior = _Behavior(question, legs, request)
+    return Scene(datapaths, hosts - {""}, list(machines.values()), request, behavior.next_hop, behavior.serves)
+
+
+def _number(address: str) -> int:
+    parsed = parse_address(address)
+    assert parsed is not None, address
+    return parsed.ip
+
+
+def _with_neighbors(network: ReadNetwork, datapaths: set[str]) -> set[str]:
+    """These datapaths and those that they lead to, without the other tenants behind a physical network or a hub."""
+    found, unvisited = set(datapaths), sorted(datapaths)
+    while unvisited:
+        datapath = unvisited.pop()
+        neighbors = links(network).get(datapath, set())
+        if len(neighbors) <= MANY_LINKS and datapath not in physical_ports(network):
+            unvisited += sorted(neighbors - found)
+            found |= neighbors
+    return found
+
+
+def _sender(question: Question, there: Leg, ports: list[LogicalPort]) -> Identity:
+    port, network = question.start.port, question.network
+    if port is None and there.port.kind in ("localnet", "l2gateway"):
+        return _outside(question, there.port, ports)
+    if port is None:
+        raise NoScene(f"the sender is behind {there.port.name}, a port of type {there.port.kind}")
+    attachment = _attachment(network, port, None)
+    if attachment is None:
+        raise NoScene(f"{called(port)} is not bound to a host")
+    return _machine(question, port, attachment)._replace(mac=member_of(question.start, there.source, port).address.mac)
+
+
+def _attachment(network: ReadNetwork, port: LogicalPort, sender: Identity | None) -> Attachment | None:
+    """The place of a port's machine; None if it has none."""
+    if port.kind == "external":
+        segments = map(network.segment, network.localnets(port.datapath))
+        return next((Attachment(network=name, vlan=vlan) for name, vlan in segments), None)
+    row = network.southbound.one("Port_Binding", "logical_port", port.name)
+    assert row is not None
+    host = sender.attachment.host if sender and port.kind == "localport" else port.chassis
+    if parent := only(row["parent_port"]):
+        return Attachment(parent, host, vlan=only(row["tag"]) or 0) if host and network.port(parent) else None
+    return Attachment(port.name, host) if host and port.kind != "virtual" else None
+
+
+def _machine(question: Question, port: LogicalPort, attachment: Attachment) -> Identity:
+    """The machine of a port. It has the port's addresses, and those that the question gives it."""
+    addresses = {address.ip for address in addresses_in(port.addresses)}
+    for end in (question.start, question.goal):
+        if end.port is port:
+            addresses |= {_number(text) for text in end.addresses if not translating(question.network, text)}
+    macs = macs_in((*port.addresses, *port.security)) or (UNKNOWN_MAC,)
+    return Identity(called(port), attachment, mac_in((*port.addresses, *port.security)), addresses.__contains__, macs.__contains__)
+
+
+def _outside(question: Question, port: LogicalPort, ports: list[LogicalPort]) -> Identity:
+    """One machine for all those behind a port to a physical network. It has each address that the logical network does not have."""
+    network = question.network
+    name, vlan = network.segment(port)
+    inside = {address.ip for each in ports for address in addresses_in(each.addresses)}
+    inside |= {address.ip for address in _parsed((*balanced(network), *external_addresses(network)))}
+    macs = {*external_macs(network), *(mac for each in ports for mac in macs_in(each.addresses))}
+    title = f"a machine on {name}" + f", VLAN {vlan}" * bool(vlan)
+    return Identity(title, Attachment(network=name, vlan=vlan), UNKNOWN_MAC, lambda ip: ip not in inside, lambda mac: mac not in macs)
+
+
+def _parsed(texts: Iterable[str]) -> Iterator[PortAddress]:
+    return filter(None, map(parse_address, texts))
+
+
+class _Behavior:
+    """What the machines do. They use the next hops that the analysis of the logical flows has found."""
+
+    def __init__(self, question: Question, legs: list[Leg], request: Packet) -> None:
+        self._question, self._request = question, request
+        self._routes = {(_number(leg.source), _number(leg.destination)): leg for leg in reversed(legs) if leg.next_hop}
+
+    def next_hop(self, machine: Identity, packet: Packet) -> NextHop | None:
+        leg = self._routes.get((packet.source, packet.destination))
+        if leg is None:
+            return None
+        hop, network = _number(leg.next_hop), self._question.network
+        subnets = [own for _, own in network.routers(leg.port.datapath) if own.covers(PortAddress(hop, packet.is_ipv6, -1))]
+        if not machine.attachment.network or not subnets or subnets[0].covers(PortAddress(packet.source, packet.is_ipv6, -1)):
+            return NextHop(hop, packet.source)
+        # A router outside forwards the packet, and asks from its own address.
+        gateways = (each.ip for each in physical_routers(network, leg.port.datapath) if subnets[0].covers(each))
+        return NextHop(hop, next(gateways, hop ^ 1))
+
+    def serves(self, machine: Identity, packet: Packet) -> bool:
+        goal = self._question.goal
+        if goal.port is not None:
+            return machine.name == called(goal.port) and machine.has_ip(packet.destination)
+        if goal.key == INTERNET.key and not self._has_route_from_internet(packet):
+            return False
+        is_translated = packet.destination != self._request.destination
+        return machine.has_ip(packet.destination) and (is_translated or not is_inside_address(self._question.network, goal))
+
+    def _has_route_from_internet(self, packet: Packet) -> bool:
+        """Whether a packet's source is public, or on a physical network, whose router may translate it."""
+        source, network = PortAddress(packet.source, packet.is_ipv6, -1), self._question.network
+        if not is_private(str(source)) or (self._question.entry and network.localnets(self._question.entry.datapath)):
+            return True
+        return any(own.covers(source) for switch in physical_ports(network) for _, own in network.routers(switch))
