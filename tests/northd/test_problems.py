@@ -96,6 +96,13 @@ def test_invalid_northbound_row_is_reported_with_its_name_the_error_and_a_fix(ro
     assert can_be_typed(problem.remedy)
 
 
+@pytest.mark.parametrize(("count", "forced", "reported"), [(17, "router_ip", True), (16, "router_ip", False), (17, "10.10.0.1", False)])
+def test_port_with_more_networks_than_forced_snat_distinguishes_is_reported(count, forced, reported):
+    out = router_port("out", MAC, *(f"10.{10 + number}.0.1/24" for number in range(count)))
+    problems = engine(router(out, options={"chassis": "hv1", "lb_force_snat_ip": forced})).items(PROBLEMS)
+    assert ["10.26.0.0/24" in problem.fact and can_be_typed(problem.remedy) for problem in problems] == [True] * reported
+
+
 def test_fix_for_port_security_keeps_the_addresses_that_are_allowed_already():
     (problem,) = engine(switch(port("vm", f"{MAC} 10.0.0.2 fd00::2", port_security=(f"{MAC} 10.0.0.2",)))).items(PROBLEMS)
     assert problem.remedy == f"ovn-nbctl lsp-set-port-security vm '{MAC} 10.0.0.2' '{MAC} fd00::2'"

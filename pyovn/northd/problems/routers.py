@@ -12,6 +12,8 @@ from pyovn.northd.copp import PROTOCOLS
 from pyovn.northd.flow import Problem, nbctl, quoted
 from pyovn.northd.problems.hosts import is_bound
 from pyovn.northd.router.advertisements import MODES
+from pyovn.northd.router.connected import MAX_NETWORK_ID
+from pyovn.northd.router.force_snat import uses_port_addresses
 from pyovn.northd.router.gateway import arp_responder_chassis
 from pyovn.northd.router.nat import contradiction, nat
 from pyovn.northd.router.policies import chain_number, hops, router_of_policy
@@ -215,6 +217,21 @@ def interface(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem(PORT, row.name, fact, nbctl("remove", ROUTER, holder, "options", RouterOptions.chassis))
 
 
+def too_many_networks(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports a router port with more networks than `lb_force_snat_ip=router_ip` can distinguish."""
+    facts = topology.router_port(db, ref)
+    if facts is None:
+        return
+    for networks in (facts.ipv4, facts.given_ipv6):
+        surplus = networks[MAX_NETWORK_ID + 1 :]
+        if surplus and uses_port_addresses(db, facts.router):
+            fact = (
+                f"lb_force_snat_ip=router_ip distinguishes only {MAX_NETWORK_ID + 1} networks of a port, "
+                f"so backends in {', '.join(network.cidr for network in surplus)} see the source {networks[0].address}"
+            )
+            yield Problem(PORT, facts.name, fact, nbctl("remove", PORT, facts.name, "networks", "IP/LENGTH"))
+
+
 def translation(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a NAT rule that has invalid addresses, has no gateway chassis, or has `external_mac` without `logical_port`."""
     row = db.get(NAT, ref)
@@ -296,6 +313,6 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalRouterPolicy, policy), (LogicalRouterStaticRoute, route), (ROUTES_TO, discarding), (BFD, session),
     (StaticMACBinding, static_mac), (DHCPRelay, relay), (LogicalSwitch, relaying_switch), (Copp, control_plane),
     (LogicalRouter, router), (LogicalRouterPort, port), (LogicalRouterPort, interface), (NAT, translation), (NAT, shared_mac),
-    (NAT, centralized_floating_ip),
+    (NAT, centralized_floating_ip), (LogicalRouterPort, too_many_networks),
 )  # fmt: skip
 """The checks of this module, each with the table or collection whose items it checks."""
