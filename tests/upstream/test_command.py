@@ -25,7 +25,7 @@ PATH=${1#*=}:$PATH at_check_line_file=line at_status_file=status
 $at_traceon
 case $3 in
 2) ovs-vswitchd && test "$(ls /sys/class/net/lo)" && test -z "$(ip route)" || exit;;
-3) for line in 6 7; do echo learn.at:$line >line; at_fn_log_failure; done;;
+3) at_fn_check_skip 99 tests/learn.at:6; echo learn.at:7 >line; at_fn_log_failure;;
 6) OVS_RUNDIR=$abs_srcdir setsid sleep 100 & sleep 100;;
 7) echo bfd.at:6 >line; at_fn_log_failure; sleep 100;;
 esac
