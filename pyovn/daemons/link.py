@@ -1,6 +1,7 @@
 """Runs state machines on byte streams: carries out their `Open` and `Close` effects, sends their bytes, and delivers the streams' events.
 
-When too many bytes wait to be sent, nothing more is read from the peer and the machine receives `Slow`, until the peer has caught up.
+When too many bytes wait to be sent, the machine receives `Slow`. A server then reads no more requests until its peer has caught up. A
+client keeps reading, because both would otherwise wait for each other.
 """
 
 from __future__ import annotations
@@ -27,6 +28,8 @@ class Link:
         self.on_end: Callable[[], None] | None = None
         self.read_size = 0
         """If set, the maximum number of bytes that the machine receives in one loop iteration."""
+        self.is_server = False
+        """Whether the machine answers its peer's requests."""
         self._network = network
         self._carry = carry
         self._slow = False
@@ -34,7 +37,7 @@ class Link:
 
     def serve(self, stream: ByteStream) -> None:
         """Use an accepted stream."""
-        self.stream = stream
+        self.stream, self.is_server = stream, True
         stream.user = self
         stream.begin()
 
@@ -87,7 +90,7 @@ class Link:
     def _watch_backlog(self, now: float) -> None:
         if self.stream is not None and self._slow != (slow := self.stream.is_slow(was_slow=self._slow)):
             self._slow = slow
-            self.stream.want_reading(not slow)
+            self.stream.want_reading(not (slow and self.is_server))
             self.machine.receive(None, Slow(slow), now)
 
     def _carry_out(self, effect: Any, now: float) -> None:

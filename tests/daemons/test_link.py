@@ -12,6 +12,7 @@ from typing import Any
 
 import pytest
 
+from pyovn.core.machine import NEVER, Open, Opened
 from pyovn.daemons.dbserver import DatabaseServer
 from pyovn.daemons.link import Link
 from pyovn.ovsdb.client.copy import Interest
@@ -162,3 +163,32 @@ def test_output_backlog_stays_bounded_for_a_client_that_does_not_read(loop: Loop
 
     assert loop.run(until=listen, timeout_s=120)
     deaf.close()
+
+
+class Talker:
+    """A state machine that connects, sends more than a socket holds, and counts the bytes that it receives."""
+
+    def __init__(self, remote):
+        self.effects, self.received = [Open(remote)], 0
+
+    def receive(self, port, data, now):
+        self.effects += [bytes(4 * BACKLOG_LIMIT)] if isinstance(data, Opened) else []
+        self.received += len(data) if isinstance(data, bytes) else 0
+
+    def due(self):
+        return NEVER
+
+    def take(self):
+        effects, self.effects = self.effects, []
+        return effects
+
+
+def test_client_with_a_backlog_reads_from_a_server_that_waits_for_that(loop: Loop, tmp_path: Path) -> None:
+    with socket.create_server(str(tmp_path / "s.sock"), family=socket.AF_UNIX) as listener:
+        talker = Talker("unix:s.sock")
+        loop.add(link := Link(Network(loop, str(tmp_path)), talker))
+        assert loop.run(until=lambda: link.stream is not None and link.stream.backlog > BACKLOG_LIMIT, timeout_s=PATIENCE_S)
+        link.turn(loop.now())
+        with listener.accept()[0] as server:
+            server.sendall(b"update")
+            assert link.is_slow() and loop.run(until=lambda: talker.received > 0, timeout_s=10)

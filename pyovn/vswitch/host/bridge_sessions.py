@@ -32,6 +32,7 @@ POLL_S = 0.002
 
 def _follow_link(session: Session, link: Link) -> None:
     session.is_slow, link.read_size = link.is_slow, READ_SIZE
+    link.is_server = True
     session.is_congested = lambda: isinstance(link.stream, Stream) and link.stream.unread() >= WINDOW
 
 
