@@ -171,3 +171,8 @@ def test_switch_exits_although_its_log_hangs(veths):
         vsctl(veths, "add-br br1")
         appctl(veths, "a", "exit")
         eventually(lambda: is_gone(pid))
+
+
+def test_tunnel_that_waits_for_its_socket_gets_the_next_port_number(veths):
+    vsctl(veths, "add-br other -- add-port other t1 -- set Interface t1 type=vxlan options:remote_ip=192.0.2.9")
+    assert vsctl(veths, "get Interface t1 ofport").strip() == "1"

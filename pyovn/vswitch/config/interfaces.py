@@ -191,9 +191,10 @@ def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
         up=device.up, admin_up=device.up, mtu=device.mtu, ifindex=device.ifindex, created=now,
         lacp_enabled=False if wanted.has_lacp else None, stp_state=State.DISABLED if is_in_tree(state, entry) else None,
     )  # fmt: skip
+    entry.number = number
     if not _add(applied, state, entry, port):
         return
-    entry.port, entry.error, entry.number = port, "", number
+    entry.port, entry.error = port, ""
     entry.mtu, entry.mac_change = 0, (0, wanted.mac)
     note(applied, state, entry)
     configure_bonds(applied, state)
