@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import chain
 
+from pyovn import forward
 from pyovn.controller import stopwatches
 from pyovn.controller.binding.additional import companion_operations
 from pyovn.controller.binding.claims import Claims
@@ -48,7 +49,7 @@ from pyovn.controller.pinctrl.garp import ANNOUNCED
 from pyovn.controller.problems import PROBLEMS, log_new_problems, problem_operations
 from pyovn.controller.routing import route_operations
 from pyovn.controller.rules import take_some_rules
-from pyovn.core.caches import clear_caches
+from pyovn.core.caches import Turnover
 from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
 from pyovn.openflow.connection import Channel
@@ -79,10 +80,6 @@ CHANGES_A_TURN = 500
 """
 MAX_CATCH_UPS = 3
 """The maximum number of consecutive large batches that ovn-controller reads before it acts on them."""
-MIN_REMOVED = 5000
-"""The caches of addresses, matches and actions are cleared when the removed flows outnumber the current flows by this much, so that their
-size follows that of the network.
-"""
 
 HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
     flow_table_operations, tunnel_operations, evpn_tunnel_operations, mirror_operations, qos_operations, limit_operations,
@@ -127,8 +124,7 @@ class Controller:
         self._catching_up: Iterator[None] | None = None
         """The remaining steps for a large batch of changes."""
         self._collisions = Collisions(self.db)
-        self._removed = 0
-        """How many flows were removed since the caches were cleared."""
+        self._turnover = Turnover()
         self._now = 0.0
         self.db.feed([Fact(Process, PROCESS, None, process), Fact(Allocators, ALLOCATORS, None, self.allocators)])
 
@@ -407,10 +403,7 @@ class Controller:
         """Compute one tick's share of the flows. Returns whether all are computed, so that the next update is ready."""
         rules, is_all = take_some_rules(self.db, UNITS_A_TURN)
         self.switch.want(*rules)
-        self._removed += len(rules.lost)
-        if self._removed > len(self.switch.desired.rules) + MIN_REMOVED:
-            self._removed = 0
-            clear_caches()
+        self._turnover.note(len(rules.lost), lambda: len(self.switch.desired.rules))
         self._is_computing = not is_all
         if not is_all:
             return False
@@ -522,3 +515,6 @@ class Controller:
         tunnels = tuple(sorted({*(port for _, port in self.db.items(HELD)), *held_tunnels(self.db)}))
         removal = [Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "delete", tunnels)])] if bridge and tunnels else []
         return [*removal, *release_index(self.db)]
+
+
+forward(__name__, MIN_REMOVED="pyovn.core.caches:MIN_REMOVED")

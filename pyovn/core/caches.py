@@ -8,6 +8,8 @@ from typing import Any, TypeVar, cast
 
 F = TypeVar("F", bound=Callable[..., Any])
 
+MIN_REMOVED = 5000
+
 _clearers: list[Callable[[], None]] = []
 
 
@@ -33,3 +35,16 @@ def clear_caches() -> None:
     """Empty every cache that was declared with `clearable_cache` or `clearable_dict`."""
     for clear in _clearers:
         clear()
+
+
+class Turnover:
+    """Clears the caches when the removed flows outnumber the current ones by `MIN_REMOVED`, so that their size follows the network's."""
+
+    def __init__(self) -> None:
+        self._removed = 0
+
+    def note(self, removed: int, current: Callable[[], int]) -> None:
+        self._removed += removed
+        if removed and self._removed > MIN_REMOVED and self._removed > current() + MIN_REMOVED:
+            self._removed = 0
+            clear_caches()

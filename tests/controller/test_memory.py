@@ -11,7 +11,7 @@ from tests.controller.test_controller import network, port
 
 
 def test_address_parse_cache_is_cleared_when_the_logical_flows_are_deleted(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pyovn.controller.controller.MIN_REMOVED", 0)
+    monkeypatch.setattr("pyovn.core.caches.MIN_REMOVED", 0)
     host = Host()
     network(host)
     host.run()
@@ -27,7 +27,7 @@ def test_address_parse_cache_is_cleared_when_the_logical_flows_are_deleted(monke
 
 
 def test_parsed_actions_are_forgotten_when_the_logical_flows_are_deleted(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pyovn.controller.controller.MIN_REMOVED", 0)
+    monkeypatch.setattr("pyovn.core.caches.MIN_REMOVED", 0)
     host = Host()
     network(host)
     host.run()

@@ -36,7 +36,7 @@ _WORDS |= {"udp_src": "mod_tp_src", "udp_dst": "mod_tp_dst"}
 
 MAX_REMEMBERED = 4096
 _encoded: dict[tuple[Field, int, int, int], bytes] = clearable_dict()
-_decoded: dict[bytes, SetField] = {}
+_decoded: dict[bytes, SetField] = clearable_dict()
 """Caches of recently encoded and decoded Set-Field actions. A flow that floods to a logical switch's ports has two such actions per
 port, and is sent again whenever a port is added.
 """

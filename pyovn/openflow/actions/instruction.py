@@ -27,7 +27,7 @@ INSTRUCTION_ORDER: dict[type, int] = {Meter: 0, ClearActions: 2, WriteActions: 3
 
 
 _MAX_KEPT, _MAX_KEPT_BYTES = 1 << 14, 512
-_decoded: dict[tuple[bytes, int], Actions | None] = {}
+_decoded: dict[tuple[bytes, int], Actions | None] = clearable_dict()
 """A cache of decoded instructions, keyed by bytes and version. Most never recur, so the first occurrence stores only None and the
 second stores the result.
 """

@@ -58,7 +58,7 @@ class _Plan(Value, frozen=True):
 _METADATA = FIELDS["metadata"]
 _but_metadata: dict[tuple[object, ...], tuple[bytes, bytes]] = clearable_dict()
 """A cache for matches with `metadata`: the encoded bytes before and after its value, keyed by the other terms and the version."""
-_read: dict[bytes, tuple[str | None, tuple[Term, ...]] | None] = {}
+_read: dict[bytes, tuple[str | None, tuple[Term, ...]] | None] = clearable_dict()
 """A cache of decoded match entries, keyed by their bytes. Most addresses never recur, so the first occurrence stores only None and the
 second stores the result.
 """

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
 from pyovn.core.budget import Budget, Steps
+from pyovn.core.caches import Turnover
 from pyovn.core.compiled import IS_COMPILED
 from pyovn.core.machine import NEVER
 from pyovn.vswitch.datapath.actions import Userspace
@@ -143,6 +144,7 @@ class Ofproto:
     misses: int = 0
     lost: int = 0
     """The number of packets that were dropped on their way from the kernel to the slow path."""
+    turnover: Turnover = field(default_factory=Turnover)
     awaits_flows: bool | None = None
     """Whether `flow-restore-wait` has been true since the start; None until the database is read."""
     has_awaited_flows: bool = False
