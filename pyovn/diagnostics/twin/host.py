@@ -14,7 +14,7 @@ from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.operation import Insert, Named
 from pyovn.schemas import sb, vswitch
-from pyovn.schemas.sb_settings import ChassisConfig
+from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 from pyovn.vswitch.effects import DeviceOpened, DeviceSet, OpenDevice, SetDevice, Transmit, Udp
 from pyovn.vswitch.switch import Switch
@@ -35,9 +35,11 @@ class Host:
         store = Local(southbound)
         self.encaps = [store.rows(sb.Encap)[uuid] for uuid in chassis.encaps]
         self.uplinks: dict[str, str] = {}
-        """The physical network of each device of the provider bridges. A bridge with several networks is cabled to the first."""
+        """The physical network of each device of the provider bridges. A bridge is cabled to the first of its networks that is in use."""
+        used = {PortOptions.network_name(port.options) for port in store.rows(sb.PortBinding).values()}
         bridges = {_BRIDGE: interfaces}
-        for network, bridge in bridge_mappings({"other_config": chassis.other_config}).items():
+        mappings = bridge_mappings({"other_config": chassis.other_config})
+        for network, bridge in sorted(mappings.items(), key=lambda mapping: mapping[0] not in used):
             if bridge not in bridges:
                 device = f"uplink{len(self.uplinks)}"
                 self.uplinks[device], bridges[bridge] = network, {device: {}}

@@ -10,6 +10,7 @@ from pyovn.diagnostics.reach.network import MACHINES, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.outside import physical_ports
 from pyovn.diagnostics.reach.physical import external_macs, physical_routers
 from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.reach.values import INPORT
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.twin.connection import NextHop, Scene
 from pyovn.diagnostics.twin.machine import Attachment, Identity
@@ -18,7 +19,9 @@ from pyovn.diagnostics.why.endpoints import INTERNET, member_of, owners
 from pyovn.diagnostics.why.entry import balanced, external_addresses, is_inside_address, translated_to, translating
 from pyovn.diagnostics.why.packet_trace import Leg
 from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.segments import crossings
 from pyovn.diagnostics.why.words import called
+from pyovn.packet import slot
 from pyovn.packet.flow import ICMP
 
 MANY_LINKS = 32
@@ -39,6 +42,8 @@ def scene_of(attempts: Sequence[Question]) -> Scene:
     destination = question.there.destination
     if question.start.key == INTERNET.key and is_private(destination) and question.there.next_hop != destination:
         raise NoScene(f"the internet has no route to {destination}")
+    for leg in legs:
+        _check_path(network, leg)
     receivers = [question.goal.port, *(leg.departed for leg in legs)]
     datapaths = {table.datapath.uuid for leg in legs for table in leg.tables} | {question.there.port.datapath}
     datapaths = _with_neighbors(
@@ -54,6 +59,8 @@ def scene_of(attempts: Sequence[Question]) -> Scene:
     for port in ports:
         if port.kind in PHYSICAL and (outside := _outside(question, port, ports)).attachment != sender.attachment:
             machines.setdefault(outside.name, outside)
+    # The parent of a subport can be on a switch that the connection does not pass.
+    datapaths |= {port.datapath for machine in machines.values() if (port := network.port(machine.attachment.port))}
     hosts = {machine.attachment.host for machine in machines.values()} | {port.chassis for port in ports if port.kind in _GATEWAYS}
     kind = question.traffic
     request = Packet(question.ipv6, _number(question.there.source), _number(destination), kind.number)
@@ -61,6 +68,17 @@ def scene_of(attempts: Sequence[Question]) -> Scene:
         request = request._replace(source_port=kind.source_port, destination_port=kind.port)
     behavior = _Behavior(question, legs, request)
     return Scene(datapaths, hosts - {""}, list(machines.values()), request, behavior.next_hop, behavior.serves)
+
+
+def _check_path(network: ReadNetwork, leg: Leg) -> None:
+    """Raise `NoScene` if a packet needs a part of the outside that the twin lacks."""
+    for port in (leg.port, leg.departed):
+        if port and port.kind in ("remote", "vtep"):
+            raise NoScene(f"the path passes {port.name}, a port of type {port.kind}")
+    entering = [table for table in leg.tables if network.localnet_at(table.packet[INPORT])]
+    is_forwarded = leg.port.kind not in PHYSICAL and any(table.packet[slot.ETH_SRC] == UNKNOWN_MAC for table in entering)
+    if is_forwarded or (leg.journey and any(crossings(network, leg.journey))):
+        raise NoScene("the path needs a physical router")
 
 
 def _number(address: str) -> int:
@@ -83,10 +101,8 @@ def _with_neighbors(network: ReadNetwork, datapaths: set[str]) -> set[str]:
 
 def _sender(question: Question, there: Leg, ports: list[LogicalPort]) -> Identity:
     port, network = question.start.port, question.network
-    if port is None and there.port.kind in ("localnet", "l2gateway"):
-        return _outside(question, there.port, ports)
     if port is None:
-        raise NoScene(f"the sender is behind {there.port.name}, a port of type {there.port.kind}")
+        return _outside(question, there.port, ports)
     attachment = _attachment(network, port, None)
     if attachment is None:
         raise NoScene(f"{called(port)} is not bound to a host")

@@ -123,3 +123,19 @@ def test_pipeline_decides_for_an_external_port():
     change(lab, "acl-add web to-lport 1000 'ip4.src == 10.0.2.88' drop")
     status, answer = ask(lab, "xp w3 tcp/80")
     assert (status, answer["row"]["table"]) == (1, "ACL")
+
+
+@pytest.mark.long
+def test_subport_whose_parent_is_on_an_unconnected_switch():
+    lab = serving(TENANTS)
+    change(lab, "lsp-add red child b 7 -- lsp-set-addresses child '02:00:00:00:00:77 10.0.1.77'")
+    status, answer = ask(lab, "child a tcp/80")
+    assert (status, answer["pipeline"][0]) == (0, "request: child → node2 → node1 → a")
+
+
+@pytest.mark.long
+def test_bridge_with_several_networks_is_cabled_to_the_one_in_use():
+    lab = serving(TENANTS)
+    lab.must("node1", "ovs-vsctl set open . external_ids:ovn-bridge-mappings=another:br-ex,outside:br-ex")
+    change(lab, "sync")
+    assert ask(lab, "a internet tcp/80")[1]["pipeline"][-1] == "the connection works"
