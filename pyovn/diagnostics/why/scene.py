@@ -15,6 +15,7 @@ from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.twin.connection import NextHop, Scene
 from pyovn.diagnostics.twin.machine import Attachment, Identity
 from pyovn.diagnostics.twin.packets import Packet
+from pyovn.diagnostics.why.causes.hosts import host_faults
 from pyovn.diagnostics.why.endpoints import INTERNET, member_of, owners
 from pyovn.diagnostics.why.entry import balanced, external_addresses, is_inside_address, translated_to, translating
 from pyovn.diagnostics.why.packet_trace import Leg
@@ -38,40 +39,59 @@ def scene_of(attempts: Sequence[Question]) -> Scene:
     question, network = attempts[0], attempts[0].network
     if question.there is None or not question.there.next_hop:
         raise NoScene("the sender has no route")
-    legs = [leg for attempt in attempts for leg in attempt.legs]
     destination = question.there.destination
     if question.start.key == INTERNET.key and is_private(destination) and question.there.next_hop != destination:
         raise NoScene(f"the internet has no route to {destination}")
-    for leg in legs:
-        _check_path(network, leg)
-    receivers = [question.goal.port, *(leg.departed for leg in legs)]
-    datapaths = {table.datapath.uuid for leg in legs for table in leg.tables} | {question.there.port.datapath}
-    datapaths = _with_neighbors(
-        network, {*datapaths, *translating(network, destination)[:1], *(port.datapath for port in receivers if port)}
-    )
-    receivers += [port for address in sorted(translated_to(network, destination)) for port in owners(network, address)]
+    for attempt in attempts:
+        for leg in attempt.legs:
+            _check_path(attempt, leg)
+    legs = [leg for attempt in attempts for leg in attempt.legs]
+    datapaths = _datapaths(question, question.there, legs)
     ports = [port for datapath in sorted(datapaths) for port in network.ports(datapath)]
-    sender = _sender(question, question.there, ports)
-    machines = {sender.name: sender}
-    for port in receivers:
-        if port and port.kind in MACHINES and port.datapath in datapaths and (attachment := _attachment(network, port, sender)):
-            machines.setdefault(called(port), _machine(question, port, attachment))
-    for port in ports:
-        if port.kind in PHYSICAL and (outside := _outside(question, port, ports)).attachment != sender.attachment:
-            machines.setdefault(outside.name, outside)
+    machines = _machines(question, question.there, legs, ports)
     # The parent of a subport can be on a switch that the connection does not pass.
-    datapaths |= {port.datapath for machine in machines.values() if (port := network.port(machine.attachment.port))}
-    hosts = {machine.attachment.host for machine in machines.values()} | {port.chassis for port in ports if port.kind in _GATEWAYS}
+    datapaths |= {port.datapath for machine in machines if (port := network.port(machine.attachment.port))}
+    hosts = {machine.attachment.host for machine in machines} | {port.chassis for port in ports if port.kind in _GATEWAYS}
     kind = question.traffic
     request = Packet(question.ipv6, _number(question.there.source), _number(destination), kind.number)
     if kind.number != ICMP:
         request = request._replace(source_port=kind.source_port, destination_port=kind.port)
     behavior = _Behavior(question, legs, request)
-    return Scene(datapaths, hosts - {""}, list(machines.values()), request, behavior.next_hop, behavior.serves)
+    return Scene(datapaths, hosts - {""}, machines, request, behavior.next_hop, behavior.serves)
 
 
-def _check_path(network: ReadNetwork, leg: Leg) -> None:
-    """Raise `NoScene` if a packet needs a part of the outside that the twin lacks."""
+def _datapaths(question: Question, there: Leg, legs: list[Leg]) -> set[str]:
+    """The datapaths of both ends and of the traces, and those that they lead to."""
+    known = {there.port.datapath, *translating(question.network, there.destination)[:1]}
+    known |= {table.datapath.uuid for leg in legs for table in leg.tables}
+    if question.goal.port:
+        known.add(question.goal.port.datapath)
+    return _with_neighbors(question.network, known)
+
+
+def _machines(question: Question, there: Leg, legs: list[Leg], ports: list[LogicalPort]) -> list[Identity]:
+    """The sender, the VMs that may get its packets, and a machine for each physical network."""
+    network, sender = question.network, _sender(question, there, ports)
+    receivers = {question.goal.port, *(leg.departed for leg in legs)}
+    for address in translated_to(network, there.destination):
+        receivers.update(owners(network, address))
+    machines = [sender]
+    for port in ports:
+        if port.kind in MACHINES and port in receivers and port is not question.start.port:
+            if attachment := _attachment(network, port, sender):
+                machines.append(_machine(question, port, attachment))
+        elif port.kind in PHYSICAL:
+            outside = _outside(question, port, ports)
+            if all(machine.name != outside.name for machine in machines):
+                machines.append(outside)
+    return machines
+
+
+def _check_path(question: Question, leg: Leg) -> None:
+    """Raise `NoScene` if a packet depends on something that the twin lacks."""
+    network = question.network
+    if any(host_faults(question, leg)):
+        raise NoScene("the copy would lack a fault of the hosts")
     for port in (leg.port, leg.departed):
         if port and port.kind in ("remote", "vtep"):
             raise NoScene(f"the path passes {port.name}, a port of type {port.kind}")

@@ -139,3 +139,12 @@ def test_bridge_with_several_networks_is_cabled_to_the_one_in_use():
     lab.must("node1", "ovs-vsctl set open . external_ids:ovn-bridge-mappings=another:br-ex,outside:br-ex")
     change(lab, "sync")
     assert ask(lab, "a internet tcp/80")[1]["pipeline"][-1] == "the connection works"
+
+
+@pytest.mark.long
+def test_copy_does_not_hide_a_fault_of_the_hosts():
+    lab = serving(TENANTS)
+    lab.must("node2", "ovs-vsctl set open . external_ids:ovn-transport-zones=other")
+    lab.wait(1)
+    status, answer = ask(lab, "a c tcp/80")
+    assert (status, answer["pipeline"]) == (1, ["not run, because the copy would lack a fault of the hosts"])
