@@ -1,5 +1,6 @@
 #!/bin/sh
-# Build the package from a copy of this checkout, and put it into FOLDER. Every commit is a release, so the version has its time.
+# Build the package from a copy of this checkout, and put it into FOLDER. The version has the commit's time, so that apt
+# can also upgrade between two builds of one version.
 #
 #   build.sh FOLDER [pyovn-tools]
 set -eu

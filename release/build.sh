@@ -1,11 +1,13 @@
 #!/bin/sh
-# Build all files of a release into FOLDER. PYTHON must have setuptools.
+# Build all files of a release into FOLDER. PYTHON must have setuptools. PYOVN_COMPILED=0 makes a quick trial, without the wheel for hosts
+# and with an uncompiled Debian package.
 #
 #   build.sh FOLDER PYTHON
 set -eu
 mkdir -p "$1"
-folder=$(realpath "$1") python=$2
+folder=$(realpath "$1") python=$2 compiled=${PYOVN_COMPILED:-1}
 cd "$(dirname "$0")/.."
+dpkg-checkbuilddeps || { echo "make dist: this needs Debian 12, and \`apt-get build-dep ./\` first" >&2; exit 1; }
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -26,9 +28,13 @@ wheel "$work"/pyovn_tools-*.tar.gz
 /usr/bin/python3 release/one_file.py "$work"/pyovn_tools-*.whl
 sh debian/build.sh "$work" pyovn-tools
 
-export PYOVN_COMPILED=1
-wheel "$work"/pyovn-*.tar.gz
-PYOVN_WHEEL=$(echo "$work"/pyovn-*-linux_*.whl) sh debian/build.sh "$work"
+packaged=$(echo "$work"/pyovn-*-none-any.whl)
+if [ "$compiled" != 0 ]; then
+    export PYOVN_COMPILED=1
+    wheel "$work"/pyovn-*.tar.gz
+    packaged=$(echo "$work"/pyovn-*-linux_*.whl)
+fi
+PYOVN_WHEEL=$packaged sh debian/build.sh "$work"
 
 (cd "$work" && sha256sum pyovn* >SHA256SUMS)
 rm -f "$folder"/pyovn[-_]*

@@ -9,10 +9,13 @@ import pytest
 
 from tests.waiting import eventually
 
-DIST = Path(os.environ.get("PYOVN_DIST", Path(__file__).parents[2] / "dist")).resolve()
+ROOT = Path(__file__).resolve().parents[2]
+DIST = Path(os.environ.get("PYOVN_DIST", ROOT / "dist")).resolve()
+IS_COMPILED = os.environ.get("PYOVN_COMPILED") != "0"
 PYTHON = "/usr/bin/python3"
+FOR_HOSTS = "pyovn-*-linux_*.whl"
 FILES = (
-    "pyovn-[0-9]*.tar.gz", "pyovn-*-none-any.whl", "pyovn-*-linux_*.whl", "pyovn_[0-9]*.deb",
+    "pyovn-[0-9]*.tar.gz", "pyovn-*-none-any.whl", FOR_HOSTS, "pyovn_[0-9]*.deb",
     "pyovn_tools-*.tar.gz", "pyovn_tools-*-none-any.whl", "pyovn-tools_*.deb", "pyovn-tools-*.pyz",
 )  # fmt: skip
 FRAME = "eth(src=02:00:00:00:00:01,dst=02:00:00:00:00:02),eth_type(0x0800),ipv4(src=10.0.0.1,dst=10.0.0.2,proto=17),udp(src=1,dst=2)"
@@ -53,8 +56,12 @@ def install(run, tmp_path, package):
         for script in (each for each in programs.iterdir() if not each.is_symlink()):
             script.write_text(script.read_text().replace(f"#!{prefix}/bin", f"#!{programs}"))
         return programs
+    return install_with_pip(run, tmp_path, package)
+
+
+def install_with_pip(run, tmp_path, requirement):
     run(PYTHON, "-m", "venv", "--without-pip", "venv")
-    run(PYTHON, "-m", "pip", "--python", "venv/bin/python", "install", "--quiet", "--no-cache-dir", package)
+    run(PYTHON, "-m", "pip", "--python", "venv/bin/python", "install", "--quiet", "--no-cache-dir", requirement)
     return tmp_path / "venv/bin"
 
 
@@ -66,7 +73,7 @@ def explains_a_drop(run, *pyovn, **env):
 def test_checksums_cover_all_files():
     subprocess.run(["sha256sum", "--check", "--strict", "--quiet", "SHA256SUMS"], cwd=DIST, check=True)
     listed = (DIST / "SHA256SUMS").read_text().split()[1::2]
-    assert sorted(listed) == sorted(file(pattern).name for pattern in FILES)
+    assert sorted(listed) == sorted(file(pattern).name for pattern in FILES if IS_COMPILED or pattern != FOR_HOSTS)
 
 
 def test_pure_wheels_have_no_extension_modules():
@@ -75,8 +82,10 @@ def test_pure_wheels_have_no_extension_modules():
             assert [name for name in wheel.namelist() if name.endswith(".so")] == []
 
 
-@pytest.mark.parametrize(("pattern", "is_compiled"), list(zip(FILES[:4], ("false", "false", "true", "true"))))
+@pytest.mark.parametrize(("pattern", "is_compiled"), list(zip(FILES[:4], ("false", "false", "true", str(IS_COMPILED).lower()))))
 def test_switch_forwards_a_miss(run, tmp_path, pattern, is_compiled):
+    if pattern == FOR_HOSTS and not IS_COMPILED:
+        pytest.skip("PYOVN_COMPILED=0 leaves out the wheel for hosts")
     programs = install(run, tmp_path, file(pattern))
     try:
         run(programs / "ovs-ctl", "--ovs-vswitchd-options=--enable-dummy --disable-system", "start")
@@ -93,6 +102,14 @@ def test_switch_forwards_a_miss(run, tmp_path, pattern, is_compiled):
 @pytest.mark.parametrize("pattern", FILES[4:7])
 def test_tools_explain_a_drop(run, tmp_path, pattern):
     assert explains_a_drop(run, install(run, tmp_path, file(pattern)) / "pyovn")
+
+
+@pytest.mark.parametrize(("project", "has_daemons"), [("", True), ("#subdirectory=tools", False)])
+def test_installation_from_a_git_url_explains_a_drop_and_knows_its_commit(run, tmp_path, project, has_daemons):
+    programs = install_with_pip(run, tmp_path, f"git+{ROOT.as_uri()}{project}")
+    assert explains_a_drop(run, programs / "pyovn")
+    assert run("git", "-C", ROOT, "rev-parse", "HEAD")[:7] in run(programs / "pyovn", "--version")
+    assert (programs / "ovn-northd").exists() == has_daemons
 
 
 def test_one_file_needs_no_installed_library_and_unpacks_itself_once(run, tmp_path):
