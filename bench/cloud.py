@@ -21,6 +21,7 @@ from __future__ import annotations
 
 import argparse
 import compileall
+import json
 import os
 import resource
 import shutil
@@ -309,6 +310,7 @@ def options(kept: Path) -> argparse.Namespace:
     parser.add_argument("--seconds", type=int, default=50)
     parser.add_argument("--ports", type=int, default=50_000)
     parser.add_argument("--keep", type=Path, default=kept, metavar="DIR")
+    parser.add_argument("--json", action="store_true")
     parser.add_argument("tenants", type=int, nargs="?", default=1000)
     asked = parser.parse_args()
     if not asked.only.issubset(PARTS):
@@ -326,6 +328,9 @@ def main() -> None:
         columns = {
             name: list(with_progress(name, measured(programs, asked))) for name, programs in implementations.items() if asked.of in name
         }
+    if asked.json:
+        print(json.dumps({name: dict(figures) for name, figures in columns.items()}))
+        return
     print(f"{f'{asked.tenants} tenants':66}" + "".join(f"{name:>11}" for name in columns))
     for line in zip(*columns.values()):
         ratio = f"{line[0][1] / line[1][1]:9.2f} ×" if len(line) > 1 and line[1][1] else ""

@@ -1,6 +1,6 @@
 """Measure ovsdb-server with a large southbound database: pyovn's and, if `PYOVN_REFERENCE` names its directory, upstream's.
 
-    python bench/ovsdb.py [ROWS]
+    python bench/ovsdb.py [--json] [ROWS]
 
 Each server is a separate process, driven over a Unix socket with the same pre-encoded requests. Wall time is the client's wait; CPU time
 is the server's own, which other work on the machine disturbs less.
@@ -8,6 +8,7 @@ is the server's own, which other work on the machine disturbs less.
 
 from __future__ import annotations
 
+import argparse
 import contextlib
 import json
 import os
@@ -286,12 +287,24 @@ def format_figure(figure: Figure, unit: str, scale: float) -> str:
     return ", ".join(filter(None, [wall, cpu]))
 
 
+def in_units(figures: dict[str, Figure]) -> dict[str, dict[str, float]]:
+    """The figures in the units of `LINES`."""
+    return {key: {"wall": figure.wall * LINES[key][2], "cpu": figure.cpu * LINES[key][2]} for key, figure in figures.items()}
+
+
 def main() -> None:
-    rows = int(sys.argv[1]) if len(sys.argv) > 1 else ROWS
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--json", action="store_true")
+    parser.add_argument("rows", type=int, nargs="?", default=ROWS)
+    asked = parser.parse_args()
+    rows = asked.rows
     root = os.environ.get("PYOVN_REFERENCE", "")
     with tempfile.TemporaryDirectory() as name:
         ours = measured(OURS, Path(name) / "ours", rows)
         theirs = measured(Path(root), Path(name) / "theirs", rows) if root else {}
+    if asked.json:
+        print(json.dumps({"ours": in_units(ours), "reference": in_units(theirs)}))
+        return
     for key, (what, unit, scale) in LINES.items():
         line = f"{what.format(rows=rows)}: {format_figure(ours[key], unit, scale)}"
         if (other := theirs.get(key)) is not None:
