@@ -1,6 +1,6 @@
 """Event counters for `coverage/show` (ovs-appctl(8)). Each is declared in the module that increments it.
 
-A counter has the name of an upstream counter only if it counts the same event. docs/reference/counters.md lists the counters that
+A counter has the name of an upstream counter only if it counts the same event. pyovn-counters(7) lists the counters that
 metrics exporters read.
 """
 

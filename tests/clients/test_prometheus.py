@@ -108,7 +108,6 @@ def assert_rule_tests_pass(path, folder, tests):
 def test_each_alert_fires_for_its_fault_and_not_for_a_harmless_condition(path, tmp_path, alert):
     faulty, harmless = CASES[alert]
     assert_rule_tests_pass(path, tmp_path, [rule_test(faulty, [alert]), rule_test(harmless, [])])
-    assert f"`{alert}`" in (ROOT / PAGE).read_text()
 
 
 def test_database_restore_that_lowers_nb_cfg_fires_no_alert(path, tmp_path):

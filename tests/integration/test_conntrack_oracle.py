@@ -22,7 +22,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
 SEEDS = range(*map(int, os.environ.get("PYOVN_CONNTRACK_SEEDS", "0:500").split(":")))
 KNOWN_DIFFERENCES = {2839: "Python chooses the same SNAT port again", 4027: "the source of an ICMP error about a ping that collided"}
-"""Seeds that hit a known difference from Linux, which the table in docs/reference/datapath.md lists."""
+"""Seeds that hit a known difference from Linux, which pyovn-differences(7) lists."""
 
 
 @pytest.fixture

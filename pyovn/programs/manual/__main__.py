@@ -5,12 +5,20 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from pyovn.programs.manual import compatibility, databases, groff, html, language, programs
+from pyovn.programs.manual import alerts, compatibility, counters, databases, differences, groff, html, language, programs
 from pyovn.programs.manual.page import Page
 
 
 def pages() -> list[Page]:
-    return [*programs.pages(), *databases.pages(), language.page(), compatibility.page()]
+    return [
+        *programs.pages(),
+        *databases.pages(),
+        language.page(),
+        compatibility.page(),
+        differences.page(),
+        counters.page(),
+        alerts.page(),
+    ]
 
 
 def write(folder: Path) -> list[Path]:
