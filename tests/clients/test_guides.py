@@ -77,7 +77,7 @@ def uninstall(machine, installation):
 
 def test_guide_for_the_debian_package_works(checkout):
     follow(checkout, INSTALL, "The Debian package")
-    follow(checkout, "README.md", "Run hosts on pyovn")
+    follow(checkout, "docs/guides/clients.md", "A host")
     back_up_and_restore(checkout)
     checkout.sh(OLDER)
     upgrade(checkout, "Debian package")
@@ -90,7 +90,6 @@ def test_guide_for_the_debian_package_works(checkout):
 
 def test_guide_for_pipx_works(checkout):
     with_pipx, _, man = blocks(INSTALL, "With pipx or uv")
-    assert with_pipx.strip() in (ROOT / "README.md").read_text()
     assert "lsp-add" in type_in(checkout, [with_pipx, man])
     checkout.sh("ip link add eth0 up type veth peer eth1; ip address add 192.0.2.1/24 dev eth0")
     follow(checkout, "docs/tutorials/getting-started.md", "Start the central node", "Make the machine a host", "Start at boot")

@@ -1,4 +1,4 @@
-"""Dynamic routing with FRR: BGP in a router's VRF, and EVPN with a Linux VTEP."""
+"""Dynamic routing with FRR: BGP in a router's VRF, and EVPN with a Linux VTEP. The host is set up by the commands of the guide."""
 
 from types import SimpleNamespace
 
@@ -9,11 +9,13 @@ from tests.clouds.frr.daemons import Frr, is_installed
 from tests.clouds.machines import Machine
 from tests.clouds.ovn import Central, Host
 from tests.clouds.site import UPLINK, WORLD
+from tests.docs.pages import blocks
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.skipif(not is_installed(), reason="needs tests/clouds/frr/install.sh")
 
-GATEWAY, GATEWAY_MAC, FLOATING_IP, VIP = "172.24.4.10", "02:00:00:00:00:10", "203.0.113.5", "203.0.113.80"
+GUIDE = "docs/guides/bgp.md"
+GATEWAY, FLOATING_IP, VIP = "172.24.4.10", "203.0.113.5", "203.0.113.80"
 VM, VM_MAC, SERVER, SERVER_MAC = "10.0.0.5", "02:00:00:00:01:05", "10.0.0.200", "02:00:00:00:02:00"
 HOST, VTEP = "192.168.1.1", "192.168.1.100"
 SESSION = "no bgp ebgp-requires-policy\nno bgp network import-check\nneighbor {0} remote-as external\nneighbor {0} timers connect 2"
@@ -33,26 +35,21 @@ def cloud(site):
     return SimpleNamespace(central=central, host=host, vm=vm, frr=Frr(host))
 
 
+def follow_guide(cloud, heading):
+    for block in blocks(GUIDE, heading):
+        machine = cloud.host if block.startswith("# on the host") else cloud.central
+        # Some kernels have no dummy devices.
+        script = block.replace("type dummy", "type dummy || ip link add lo-10 up master br-10 type veth")
+        machine.sh(script.replace("CHASSIS", cloud.host.chassis))
+    cloud.frr.configure(*blocks(GUIDE, heading, language="text"))
+
+
 @pytest.fixture(scope="module")
 def uplink(site, cloud):
     """Add a gateway router without static routes, and a BGP session in its VRF. Returns the FRR of the physical router."""
     if not cloud.host.succeeds("ip link add probe type vrf table 99; ip link del probe"):
         pytest.skip("needs a kernel with VRFs")
-    router = f"options:chassis={cloud.host.chassis} options:dynamic-routing=true options:dynamic-routing-vrf-id=10"
-    port = "options:dynamic-routing-maintain-vrf=true options:dynamic-routing-redistribute=nat,lb options:dynamic-routing-port-name=bgp"
-    for command in (
-        f"lr-add gw -- set Logical_Router gw {router}",
-        "lrp-add gw gw-net0 02:00:00:00:01:01 10.0.0.1/24 -- lsp-add-router-port net0 net0-gw gw-net0",
-        "ls-add public -- lsp-add-localnet-port public uplink public -- lsp-add public bgp -- lsp-set-addresses bgp unknown",
-        f"lrp-add gw gw-public {GATEWAY_MAC} {GATEWAY}/24 -- lsp-add-router-port public public-gw gw-public",
-        f"set Logical_Router_Port gw-public {port} options:routing-protocols=BGP options:routing-protocol-redirect=bgp",
-        f"lr-nat-add gw dnat_and_snat {FLOATING_IP} {VM} -- lb-add web {VIP}:80 {VM}:80 -- lr-lb-add gw web",
-    ):
-        cloud.central.nbctl(command)
-    cloud.host.vsctl(f"add-port br-int bgp -- set Interface bgp type=internal external_ids:iface-id=bgp mac='\"{GATEWAY_MAC}\"'")
-    eventually(lambda: cloud.host.succeeds("ip link set bgp master ovnvrf10 up"))
-    cloud.host.sh(f"ip address add {GATEWAY}/24 dev bgp")
-    cloud.frr.configure(f"router bgp 65001 vrf ovnvrf10\n{SESSION.format(UPLINK)}\naddress-family ipv4 unicast\nredistribute kernel")
+    follow_guide(cloud, "Announce and learn routes")
     peer = Frr(site.outside)
     peer.configure(f"router bgp 65000\n{SESSION.format(GATEWAY)}\naddress-family ipv4 unicast\nnetwork 198.51.100.0/24")
     return peer
@@ -88,31 +85,17 @@ def test_session_and_connections_survive_a_restart(site, cloud, uplink, command)
     assert uplink.show(f"bgp neighbors {GATEWAY}")[GATEWAY]["connectionsDropped"] == 0
 
 
-def add_vni(machine, address, udp_port):
-    machine.sh(f"""
-        ip link add br-10 up type bridge
-        ip link add vxlan-10 up master br-10 type vxlan id 10 dstport {udp_port} local {address} nolearning
-    """)
-
-
 def test_logical_switch_shares_a_vni_with_a_linux_vtep(site, cloud):
     vtep, server = (site.add(Machine(site.directory, name)) for name in ("vtep", "server"))
     site.fabric.connect(vtep, "tunnel", f"{VTEP}/24")
-    add_vni(vtep, VTEP, 4789)
+    vtep.sh("ip link add br-10 up type bridge")
+    vtep.sh(f"ip link add vxlan-10 up master br-10 type vxlan id 10 dstport 4789 local {VTEP} nolearning")
     vtep.sh(f"ip link add server up master br-10 type veth peer name eth0 address {SERVER_MAC} netns server")
     server.sh(f"ip link set eth0 up; ip address add {SERVER}/24 dev eth0")
     server.serve()
-    add_vni(cloud.host, HOST, 60010)
-    cloud.host.sh("ip link add lo-10 up master br-10 type dummy || ip link add lo-10 up master br-10 type veth; ip link set lo-10 up")
-    cloud.host.vsctl(f"set Open_vSwitch . external_ids:ovn-evpn-vxlan-ports=4789 external_ids:ovn-evpn-local-ip={HOST}")
-    settings = {"vni": 10, "redistribute": "fdb,ip", "bridge-ifname": "br-10", "vxlan-ifname": "vxlan-10", "advertise-ifname": "lo-10"}
-    cloud.central.nbctl(
-        "set Logical_Switch net0 " + " ".join(f"other_config:dynamic-routing-{key}={value}" for key, value in settings.items())
-    )
-    peer = Frr(vtep)
-    for frr, number, own, other in ((cloud.frr, 65001, HOST, VTEP), (peer, 65002, VTEP, HOST)):
-        evpn = f"address-family l2vpn evpn\nneighbor {other} activate\nadvertise-all-vni"
-        frr.configure(f"router bgp {number}\nbgp router-id {own}\n{SESSION.format(other)}\n{evpn}")
+    follow_guide(cloud, "Join an Ethernet VPN")
+    evpn = f"address-family l2vpn evpn\nneighbor {HOST} activate\nadvertise-all-vni"
+    Frr(vtep).configure(f"router bgp 65002\nbgp router-id {VTEP}\n{SESSION.format(HOST)}\n{evpn}")
     eventually(lambda: f"{VM_MAC} dev vxlan-10 dst {HOST}" in vtep.sh("bridge fdb"))
     site.reaches(cloud.vm, SERVER, "tcp/22", server, seen_as=VM)
     site.reaches(server, VM, "tcp/22", cloud.vm, seen_as=SERVER)

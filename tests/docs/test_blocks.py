@@ -15,6 +15,8 @@ RUN_WHOLE = {
 """For each page that one test file runs completely, that file. For other pages, the tests name the headings whose blocks they run."""
 BY_HEADING = (
     "tests/docs/test_examples.py",
+    "tests/docs/test_network_guides.py",
+    "tests/clouds/test_frr.py",
     "tests/clients/*.py",
     "tests/integration/readers.py",
     "tests/integration/test_g*.py",

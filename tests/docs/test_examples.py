@@ -44,13 +44,6 @@ def test_the_make_targets_exist():
     assert done.returncode == 0
 
 
-def test_readme_lab_example_runs(capsys):
-    (code,) = blocks("README.md", "Test networks in one process, without root", language="python")
-    exec(code, {})
-    received, why = capsys.readouterr().out.splitlines()
-    assert (received, "ACL" in why, "icmp4" in why) == ("1", True, True)
-
-
 def test_readme_diagnosis_commands_work_and_leave_the_northbound_unchanged(net):
     _, block = blocks("README.md", "Diagnose an existing OVN")
     before = net.nbctl("show")
