@@ -18,7 +18,7 @@ LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled compiled pure lint tidy system system-kernels system-clients bench simulate clean
+.PHONY: demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -162,7 +162,11 @@ tidy: $(VENV)/.developing
 	$(BIN)/python -m pytest tests/test_tidy.py
 
 bench: $(VENV)/.developing
-	for file in bench/*.py; do $(BIN)/python $$file || exit 1; done
+	for file in $(filter-out bench/headline.py,$(wildcard bench/*.py)); do $(BIN)/python $$file || exit 1; done
+
+# Measures the tables of the manual and the README, and writes them. It needs root, an idle machine and PYOVN_REFERENCE.
+figures: system compiled
+	$(BIN)/python bench/headline.py --write $(FIGURES); status=$$?; $(MAKE) pure; exit $$status
 
 # Seeded histories of a whole cloud under faults; a failure is shrunk and printed as a command that replays it.
 simulate: $(VENV)/.developing

@@ -1,0 +1,247 @@
+"""Measure the tables of docs/reference/benchmarks.md beside their peers, on one commit and in several rounds.
+
+    PYOVN_REFERENCE=DIRECTORY python bench/headline.py [--write] [--rounds N] [--small] [TABLE ...]
+
+It needs root. It runs the other benchmarks, and prints each table with its commit and method. `--write` also puts the tables into the
+manual and the README, for which it needs a clean checkout, the compiled modules and an idle machine. `--small` is a quick trial.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import platform
+import re
+import subprocess
+import sys
+import time
+from pathlib import Path
+from statistics import median
+from typing import Any, NamedTuple
+
+from forwarding.report import number
+
+ROOT = Path(__file__).resolve().parent.parent
+PAGE, README = ROOT / "docs/reference/benchmarks.md", ROOT / "README.md"
+MIN_ROUNDS = 3
+MAX_BUSY_CORES = 0.2
+ROUND_LIMIT_S = 3600
+
+
+class Table(NamedTuple):
+    """A table of the manual, and the benchmark that measures one round of it."""
+
+    command: str
+    sizes: tuple[str, str]
+    """The further arguments for a real run, and for a trial."""
+    path: str
+    """The keys that lead to a value in the benchmark's JSON, separated by `|`."""
+    columns: dict[str, str]
+    rows: dict[str, str]
+    """The title for each key, as in `columns`."""
+
+
+DAEMONS = {"ours": "pyovn", "reference": "Upstream"}
+TRAFFIC = {"tcp": "One TCP stream (Gbit/s)", "udp": "64-byte UDP packets (thousands/s)", "connect": "New TCP connections a second"}
+COMPILATION, MISS = "from an empty southbound until --wait=sb returns, s", "CPU for a later miss, µs"
+TABLES = {
+    "one-host": Table(
+        "packets.py --rounds 1 --only one-host ebpf kernel python ovs-tso tcp udp connect ping",
+        ("--seconds 1", "--seconds 0.2"),
+        "one-host|{row}|{column}|0",
+        {"ebpf": "pyovn, eBPF", "kernel": "Linux", "python": "pyovn, Python", "ovs-tso": "OVS userspace"},
+        TRAFFIC | {"ping": "Ping round trip (µs)"},
+    ),
+    "two-hosts": Table(
+        "packets.py --rounds 1 --only two-hosts ebpf vxlan kernel tcp udp connect",
+        ("--seconds 1", "--seconds 0.2"),
+        "two-hosts|{row}|{column}|0",
+        {"ebpf": "eBPF, Geneve", "vxlan": "eBPF, VXLAN", "kernel": "Linux, VXLAN"},
+        TRAFFIC,
+    ),
+    "slow-path": Table(
+        "busy_host.py --kernel --seconds 0 --provider-ports 0",
+        ("--vms 40 --clients 1000", "--vms 40 --clients 20"),
+        "{column}|0|{row}",
+        DAEMONS,
+        {
+            "CPU for a first miss, µs": "A miss in the first burst (µs of CPU)",
+            MISS: "A miss in a later burst (µs of CPU)",
+            "CPU for a single miss, µs": "A miss that comes alone (µs of CPU)",
+        },
+    ),
+    "cloud": Table(
+        "cloud.py --only hosts",
+        ("--hosts 10 1000", "--hosts 1 10"),
+        "{column}|{row}",
+        DAEMONS,
+        {
+            COMPILATION: "Full compilation (s)",
+            "ovn-northd's memory, MB": "Memory of `ovn-northd` (MB)",
+            "the southbound server's memory, MB": "Memory of the southbound server (MB)",
+            "until all hosts have their ports up, s": "Start of all hosts (s)",
+            "ovn-controller's start, CPU, s": "Start of one `ovn-controller` (s of CPU)",
+            "ovn-controller's memory, MB": "Memory of one `ovn-controller` (MB)",
+        },
+    ),
+    "controller": Table(
+        "host.py --rounds 3",
+        ("", "8 8 8 8"),
+        "{column}|{row}",
+        DAEMONS,
+        {
+            "cpu": "Start (s of CPU)",
+            "megabytes": "Memory (MB)",
+            "port|2": "Add a port (ms of CPU)",
+            "port group|2": "Add a port to a port group (ms of CPU)",
+            "policy less|2": "Delete a network policy (ms of CPU)",
+        },
+    ),
+    "database": Table(
+        "ovsdb.py",
+        ("206000", "2000"),
+        "{column}|{row}",
+        DAEMONS,
+        {
+            "insert|wall": "Insert all flows (s)",
+            "monitor|wall": "Send them to a new client (s)",
+            "one by one|cpu": "A small transaction (µs of CPU)",
+            "pause|wall": "Longest delay during compaction (ms)",
+        },
+    ),
+}
+IN_README = (
+    ("One TCP stream on one host, eBPF against Linux routing (Gbit/s)", "one-host", "tcp"),
+    ("A packet that matches no cached flow, against Open vSwitch (µs of CPU)", "slow-path", MISS),
+    ("Compiling 1,000 tenants, against OVN (s)", "cloud", COMPILATION),
+)
+"""The title, table and row of each figure. The README shows the table's first two columns."""
+
+
+def output_of(*command: str | Path) -> str:
+    done = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, text=True, timeout=ROUND_LIMIT_S)
+    if done.returncode:
+        sys.exit(f"headline: {' '.join(map(str, command))} failed")
+    return done.stdout.strip()
+
+
+def values(table: Table, rounds: list[Any], row: str, column: str) -> list[float]:
+    """The value of one cell in each round. A missing value ends the run, so that no table hides a failed measurement."""
+    found = []
+    for value in rounds:
+        try:
+            for key in table.path.format(row=row, column=column).split("|"):
+                value = value[int(key) if key.isdigit() else key]
+        except LookupError:
+            sys.exit(f"headline: {table.command} did not measure '{row}' for {column}")
+        found.append(value)
+    return found
+
+
+def markdown(headings: list[str], rows: list[list[str]]) -> str:
+    return "".join(f"| {' | '.join(cells)} |\n" for cells in (headings, ["---"] * len(headings), *rows))
+
+
+def manual_table(table: Table, rounds: list[Any]) -> str:
+    rows = []
+    for row, title in table.rows.items():
+        cells = [values(table, rounds, row, column) for column in table.columns]
+        rows.append([title, *(f"{number(median(cell))} ({number(min(cell))}–{number(max(cell))})" for cell in cells)])
+    return markdown(["", *table.columns.values()], rows)
+
+
+def readme_table(results: dict[str, list[Any]], commit: str) -> str:
+    rows = []
+    for title, name, row in IN_README:
+        cells = [values(TABLES[name], results[name], row, column) for column in TABLES[name].columns]
+        rows.append([title, number(median(cells[0])), number(median(cells[1])), f"`{commit}`"])
+    return markdown(["", "pyovn", "Peer", "Commit"], rows)
+
+
+def replace_table(page: Path, name: str, text: str) -> None:
+    changed, count = re.subn(rf"(?<=<!--table:{name}-->\n).*?(?=<!--end-->)", lambda _: f"\n{text}\n", page.read_text(), flags=re.DOTALL)
+    if count != 1:
+        sys.exit(f"headline: {page} must have exactly one place for the table {name}")
+    page.write_text(changed)
+
+
+def is_compiled() -> bool:
+    return any((ROOT / "pyovn").glob("*__mypyc.*.so"))
+
+
+def busy_cores() -> float:
+    """The number of cores that are in use during the next three seconds."""
+    began, idle_before = map(float, Path("/proc/uptime").read_text().split())
+    time.sleep(3)
+    ended, idle_after = map(float, Path("/proc/uptime").read_text().split())
+    return max(0.0, (os.cpu_count() or 1) - (idle_after - idle_before) / (ended - began))
+
+
+def conditions(reference: Path) -> str:
+    """The machine and the software, as a sentence."""
+    ovn = output_of(reference / "bin/ovn-northd", "--version").splitlines()[0].split()[-1]
+    ovs = output_of(reference / "bin/ovs-vsctl", "--version").splitlines()[0].split()[-1]
+    kernel = ".".join(platform.release().split(".")[:2])
+    module = "with" if Path("/sys/module/openvswitch").exists() else "without"
+    return (
+        f"{os.cpu_count()} {platform.machine()} cores, Linux {kernel} {module} the kernel module, Python {platform.python_version()} "
+        f"{'with' if is_compiled() else 'without'} compiled modules, OVN {ovn} and Open vSwitch {ovs}."
+    )
+
+
+def options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--write", action="store_true")
+    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--small", action="store_true")
+    parser.add_argument("tables", nargs="*", metavar="TABLE", help=", ".join(TABLES))
+    asked = parser.parse_args()
+    if not set(asked.tables) <= set(TABLES):
+        parser.error(f"the tables are {', '.join(TABLES)}")
+    if asked.rounds < 1:
+        parser.error("--rounds must be at least 1")
+    if not Path(os.environ.get("PYOVN_REFERENCE", ""), "bin/ovn-northd").exists():
+        parser.error("set PYOVN_REFERENCE to the directory where upstream OVN and Open vSwitch are installed")
+    if asked.write and (asked.small or asked.rounds < MIN_ROUNDS):
+        parser.error(f"--write needs the full sizes and at least {MIN_ROUNDS} rounds")
+    if asked.write and output_of("git", "status", "--porcelain", "--", ":!*.md"):
+        parser.error("--write needs a checkout without uncommitted code")
+    if asked.write and not is_compiled():
+        parser.error("--write needs the compiled modules; run `make compiled`")
+    return asked
+
+
+def measure(command: str, asked: argparse.Namespace) -> list[Any]:
+    """The benchmark's JSON for each round. pyovn and its peers take turns within a round."""
+    rounds = []
+    for turn in range(asked.rounds):
+        # Try several times, because the kernel may still be deleting the previous round's namespaces.
+        if asked.write and all(busy_cores() > MAX_BUSY_CORES for _ in range(10)):
+            sys.exit("headline: the machine is not idle; run the remaining tables later")
+        print(f"round {turn + 1} of {command}", file=sys.stderr, flush=True)
+        rounds.append(json.loads(output_of(sys.executable, *command.split(), "--json") or "{}"))
+    return rounds
+
+
+def main() -> None:
+    asked = options()
+    commit, results = output_of("git", "rev-parse", "--short=8", "HEAD"), {}
+    for name in asked.tables or TABLES:
+        table = TABLES[name]
+        command = f"bench/{table.command} {table.sizes[asked.small]}".strip()
+        results[name] = measure(command, asked)
+        method = f"Commit `{commit}`, {asked.rounds} rounds of `{command}`{' on an idle machine' if asked.write else ''}"
+        text = f"{manual_table(table, results[name])}\n{method}: {conditions(Path(os.environ['PYOVN_REFERENCE']))}\n"
+        print(text, flush=True)
+        if asked.write:
+            replace_table(PAGE, name, text)
+    if all(name in results for _, name, _ in IN_README):
+        text = readme_table(results, commit)
+        print(text)
+        if asked.write:
+            replace_table(README, "headline", text)
+
+
+if __name__ == "__main__":
+    main()
