@@ -101,9 +101,10 @@ test-clouds: $(VENV)/.developing system
 
 # Two of them need a kernel with VRFs.
 test-cloud-%:
-	OVNKUBE=$(OVNKUBE) sh tests/clouds/$(*:_module=)/install.sh
+	OVNKUBE=$(OVNKUBE) sh tests/clouds/$(firstword $(subst _, ,$*))/install.sh
 	PYTHONDONTWRITEBYTECODE= $(if $(filter frr kubernetes_module,$*),tests/kernels/run.sh $(lastword $(KERNELS))) tests/clouds/enter.sh \
 	    $(BIN)/python -m pytest tests/clouds/test_$*.py
+	[ ! -e build/clouds/$*/probes.jsonl ] || $(BIN)/python -m tests.clouds.answers build/clouds/$*
 
 # A cloud under traffic, changes and faults, as root. SOAK has its options, such as `--minutes 60 --seed 1`.
 soak: $(VENV)/.developing system
