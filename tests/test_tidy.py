@@ -26,8 +26,9 @@ LAYERS = (
     ("core",), ("packet", "ebpf"), ("vswitch.datapath.ebpf.program",), ("ovsdb",), ("runtime",), ("schemas",), ("query",),
     ("query.edits",), ("openflow",), ("logical",),
     ("northd", "controller", "vswitch", "vswitch.ipsec", "interconnect", "vtep", "diagnostics.trace"),
-    ("diagnostics.reach",), ("diagnostics.twin",),
-    ("diagnostics.why", "diagnostics.picture"), ("diagnostics.map", "diagnostics.observe", "diagnostics.doctor"),
+    ("diagnostics.outside.model",), ("diagnostics.network",), ("diagnostics.outside",), ("diagnostics.reach",),
+    ("diagnostics.twin",), ("diagnostics.checks",), ("diagnostics.explain", "diagnostics.picture"), ("diagnostics.policy",),
+    ("diagnostics.map", "diagnostics.observe", "diagnostics.doctor"),
     ("cli", "diagnostics.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"), ("programs",),
     ("forwards", "programs.manual", "pytest_plugin"),
 )  # fmt: skip

@@ -14,7 +14,7 @@ from pyovn.core.printable import printable
 from pyovn.diagnostics.doctor.node import TLS_OPTIONS, local_node
 from pyovn.diagnostics.doctor.report import Result, examine
 from pyovn.diagnostics.doctor.system import System
-from pyovn.diagnostics.why.words import counted
+from pyovn.diagnostics.network.words import counted
 
 USAGE = """\
 usage: pyovn doctor [OPTIONS]

@@ -14,8 +14,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from pyovn.cli.client import Connect, Writer
+    from pyovn.diagnostics.explain.result import Answer
     from pyovn.diagnostics.trace.network import Row
-    from pyovn.diagnostics.why.result import Answer
 
 USAGE = f"""\
 usage: pyovn why [OPTIONS] SRC DST [TRAFFIC...]

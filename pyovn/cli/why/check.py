@@ -9,10 +9,11 @@ from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.why.invocation import NO, NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, WRONG, YES, HostAccess, QuestionRun, is_file
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_lines
-from pyovn.diagnostics.reach import rows
-from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.network import rows
+from pyovn.diagnostics.network.fetch import typed
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.policy.expectations import FAILED, OK, UNCLEAR, CheckResult, Expectation, check, parse_expectations
 from pyovn.diagnostics.reach.passage import take_southbound
-from pyovn.diagnostics.why.expectations import FAILED, OK, UNCLEAR, CheckResult, Expectation, check, parse_expectations
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Connect, Writer
@@ -82,7 +83,7 @@ class WatchedNetwork(ReadNetwork):
     """A network model that is kept up to date with its databases."""
 
     def __init__(self, northbound: ServedDatabase, southbound: ServedDatabase) -> None:
-        super().__init__(northbound.fetch, southbound.fetch, watching=True)
+        super().__init__(typed(northbound.fetch), typed(southbound.fetch), watching=True)
         self._servers = northbound, southbound
         self.chores = [northbound.listen, southbound.listen]
         northbound.watch(rows.NORTHBOUND)

@@ -11,7 +11,7 @@ from pyovn.cli.tls_variable import tls_words
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
-from pyovn.diagnostics.why.result import Unclear
+from pyovn.diagnostics.network.errors import Unclear
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -20,9 +20,9 @@ if TYPE_CHECKING:
 
     from pyovn.cli.client import Client, Connect, Writer
     from pyovn.diagnostics.doctor.system import System
-    from pyovn.diagnostics.reach.network import ReadNetwork
-    from pyovn.diagnostics.reach.rows import Fetch
-    from pyovn.diagnostics.why.preview import Preview
+    from pyovn.diagnostics.network.fetch import Fetch
+    from pyovn.diagnostics.network.view import ReadNetwork
+    from pyovn.diagnostics.policy.preview import Preview
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.client.local import Local
 
@@ -131,13 +131,14 @@ class QuestionRun:
 
     def network(self) -> ReadNetwork:
         """The network model, read from the northbound and southbound databases or their files."""
-        from pyovn.diagnostics.reach.network import ReadNetwork
+        from pyovn.diagnostics.network.fetch import typed
+        from pyovn.diagnostics.network.view import ReadNetwork
 
         if self._is_compiled_here():
             return ReadNetwork(*self.copy().fetches)
         both = NORTHBOUND, SOUTHBOUND
         servers = {database: self.open(database) for database in both if not is_file(self.remote(database))}
-        return ReadNetwork(*(servers[database].fetch if database in servers else self._of_file(database) for database in both))
+        return ReadNetwork(*(typed(servers[database].fetch) if database in servers else self._of_file(database) for database in both))
 
     def _is_compiled_here(self) -> bool:
         return is_file(self.remote(NORTHBOUND)) and "sb" not in self.options
@@ -149,18 +150,17 @@ class QuestionRun:
 
     def _of_file(self, database: str) -> Fetch:
         reach_packages()
-        from pyovn.diagnostics.reach.store import fetch_in
-        from pyovn.ovsdb.row import tables_of
+        from pyovn.diagnostics.network.fetch import fetch_in
         from pyovn.schemas import nb, sb
 
         schema = nb if database == NORTHBOUND else sb
-        return fetch_in(self._file(schema), tables_of(schema))
+        return fetch_in(self._file(schema))
 
     def copy(self) -> Preview:
         """In-memory copies of both databases, with logical flows computed in this process. They are made on first use."""
         reach_packages()
         from pyovn.cli.copies import scratch
-        from pyovn.diagnostics.why.preview import Preview
+        from pyovn.diagnostics.policy.preview import Preview
         from pyovn.schemas import nb, sb
 
         if self._copy is None:

@@ -15,15 +15,15 @@ from pyovn.cli.row_changes import change_lines
 from pyovn.cli.why.text import HEADING, MAX_LINES, as_json, as_text, fields_of, limit_lines, result_lines, traffic_lines
 from pyovn.core.printable import printable
 from pyovn.core.value import replace
-from pyovn.diagnostics.why.consequences import UNCHANGED, Consequences, FlowChange, consequences
-from pyovn.diagnostics.why.dependencies import Dependency
-from pyovn.diagnostics.why.difference import TrafficChange
-from pyovn.diagnostics.why.expectations import CheckResult, Expectation, parse_expectations
-from pyovn.diagnostics.why.gate import Gate
-from pyovn.diagnostics.why.listing import TrafficLine
-from pyovn.diagnostics.why.preview import Preview
-from pyovn.diagnostics.why.result import Unclear
-from pyovn.diagnostics.why.words import counted, some_of
+from pyovn.diagnostics.explain.listing import TrafficLine
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.words import counted, some_of
+from pyovn.diagnostics.policy.consequences import UNCHANGED, Consequences, FlowChange, consequences
+from pyovn.diagnostics.policy.dependencies import Dependency
+from pyovn.diagnostics.policy.difference import TrafficChange
+from pyovn.diagnostics.policy.expectations import CheckResult, Expectation, parse_expectations
+from pyovn.diagnostics.policy.gate import Gate
+from pyovn.diagnostics.policy.preview import Preview
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import tables_of

@@ -15,15 +15,16 @@ from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.why.preview import MAX_STEPS
 from pyovn.cli.why.text import MAX_NAMES
 from pyovn.core.value import replace
-from pyovn.diagnostics.trace.network import Row
-from pyovn.diagnostics.why.answer import answer
-from pyovn.diagnostics.why.consequences import consequences
-from pyovn.diagnostics.why.difference import TrafficChange
-from pyovn.diagnostics.why.notes import NOT_COMPILED
-from pyovn.diagnostics.why.preview import Preview
-from pyovn.diagnostics.why.result import NOT_ALWAYS, Answer, Unclear
-from pyovn.diagnostics.why.sample_address import NOTES, with_sample_address
-from pyovn.diagnostics.why.words import counted, is_complete, some_of
+from pyovn.diagnostics.explain.answer import answer
+from pyovn.diagnostics.explain.notes import NOT_COMPILED
+from pyovn.diagnostics.explain.result import NOT_ALWAYS, Answer
+from pyovn.diagnostics.explain.sample_address import NOTES, with_sample_address
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.words import counted, is_complete, some_of
+from pyovn.diagnostics.policy.consequences import consequences
+from pyovn.diagnostics.policy.difference import TrafficChange
+from pyovn.diagnostics.policy.preview import Preview
+from pyovn.schemas import vswitch
 
 MAX_COMMANDS, MAX_LINES = 12, 6
 UNTESTED = "the fix may also allow packets that were not tested: --preview tests low source ports, forged packets and fragments"
@@ -54,7 +55,7 @@ def tried(
     *,
     thoroughly: bool = False,
     on_hosts: bool = True,
-    interfaces: Sequence[Row] = (),
+    interfaces: Sequence[vswitch.Interface] = (),
 ) -> Answer:
     """Test the fix (`remedy`) of a negative answer on a copy; the fix must satisfy `is_complete`.
 

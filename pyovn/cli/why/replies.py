@@ -2,27 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from pyovn.cli.why.invocation import NO, WRONG, YES
 from pyovn.cli.why.text import answer_lines, as_json, as_text, table_lines
 from pyovn.core.value import replace
-from pyovn.diagnostics.reach.network import ReadNetwork
-from pyovn.diagnostics.trace.network import Row
-from pyovn.diagnostics.why.answer import decide, is_one_kind, traffic_of
-from pyovn.diagnostics.why.groups import single_end
-from pyovn.diagnostics.why.listing import passing, table_of
-from pyovn.diagnostics.why.question import Question, kind_of
-from pyovn.diagnostics.why.result import Unclear
-from pyovn.diagnostics.why.survey import SurveyTerms
-from pyovn.diagnostics.why.words import is_complete
+from pyovn.diagnostics.explain.answer import decide, is_one_kind, traffic_of
+from pyovn.diagnostics.explain.listing import passing, table_of
+from pyovn.diagnostics.explain.question import Question, kind_of
+from pyovn.diagnostics.explain.survey import SurveyTerms
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.fetch import typed_rows
+from pyovn.diagnostics.network.groups import single_end
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import is_complete
+from pyovn.schemas import sb, vswitch
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.why.preview import Preview
-    from pyovn.diagnostics.why.result import Answer
+    from pyovn.diagnostics.explain.result import Answer
+    from pyovn.diagnostics.policy.preview import Preview
 
-SMALL = {"Datapath_Binding": 40, "Port_Binding": 200}
+SMALL = {sb.DatapathBinding: 40, sb.PortBinding: 200}
 
 
 def is_small(network: ReadNetwork) -> bool:
@@ -34,7 +35,7 @@ def about_pair(
     network: ReadNetwork,
     words: Sequence[str],
     options: Collection[str],
-    interfaces: Sequence[Row],
+    local_rows: Sequence[Mapping[str, object]],
     copy: Callable[[], Preview] | None,
     *,
     amend: Callable[[Answer], Answer] = lambda decision: decision,
@@ -47,6 +48,7 @@ def about_pair(
     goal = single_end(network, words[1], start) if start else None
     if start is None or goal is None:
         return None
+    interfaces = typed_rows(vswitch.Interface, local_rows)
     question = Question(network, start, goal, kind_of(traffic[0]), "no-hosts" not in options, interfaces)
     decision = decide(replace(question, by_pipeline="pipeline" in options))
     if not words[2:] and (decision.certain or decision.reached) and decision.destination == goal.name:

@@ -9,19 +9,16 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 from pyovn.cli.why.replies import about_pair
-from pyovn.diagnostics.reach.memory import KEPT_ROWS, RowListCache
-from pyovn.diagnostics.reach.network import ReadNetwork
-from pyovn.diagnostics.reach.rows import Fetch
-from pyovn.diagnostics.reach.store import fetch_in
-from pyovn.diagnostics.why.result import Unclear
-from pyovn.ovsdb.row import tables_of
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.fetch import Fetch, fetch_in
+from pyovn.diagnostics.network.memory import KEPT_ROWS, RowListCache
+from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.ovsdb.store import Store
-from pyovn.schemas import nb, sb
 
 
 @lru_cache(maxsize=1)
 def _readers(northbound: Store, southbound: Store) -> tuple[Fetch, Fetch, RowListCache]:
-    return fetch_in(northbound, tables_of(nb), KEPT_ROWS), fetch_in(southbound, tables_of(sb), KEPT_ROWS), RowListCache(KEPT_ROWS)
+    return fetch_in(northbound, KEPT_ROWS), fetch_in(southbound, KEPT_ROWS), RowListCache(KEPT_ROWS)
 
 
 def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request: str) -> str:

@@ -12,8 +12,10 @@ if TYPE_CHECKING:
     from typing import Any
 
     from pyovn.cli.client import Client
-    from pyovn.diagnostics.reach.rows import Fetch, RowChange
+    from pyovn.diagnostics.network.fetch import Fetch
+    from pyovn.diagnostics.network.rows import RowChange
     from pyovn.diagnostics.trace.network import Row
+    from pyovn.ovsdb.row import Table
 
 GROUP, SCANS_AT_ONCE = "logical_dp_group", 4
 MANY_GROUPS = 40
@@ -27,7 +29,7 @@ class ServedDatabase:
         self.client, self._name = client, name
         self._schema: dict[str, Any] | None = None
         """The server's table schemas, fetched on first use."""
-        self._watched: Mapping[str, str] = {}
+        self._watched: Mapping[str, tuple[type[Table], list[str]]] = {}
         self._updates: list[Any] = []
 
     def _known(self, table: str, columns: Sequence[str]) -> list[str]:
@@ -65,9 +67,10 @@ class ServedDatabase:
             found.get(row[GROUP], []).append({column: row[column] for column in columns})
         return [found[uuid] for uuid in groups]
 
-    def watch(self, tables: Mapping[str, str]) -> None:
+    def watch(self, tables: Mapping[type[Table], str]) -> None:
         """Have the server report changes of these tables' columns from now on."""
-        self._watched, known = tables, {table: self._known(table, columns.split()) for table, columns in tables.items()}
+        self._watched = {table.__table__: (table, columns.split()) for table, columns in tables.items()}
+        known = {name: self._known(name, columns) for name, (_, columns) in self._watched.items()}
         requests = {table: {"columns": columns, "select": {"initial": False}} for table, columns in known.items() if columns}
         self.client.call("monitor", [self._name, "why", requests])
 
@@ -82,10 +85,13 @@ class ServedDatabase:
         taken, self._updates = self._updates, []
         return [[self._change(table, *update) for table, rows in updates.items() for update in rows.items()] for updates in taken]
 
-    def _change(self, table: str, uuid: str, update: dict[str, Row]) -> RowChange:
+    def _change(self, name: str, uuid: str, update: dict[str, Row]) -> RowChange:
         """Convert a row update to a change. The update's `old` has only the columns that have changed."""
+        from pyovn.diagnostics.network.fetch import typed_rows
+
+        table, columns = self._watched[name]
         old, new = update.get("old", {}), update.get("new", {})
-        before, after = _plain_rows([{"_uuid": uuid, **new, **old}, {"_uuid": uuid, **old, **new}], self._watched[table].split())
+        before, after = typed_rows(table, _plain_rows([{"_uuid": uuid, **new, **old}, {"_uuid": uuid, **old, **new}], columns))
         return table, before if "old" in update else None, after if "new" in update else None
 
 
@@ -104,4 +110,6 @@ def _plain_rows(rows: list[Row], columns: Sequence[str]) -> list[Row]:
 
 def fetch_through(client: Client, database: str) -> Fetch:
     """Reads a database by `select` operations."""
-    return ServedDatabase(client, database).fetch
+    from pyovn.diagnostics.network.fetch import typed
+
+    return typed(ServedDatabase(client, database).fetch)

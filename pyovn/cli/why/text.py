@@ -7,12 +7,12 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from pyovn.core.printable import printable
-from pyovn.diagnostics.why.listing import TrafficLine, TrafficTable
-from pyovn.diagnostics.why.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Hop
-from pyovn.diagnostics.why.words import counted, is_complete, some_of
+from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
+from pyovn.diagnostics.explain.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Hop
+from pyovn.diagnostics.network.words import counted, is_complete, some_of
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.why.expectations import CheckResult
+    from pyovn.diagnostics.policy.expectations import CheckResult
 
 MAX_NAMES, MAX_LINES, WIDEST_COLUMN = 4, 12, 48
 HEADING = "LINE  RESULT   EXPECTATION"

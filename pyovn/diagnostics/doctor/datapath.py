@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
-from pyovn.diagnostics.trace.network import datapath_of
-from pyovn.diagnostics.why.words import nbctl, set_port
+from pyovn.diagnostics.network.words import nbctl, set_port
+from pyovn.diagnostics.trace.network import named_datapath
 from pyovn.schemas.sb_settings import DatapathIds
 
 NEARLY_FULL = 0.95
@@ -80,7 +80,12 @@ def _full_zone(node: Node, datapath: str, zone: Zone) -> Finding:
         if owner in node.plugged or any(row["logical_port"] == owner and not row["type"] for row in node.bound_ports):
             return Finding(problem, evidence, set_port(owner, "options:ct-zone-limit", str(2 * limit)), owner)
         rows = node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key external_ids")
-        routers = (each for row in rows if DatapathIds.ct_zone_limit in row["external_ids"] and (each := datapath_of(row)).is_router)
+        routers = (
+            each
+            for row in rows
+            if DatapathIds.ct_zone_limit in row["external_ids"]
+            and (each := named_datapath(row["_uuid"], row["tunnel_key"], row["external_ids"])).is_router
+        )
         if router := next((each for each in routers if owner in (f"{each.name}_snat", f"{each.name}_dnat")), None):
             return Finding(problem, evidence, nbctl("set", "Logical_Router", router.name, f"options:ct-zone-limit={2 * limit}"))
     stored = f"ovs-vsctl set-zone-limit {datapath.partition('@')[0]} {number} {2 * limit}"

@@ -9,8 +9,8 @@ from typing import NamedTuple
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.routing import Link, have_ipv6, redirected_vms
 from pyovn.diagnostics.doctor.system import Device
-from pyovn.diagnostics.reach.addresses import addresses_in
-from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.network.addresses import addresses_in
+from pyovn.diagnostics.network.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list
 
 _EVERYWHERE = "0.0.0.0/0"

@@ -16,8 +16,8 @@ from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SERVERS, SOUTHBOUND
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster
 from pyovn.diagnostics.doctor.sockets import Listener, ip_versions, is_foreign, listeners_of, loopback_sessions
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.network.words import command, some_of
 from pyovn.diagnostics.trace.network import Row
-from pyovn.diagnostics.why.words import command, some_of
 from pyovn.packet.address_list import is_loopback
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import HostIds

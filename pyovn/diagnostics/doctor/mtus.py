@@ -12,9 +12,9 @@ from pyovn.diagnostics.doctor.node import SWITCH, Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, uplinks_of, wire_vlan
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, overhead, tunnels, underlay_device
-from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.network.rows import only
+from pyovn.diagnostics.network.words import command, vsctl
 from pyovn.diagnostics.trace.network import Row
-from pyovn.diagnostics.why.words import command, vsctl
 
 
 class Hop(NamedTuple):

@@ -11,7 +11,8 @@ from typing import Any, TypeVar
 
 from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, System
-from pyovn.diagnostics.reach.rows import Fetch, only
+from pyovn.diagnostics.network.fetch import PlainFetch
+from pyovn.diagnostics.network.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, parse_cluster_status
 from pyovn.schemas.sb_settings import GlobalOptions, PortOptions
@@ -72,7 +73,7 @@ class Node:
         self.ovn_directory = f"{paths_of('ovn-', env).sysconfdir}/ovn"
         self._database_directory = paths_of("ovn-", env).dbdir
         self._switch_database_file = f"{ovs_paths(env).dbdir}/conf.db"
-        self._connections: dict[tuple[str, str], Fetch | CannotCheck] = {}
+        self._connections: dict[tuple[str, str], PlainFetch | CannotCheck] = {}
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
         self._outputs: dict[tuple[str, ...], str | CannotCheck] = {}
         self._ports_on: dict[str, list[Row]] = {}

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
-from pyovn.diagnostics.reach.hosts import share_zone
-from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.trace.network import Row
+from pyovn.diagnostics.network.hosts import share_zone
+from pyovn.diagnostics.network.rows import only
+from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.schemas.sb_settings import PortOptions
 
 DISTRIBUTED_HOPS = 2
@@ -28,7 +28,11 @@ def needed_peers(node: Node, remote: list[Row]) -> list[Peer]:
         return []
     zones = {row["_uuid"]: row for row in node.rows(SOUTHBOUND, "Chassis", "transport_zones")}
     own = zones.get(node.chassis["_uuid"])
-    chassis = {row["_uuid"]: row for row in remote if own and row["_uuid"] in zones and share_zone(own, zones[row["_uuid"]])}
+    chassis = {
+        row["_uuid"]: row
+        for row in remote
+        if own and row["_uuid"] in zones and share_zone(as_list(own["transport_zones"]), as_list(zones[row["_uuid"]]["transport_zones"]))
+    }
     ports = [row for row in node.bindings("type", ["remote"]) if only(row["chassis"]) in chassis and row["datapath"] not in node.localnets]
     # With ovn-ic, a distributed router on a transit switch needs a gateway chassis instead, which the central node's check reports.
     placed_by_cms = [row for row in ports if PortOptions.requested_chassis(row["options"])]

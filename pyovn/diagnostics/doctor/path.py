@@ -11,8 +11,8 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.daemons import local_northd
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
-from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.why.result import Answer
+from pyovn.diagnostics.explain.result import Answer
+from pyovn.diagnostics.network.rows import only
 
 CHECKS = (
     "switch",

@@ -8,14 +8,16 @@ from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.routing import bridged_redirects, centralized_ports, routed_switches
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.doctor.tunnels import tunnels
-from pyovn.diagnostics.reach.addresses import addresses_in, parse_address
-from pyovn.diagnostics.reach.network import bridge_mappings
-from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.network.addresses import addresses_in, parse_address
+from pyovn.diagnostics.network.fetch import typed_rows
+from pyovn.diagnostics.network.rows import only
+from pyovn.diagnostics.network.view import bridge_mappings
+from pyovn.diagnostics.network.words import command, nearest, some_of, vsctl
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.diagnostics.trace.network import Row, as_list
-from pyovn.diagnostics.why.words import command, nearest, some_of, vsctl
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_mac_mappings
+from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 
@@ -24,7 +26,7 @@ _SINGLE_VLAN_MODES = ("access", "dot1q-tunnel")
 
 def mapped_bridges(node: Node) -> dict[str, str]:
     """The bridge of each physical network."""
-    return bridge_mappings({"other_config": node.settings})
+    return bridge_mappings(sb.Chassis(other_config=node.settings))
 
 
 def network_of(localnet: Row) -> str:
@@ -214,7 +216,9 @@ def mappings(node: Node) -> Iterator[Finding]:
             yield Finding(f"this host maps no bridge to any of the physical networks {some_of(networks)}", reason, fix)
             continue
         (network,) = networks
-        bridge = next((other[network] for other in map(bridge_mappings, node.all_chassis) if network in other), "BRIDGE")
+        bridge = next(
+            (other[network] for other in map(bridge_mappings, typed_rows(sb.Chassis, node.all_chassis)) if network in other), "BRIDGE"
+        )
         # Do not suggest a bridge that is already mapped, because it would join two physical networks.
         fix = _mapping(node, network, "BRIDGE" if bridge in mapped.values() else bridge)
         yield Finding(f"this host maps no bridge to the physical network {network}", reason, fix)
@@ -248,7 +252,7 @@ def _needed_localnets(node: Node, is_cut_off: Callable[[list[Row]], bool]) -> It
     cut_off = {switch: rows for switch, rows in node.localnets.items() if is_cut_off(rows)}
     vms = {row["logical_port"]: row["datapath"] for row in node.bound_ports if not row["type"]}
     # Require only networks that some host maps. If no host maps a logical switch's network, its VMs use the tunnels.
-    elsewhere = {network for row in node.all_chassis for network in bridge_mappings(row)}
+    elsewhere = {network for row in node.all_chassis for network in bridge_mappings(sb.Chassis(other_config=row["other_config"]))}
     for name, switch in vms.items():
         if any(network_of(row) in elsewhere for row in cut_off.get(switch, ())):
             yield node.localnets[switch], f"the switch of {name} is on that network"

@@ -9,9 +9,9 @@ from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.physical import mapped_bridges, underlay_addresses, uplinks_of
 from pyovn.diagnostics.doctor.system import Finding
 from pyovn.diagnostics.doctor.tunnels import UDP_PORTS
-from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.network.rows import only
+from pyovn.diagnostics.network.words import command
 from pyovn.diagnostics.trace.network import Row, as_list
-from pyovn.diagnostics.why.words import command
 from pyovn.openflow.ports import LOCAL
 from pyovn.schemas.vswitch_settings import InterfaceIds
 

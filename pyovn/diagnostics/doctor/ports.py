@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.diagnostics.checks.vm_mac import mac_mismatch
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding, Note
-from pyovn.diagnostics.reach.addresses import addresses_in, macs_in
-from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.network.addresses import addresses_in, macs_in
+from pyovn.diagnostics.network.rows import only
+from pyovn.diagnostics.network.words import atom, command, nearest, set_port, some_of, vsctl
 from pyovn.diagnostics.trace.network import Row, as_list
-from pyovn.diagnostics.why.vm_mac import mac_mismatch
-from pyovn.diagnostics.why.words import atom, command, nearest, set_port, some_of, vsctl
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds

@@ -20,11 +20,11 @@ from pyovn.diagnostics.doctor.tunnels import (
     tunnels,
     underlay_device,
 )
-from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in
-from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.network.addresses import PortAddress, addresses_in
+from pyovn.diagnostics.network.endpoints import plain_address
+from pyovn.diagnostics.network.rows import only
+from pyovn.diagnostics.network.words import command, some_of
 from pyovn.diagnostics.trace.network import Row, as_list
-from pyovn.diagnostics.why.endpoints import plain_address
-from pyovn.diagnostics.why.words import command, some_of
 from pyovn.packet import ethernet, icmp4, ipv4
 from pyovn.packet.address import parse_mac
 from pyovn.packet.flow import ICMP

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
-from pyovn.diagnostics.why.words import command
+from pyovn.diagnostics.network.words import command
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, Member
 
 _SHORT = {NORTHBOUND: "nb", SOUTHBOUND: "sb"}

@@ -9,8 +9,8 @@ from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
 from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.reach.addresses import addresses_in
-from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.network.addresses import addresses_in
+from pyovn.diagnostics.network.rows import only
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.schemas.sb_settings import PortOptions

@@ -15,9 +15,9 @@ from pyovn.core.number import whole_number
 from pyovn.core.remote import OVSDB_PORT
 from pyovn.diagnostics.doctor.node import RELAY, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck
-from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.network.addresses import parse_address
+from pyovn.diagnostics.network.words import atom, command, some_of
 from pyovn.diagnostics.trace.network import Row
-from pyovn.diagnostics.why.words import atom, command, some_of
 from pyovn.packet.address_list import is_loopback
 
 FROM_TABLE = f"db:{SOUTHBOUND},SB_Global,connections"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple, Protocol
 
-from pyovn.diagnostics.reach.rows import Fetch
+from pyovn.diagnostics.network.fetch import PlainFetch
 
 UNUSABLE_TLS_FILES = "cannot load the TLS files"
 """The beginning of the error of `System.database` if a key or certificate is missing, damaged or mismatched."""
@@ -58,7 +58,7 @@ class Exit(NamedTuple):
 class System(Protocol):
     """Access to the machine. Every method raises `CannotCheck` if it fails or times out."""
 
-    def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
+    def database(self, name: str, remote: str, tls: Mapping[str, str]) -> PlainFetch:
         """Connect to a database, and return the function that fetches its rows."""
 
     def close(self) -> None:

@@ -11,16 +11,19 @@ from typing import NamedTuple
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, UNREGISTERED, Node
 from pyovn.diagnostics.doctor.other_zones import needed_peers
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
-from pyovn.diagnostics.reach.addresses import parse_address
-from pyovn.diagnostics.reach.hosts import share_family, share_zone
-from pyovn.diagnostics.reach.rows import only
-from pyovn.diagnostics.trace.network import Row, as_list, datapath_of
-from pyovn.diagnostics.why.absent_hosts import GATEWAYS, list_hosts, start_or_correct
-from pyovn.diagnostics.why.notes import MORE_FOR_IPV6, OVERHEAD
-from pyovn.diagnostics.why.words import atom, called, command, nbctl, place, some_of, vsctl
+from pyovn.diagnostics.explain.absent_hosts import GATEWAYS, list_hosts, start_or_correct
+from pyovn.diagnostics.explain.notes import MORE_FOR_IPV6, OVERHEAD
+from pyovn.diagnostics.network.addresses import parse_address
+from pyovn.diagnostics.network.fetch import typed_rows
+from pyovn.diagnostics.network.hosts import share_family, share_zone
+from pyovn.diagnostics.network.rows import only
+from pyovn.diagnostics.network.view import datapath_of
+from pyovn.diagnostics.network.words import atom, called, command, nbctl, place, some_of, vsctl
+from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet.address_list import is_loopback
 from pyovn.packet.bfd_session import ADMINISTRATIVE, DIAGNOSTICS
+from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig, DatapathIds, HAChassisIds, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 
@@ -108,7 +111,9 @@ def _gateways_without_host(node: Node) -> dict[tuple[str, ...], list[_Gateway]]:
     """The unbound gateways, by the names of the hosts that they are assigned to. The switches' ports only follow their routers'."""
     ports = [row for row in node.bindings("type", GATEWAYS) if not only(row["chassis"])]
     asked = (["uuid", uuid] for uuid in sorted({row["datapath"] for row in ports}))
-    datapaths = map(datapath_of, node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key external_ids", "_uuid", asked))
+    datapaths = map(
+        datapath_of, typed_rows(sb.DatapathBinding, node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key external_ids", "_uuid", asked))
+    )
     routers, groups = {each.uuid: each for each in datapaths if each.is_router}, _group_members(node, ports)
     found: dict[tuple[str, ...], dict[str, _Gateway]] = {}
     for row in (row for row in ports if row["datapath"] in routers):
@@ -213,7 +218,9 @@ def _large_keys(node: Node) -> Iterator[Finding]:
         return
     ports = [row for row in node.bound_ports if row["datapath"] not in node.localnets]
     asked = (["uuid", uuid] for uuid in sorted({row["datapath"] for row in ports}))
-    for datapath in map(datapath_of, node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key external_ids", "_uuid", asked)):
+    for datapath in map(
+        datapath_of, typed_rows(sb.DatapathBinding, node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key external_ids", "_uuid", asked))
+    ):
         table, column = ("Logical_Router", "options") if datapath.is_router else ("Logical_Switch", "other_config")
         if datapath.key > MAX_VXLAN_DATAPATH_KEY:
             fix = nbctl("set", table, datapath.northbound, f"{column}:requested-tnl-key=KEY")
@@ -245,12 +252,15 @@ def transport_zones(node: Node) -> Iterator[Finding]:
     rows = {row["_uuid"]: row for row in node.rows(SOUTHBOUND, "Chassis", "name transport_zones")}
     if (own := rows.get(node.chassis["_uuid"])) is None:
         return
-    apart = {uuid for uuid, row in rows.items() if not share_zone(own, row)}
+    apart = {uuid for uuid, row in rows.items() if not share_zone(as_list(own["transport_zones"]), as_list(row["transport_zones"]))}
     switches = {row["datapath"] for row in node.bound_ports if row["type"] == ""} - node.localnets.keys() if apart else set()
     vms = {only(row["chassis"]): row["logical_port"] for row in node.ports_on(switches) if row["type"] == ""}
     for other in sorted((rows[uuid] for uuid in apart & vms.keys()), key=lambda row: row["name"]):
         # Suggest changing the host that has fewer tunnel peers to lose.
-        odd, usual = sorted((own, other), key=lambda row: sum(share_zone(row, each) for each in rows.values()))
+        odd, usual = sorted(
+            (own, other),
+            key=lambda row: sum(share_zone(as_list(row["transport_zones"]), as_list(each["transport_zones"])) for each in rows.values()),
+        )
         zones = _zones(usual)
         change = ("set", f"external_ids:ovn-transport-zones={atom(zones)}") if zones else ("remove", "external_ids", "ovn-transport-zones")
         yield Finding(

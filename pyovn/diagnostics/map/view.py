@@ -5,12 +5,12 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 
+from pyovn.diagnostics.explain.result import Answer, Hop
 from pyovn.diagnostics.map.content import content
 from pyovn.diagnostics.map.parts import Parts
 from pyovn.diagnostics.map.search import Index
 from pyovn.diagnostics.picture.network import picture
 from pyovn.diagnostics.picture.picture import Picture
-from pyovn.diagnostics.why.result import Answer, Hop
 from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.store import Store
 

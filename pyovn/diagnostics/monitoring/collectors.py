@@ -15,7 +15,7 @@ from pyovn.diagnostics.doctor.redundancy import conflicting_cluster, copies
 from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime
 from pyovn.diagnostics.doctor.tunnels import remote_of, wrong_endpoints
 from pyovn.diagnostics.map.metrics import Metric, Samples, configuration_numbers, connections, exposition, host_progress, traffic
-from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.network.rows import only
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import SwitchSettings
 

@@ -6,8 +6,8 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from pyovn.diagnostics.network.stages import ACL_ACTION, ACL_EVAL, PORT_SECURITY, ROUTING, stage_named
 from pyovn.diagnostics.observe.event import Cause, Sampled
-from pyovn.diagnostics.why.stages import ACL_ACTION, ACL_EVAL, PORT_SECURITY, ROUTING, stage_named
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import ACL_DROP, ACL_REJECT, PORT_SEC_DROP
 from pyovn.northd.switch.acl import ABOVE_DEFAULTS

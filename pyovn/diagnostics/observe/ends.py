@@ -6,8 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cache
 
+from pyovn.diagnostics.network.words import machine_names, pod_name
 from pyovn.diagnostics.observe.event import End
-from pyovn.diagnostics.why.words import machine_names, pod_name
 from pyovn.packet.address import format_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.query import Engine

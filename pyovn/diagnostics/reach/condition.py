@@ -6,7 +6,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TypeAlias
 
-from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
+from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import Box, Divided
 from pyovn.diagnostics.reach.values import HOST, WIDTHS, having, read, within

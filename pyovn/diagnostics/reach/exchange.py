@@ -8,15 +8,16 @@ from functools import partial
 from typing import NamedTuple
 
 from pyovn.core.value import Value, replace
+from pyovn.diagnostics.network.addresses import MULTICAST_BIT, PRIVATE, UNKNOWN_MAC, PortAddress, macs_in
+from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL, ReadNetwork
+from pyovn.diagnostics.outside.leases import NO_ROUTE, ON_LINK
+from pyovn.diagnostics.outside.routers import physical_routers
 from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, routing, tracking
-from pyovn.diagnostics.reach.addresses import PRIVATE, UNKNOWN_MAC, PortAddress, macs_in
 from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
-from pyovn.diagnostics.reach.leases import NO_ROUTE, ON_LINK
-from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.parties import Party, PartyMember, on_segments
-from pyovn.diagnostics.reach.physical import physical_routers, vm_addresses
+from pyovn.diagnostics.reach.physical import vm_addresses
 from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import (
     PORT,
@@ -35,7 +36,7 @@ from pyovn.diagnostics.reach.space import (
 )
 from pyovn.diagnostics.reach.ties import Tie
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at, within
-from pyovn.diagnostics.reach.walk import MULTICAST_BIT, SetWalk, Step, WalkContext
+from pyovn.diagnostics.reach.walk import SetWalk, Step, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP, UDP

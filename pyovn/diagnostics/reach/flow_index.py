@@ -7,15 +7,15 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator
 from functools import lru_cache
 
-from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.reach.origins import WideSource
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import Bits, few_numbers, read, whole_origin
-from pyovn.diagnostics.trace.network import Row
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.packet import slot
 from pyovn.packet.address import format_ipv4, format_ipv6, format_mac, parse_mac
 from pyovn.packet.flow import ETH_IPV6
+from pyovn.schemas import sb
 
 _OCTET = r"(?:0|[1-9]\d*)"
 _IPV4, _MAC = rf"{_OCTET}(?:\.{_OCTET}){{3}}", "(?:[0-9a-f]{2}:){5}[0-9a-f]{2}"
@@ -85,41 +85,41 @@ class FlowIndex:
 
     __slots__ = ("_filed", "_sorted", "flows", "top")
 
-    def __init__(self, flows: dict[str, Row]) -> None:
+    def __init__(self, flows: dict[str, sb.LogicalFlow]) -> None:
         self.flows = flows
         self.top = -1
         """The highest priority among the indexed flows."""
-        self._filed: dict[tuple[str, int], dict[str, list[Row]]] = {}
+        self._filed: dict[tuple[str, int], dict[str, list[sb.LogicalFlow]]] = {}
         """The flows by field and mask, then by value. It is built on first use."""
         self._sorted: dict[tuple[str, int], list[tuple[int, str]]] = {}
         """The index's values as sorted numbers, for look-ups by range."""
 
-    def put(self, uuid: str, flow: Row | None) -> None:
+    def put(self, uuid: str, flow: sb.LogicalFlow | None) -> None:
         """Add, replace or remove a flow."""
         old = self.flows.pop(uuid, None)
         self._sorted.clear()
-        for field, mask, value in keys_of(old["match"]) if old and self._filed else ():
+        for field, mask, value in keys_of(old.match) if old and self._filed else ():
             self._filed[field, mask][value] = [other for other in self._filed[field, mask][value] if other is not old]
         if flow is not None:
             self.flows[uuid] = flow
             self._file([flow] if self._filed else [])
 
-    def _file(self, flows: Iterable[Row]) -> None:
+    def _file(self, flows: Iterable[sb.LogicalFlow]) -> None:
         for flow in flows:
-            for field, mask, value in keys_of(flow["match"]):
+            for field, mask, value in keys_of(flow.match):
                 self._filed.setdefault((field, mask), {}).setdefault(value, []).append(flow)
-                if field and flow["priority"] > self.top:
-                    self.top = flow["priority"]
+                if field and flow.priority > self.top:
+                    self.top = flow.priority
 
-    def unkeyed(self) -> list[Row]:
+    def unkeyed(self) -> list[sb.LogicalFlow]:
         """The flows that have no index key."""
         if not self._filed:
             self._file(self.flows.values())
         return self._filed.get(_UNKNOWN[:2], {}).get(_UNKNOWN[2], [])
 
-    def candidates(self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str]) -> list[Row]:
+    def candidates(self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str]) -> list[sb.LogicalFlow]:
         """The indexed flows that some of these packets may match. `name_of` returns the name of a port number."""
-        matching: list[Row] = []
+        matching: list[sb.LogicalFlow] = []
         for (field, mask), buckets in self._filed.items():
             if not field or (field in _IPV6_FIELDS and fields[slot.ETH_TYPE] != ETH_IPV6):
                 continue

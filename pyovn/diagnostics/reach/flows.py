@@ -10,15 +10,16 @@ from functools import lru_cache, partial
 from operator import itemgetter
 from typing import NamedTuple, TypeAlias
 
+from pyovn.diagnostics.network.memory import RowListCache
+from pyovn.diagnostics.network.rows import FetchedRows, RowChange
+from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.reach.conjuncts import KEPT, port_group_of
 from pyovn.diagnostics.reach.flow_index import FlowIndex
-from pyovn.diagnostics.reach.memory import RowListCache
 from pyovn.diagnostics.reach.registers import Term, guard_of, loads_of
-from pyovn.diagnostics.reach.rows import FetchedRows, RowChange, only
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import Bits
-from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.packet import slot
+from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds
 
 TableId: TypeAlias = tuple[str, int]
@@ -33,9 +34,9 @@ one index.
 """
 
 
-def precedence(flow: Row) -> tuple[int, bool, str, str]:
+def precedence(flow: sb.LogicalFlow) -> tuple[int, bool, str, str]:
     """The sort key for trying flows. OVN leaves the order of equal priorities undefined; here, a flow that drops comes first."""
-    return -flow["priority"], lets_pass(flow["actions"]), flow["match"], flow["actions"]
+    return -flow.priority, lets_pass(flow.actions), flow.match, flow.actions
 
 
 @lru_cache(maxsize=KEPT)
@@ -47,17 +48,17 @@ def lets_pass(actions: str) -> bool:
 class PossibleFlows(NamedTuple):
     """The flows of a table that remain possible for packets with certain register values."""
 
-    flows: list[Row]
+    flows: list[sb.LogicalFlow]
     """The unindexed flows that the packets may match, by precedence."""
     loads: tuple[Term, ...] | None
     """The register writes of the first flow, if all packets match that flow and it only sets registers; otherwise None."""
-    by_group: dict[int, dict[str, list[Row]]]
+    by_group: dict[int, dict[str, list[sb.LogicalFlow]]]
     """Further flows, which apply only to members of a port group. Keyed by the index of the field `inport` or `outport`, then by group
     name.
     """
 
 
-GroupsOf: TypeAlias = Callable[[int, Mapping[str, list[Row]]], Iterable[str]]
+GroupsOf: TypeAlias = Callable[[int, Mapping[str, list[sb.LogicalFlow]]], Iterable[str]]
 """Given the index of the field `inport` or `outport` and the flows of each port group, returns the groups that may contain that port
 for the packets being traced.
 """
@@ -73,12 +74,12 @@ class LogicalTable:
         merged = small[0] if len(small) == 1 else FlowIndex({uuid: flow for part in small for uuid, flow in part.flows.items()})
         indexes = [*(part for part in parts if len(part.flows) > LARGE), merged]
         flows = sorted((flow for index in indexes for flow in index.unkeyed()), key=precedence)
-        self._listed = [(flow, guard_of(flow["match"])) for flow in flows]
+        self._listed = [(flow, guard_of(flow.match)) for flow in flows]
         self._indexes = [index for index in indexes if index.top >= 0]
         self._top = max(index.top for index in indexes)
         self._guarded = itemgetter(slot.ETH_TYPE, *{at for _, guard in self._listed for at, _, _ in guard.terms})
         self._possible: dict[object, PossibleFlows] = {}
-        self.is_idle = not self._indexes and [(flow["match"], flow["actions"]) for flow in flows[:1]] == [("1", "next;")]
+        self.is_idle = not self._indexes and [(flow.match, flow.actions) for flow in flows[:1]] == [("1", "next;")]
         """Whether the table only passes all packets to the next one."""
         self.stage_name: str | None = None
         """Caches the result of `LogicalTables.stage_name`."""
@@ -90,17 +91,17 @@ class LogicalTable:
 
     def _look(self, fields: list[Bits]) -> PossibleFlows:
         left = [(flow, verdict) for flow, guard in self._listed if (verdict := guard.verdict(fields)) is not False]
-        flows, rival = [flow for flow, _ in left], max(self._top, left[1][0]["priority"] if len(left) > 1 else -1)
-        loads = loads_of(flows[0]["actions"]) if left and left[0][1] and flows[0]["priority"] > rival else None
-        by_group: dict[int, dict[str, list[Row]]] = {}
+        flows, rival = [flow for flow, _ in left], max(self._top, left[1][0].priority if len(left) > 1 else -1)
+        loads = loads_of(flows[0].actions) if left and left[0][1] and flows[0].priority > rival else None
+        by_group: dict[int, dict[str, list[sb.LogicalFlow]]] = {}
         for flow in flows:
-            if group := port_group_of(flow["match"]):
+            if group := port_group_of(flow.match):
                 by_group.setdefault(group[0], {}).setdefault(group[1], []).append(flow)
-        return PossibleFlows([flow for flow in flows if not port_group_of(flow["match"])], loads, by_group)
+        return PossibleFlows([flow for flow in flows if not port_group_of(flow.match)], loads, by_group)
 
     def candidates(
         self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str], groups_of: GroupsOf = lambda at, flows: flows
-    ) -> list[Row]:
+    ) -> list[sb.LogicalFlow]:
         """The flows that some of these packets may match, by precedence. `name_of` returns the name of a port number."""
         listed, _, by_group = self.possible_flows(fields)
         keyed = [flow for index in self._indexes for flow in index.candidates(fields, boxes, name_of)]
@@ -140,13 +141,13 @@ class LogicalTables:
         """The name of a table's stage, which is fetched on first use; empty if the table has no flows."""
         if table.stage_name is None:
             uuid = table.any_uuid()
-            rows = self._southbound.fetch("Logical_Flow", [["_uuid", "==", ["uuid", uuid]]], ("_uuid", "external_ids"))[0] if uuid else []
-            table.stage_name = FlowIds.stage_name(rows[0]["external_ids"]) if rows else ""
+            rows = self._southbound.fetch(sb.LogicalFlow, [["_uuid", "==", ["uuid", uuid]]], ("_uuid", "external_ids"))[0] if uuid else []
+            table.stage_name = FlowIds.stage_name(rows[0].external_ids) if rows else ""
         return table.stage_name
 
     def _parts_of(self, datapath: str) -> dict[TableId, list[FlowIndex]]:
         if datapath not in self._owners:
-            groups = self._southbound.prefetch("Logical_DP_Group", "datapaths", [datapath], columns="").found.get(datapath, {})
+            groups = self._southbound.prefetch(sb.LogicalDPGroup, "datapaths", [datapath], columns="").found.get(datapath, {})
             self._fetch("logical_datapath", [datapath])
             self._fetch("logical_dp_group", groups)
             self._owners[datapath] = {datapath, *groups}
@@ -159,58 +160,71 @@ class LogicalTables:
     def _fetch(self, column: str, owners: Iterable[str]) -> None:
         missing = [owner for owner in owners if owner not in self._flows]
         conditions = [[column, "==", ["uuid", owner]] for owner in missing]
-        for owner, flows in zip(missing, self._southbound.fetch("Logical_Flow", conditions, COLUMNS) if missing else ()):
+        for owner, flows in zip(missing, self._southbound.fetch(sb.LogicalFlow, conditions, COLUMNS) if missing else ()):
             self._flows[owner] = self._kept.get(owner, flows, partial(_by_table, flows))
 
-    def take(self, changes: list[RowChange]) -> list[tuple[str, Row]]:
+    def take(self, changes: list[RowChange]) -> list[tuple[str, sb.LogicalFlow]]:
         """Apply the changes of one transaction. Returns each flow that a cached datapath has gained or lost, with the datapath."""
-        flows = [(old, new) for table, old, new in changes if table == "Logical_Flow"]
-        groups = [(old, new) for table, old, new in changes if table == "Logical_DP_Group"]
+        flows = [(old, new) for table, old, new in changes if table is sb.LogicalFlow]
+        groups = [(old, new) for table, old, new in changes if table is sb.LogicalDPGroup]
         lost = [each for old, _ in flows if old for each in self._put(old, None)]
         lost += [each for old, new in groups if old for each in self._leave(old, new)]
         for old, new in groups:
             if old and not new:
-                self._flows.pop(old["_uuid"], None)
+                self._flows.pop(old.uuid, None)
             elif new and not old:
-                self._flows.setdefault(new["_uuid"], {})
+                self._flows.setdefault(new.uuid, {})
         gained = [each for _, new in groups if new for each in self._join(new)]
         gained += [each for _, new in flows if new for each in self._put(new, new)]
         for datapath, flow in lost + gained:
-            self._tables.pop((datapath, (flow["pipeline"], flow["table_id"])), None)
+            self._tables.pop((datapath, (flow.pipeline, flow.table_id)), None)
             self._parts.pop(datapath, None)
             self._shared.clear()
         # Report only real changes: a flow that has moved between a datapath and a datapath group, or between two groups, is unchanged
         # for the datapaths that have it both before and after.
-        before, after = ({(datapath, *map(flow.get, COLUMNS)): (datapath, flow) for datapath, flow in some} for some in (lost, gained))
+        before, after = (
+            {
+                (datapath, flow.uuid, flow.pipeline, flow.table_id, flow.priority, flow.match, flow.actions): (datapath, flow)
+                for datapath, flow in some
+            }
+            for some in (lost, gained)
+        )
         return [before.get(key) or after[key] for key in before.keys() ^ after.keys()]
 
-    def _put(self, flow: Row, new: Row | None) -> list[tuple[str, Row]]:
-        owner = only(flow["logical_datapath"]) or only(flow["logical_dp_group"])
+    def _put(self, flow: sb.LogicalFlow, new: sb.LogicalFlow | None) -> list[tuple[str, sb.LogicalFlow]]:
+        owner = flow.logical_datapath or flow.logical_dp_group
         if owner not in self._flows:
             return []
-        self._flows[owner].setdefault((flow["pipeline"], flow["table_id"]), FlowIndex({})).put(flow["_uuid"], new)
+        self._flows[owner].setdefault((flow.pipeline, flow.table_id), FlowIndex({})).put(flow.uuid, new)
         return [(datapath, flow) for datapath, owners in self._owners.items() if owner in owners]
 
-    def _leave(self, old: Row, new: Row | None) -> Iterator[tuple[str, Row]]:
-        staying = set(as_list(new["datapaths"]) if new else ())
-        for datapath in as_list(old["datapaths"]):
-            if datapath not in staying and old["_uuid"] in self._owners.get(datapath, ()):
-                self._owners[datapath].remove(old["_uuid"])
-                yield from self._all(datapath, old["_uuid"])
+    def _leave(self, old: sb.LogicalDPGroup, new: sb.LogicalDPGroup | None) -> Iterator[tuple[str, sb.LogicalFlow]]:
+        staying = set(new.datapaths if new else ())
+        for datapath in old.datapaths:
+            if datapath not in staying and old.uuid in self._owners.get(datapath, ()):
+                self._owners[datapath].remove(old.uuid)
+                yield from self._all(datapath, old.uuid)
 
-    def _join(self, new: Row) -> Iterator[tuple[str, Row]]:
-        for datapath in as_list(new["datapaths"]):
-            if datapath in self._owners and new["_uuid"] not in self._owners[datapath]:
-                self._fetch("logical_dp_group", [new["_uuid"]])
-                self._owners[datapath].add(new["_uuid"])
-                yield from self._all(datapath, new["_uuid"])
+    def _join(self, new: sb.LogicalDPGroup) -> Iterator[tuple[str, sb.LogicalFlow]]:
+        for datapath in new.datapaths:
+            if datapath in self._owners and new.uuid not in self._owners[datapath]:
+                self._fetch("logical_dp_group", [new.uuid])
+                self._owners[datapath].add(new.uuid)
+                yield from self._all(datapath, new.uuid)
 
-    def _all(self, datapath: str, owner: str) -> list[tuple[str, Row]]:
+    def _all(self, datapath: str, owner: str) -> list[tuple[str, sb.LogicalFlow]]:
         return [(datapath, flow) for index in self._flows[owner].values() for flow in index.flows.values()]
 
 
-def _by_table(flows: list[Row]) -> dict[TableId, FlowIndex]:
-    tables: dict[TableId, dict[str, Row]] = {}
+def _by_table(flows: list[sb.LogicalFlow]) -> dict[TableId, FlowIndex]:
+    tables: dict[TableId, dict[str, sb.LogicalFlow]] = {}
     for flow in flows:
-        tables.setdefault((flow["pipeline"], flow["table_id"]), {})[flow["_uuid"]] = flow
+        tables.setdefault((flow.pipeline, flow.table_id), {})[flow.uuid] = flow
     return {table: FlowIndex(some) for table, some in tables.items()}
+
+
+def tables_in(network: ReadNetwork) -> LogicalTables:
+    if network.tables is None:
+        network.tables = LogicalTables(network.southbound, network.indexes)
+    tables: LogicalTables = network.tables
+    return tables

@@ -12,28 +12,31 @@ from functools import lru_cache
 from itertools import groupby
 from typing import Any, NamedTuple
 
+from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, mac_in, parse_address
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, subnets
+from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, Undecidable, exactly
+from pyovn.diagnostics.network.translations import distributed_addresses
+from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, OUTWARD, PAIRED, ReadNetwork
+from pyovn.diagnostics.outside.inward import routes_into, routes_into_vm
+from pyovn.diagnostics.outside.segments import physical_ports, routed_to
 from pyovn.diagnostics.reach import exchange, headers
-from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, mac_in, parse_address
 from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flows import TableId
 from pyovn.diagnostics.reach.headers import DESTINATION, DIMENSIONS, ETH_DST, ETH_SRC, IP_DST, IP_SRC
-from pyovn.diagnostics.reach.inward import routes_into, routes_into_vm
 from pyovn.diagnostics.reach.matches import match_predicate
-from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.reach.output import on_wire
-from pyovn.diagnostics.reach.outside import physical_ports, routed_to, subnets
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.parties import Party, PartyMember
-from pyovn.diagnostics.reach.physical import attachments, distributed_addresses, is_foreign
-from pyovn.diagnostics.reach.ranges import NOTHING, RangeSet, Undecidable, exactly
+from pyovn.diagnostics.reach.physical import attachments, is_foreign
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, Divided, divide, members, spread, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, having, is_chosen, number_at, within
 from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, merged
-from pyovn.diagnostics.trace.network import LogicalPort, Row
+from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import Range, contains
 from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
+from pyovn.schemas import sb
 
 EFFECTS = exchange.EFFECTS
 MAX_STEPS = 20_000_000
@@ -41,9 +44,7 @@ MAX_STEPS = 20_000_000
 IPV6_FRAGMENT = 44
 EQUAL_PRIORITY = "which of two ACLs, policies or other flows with the same priority applies is undefined"
 OUTSIDE_ROUTER = "a router outside may send it back in"
-_UNROUTED = {
-    ipv6: subnets(map(parse_address, ("169.254.0.0/16", "fe80::/10")), ipv6=ipv6) | headers.MULTICAST[ipv6] for ipv6 in (False, True)
-}
+_UNROUTED = {ipv6: subnets(map(parse_address, ("169.254.0.0/16", "fe80::/10")), ipv6=ipv6) | MULTICAST[ipv6] for ipv6 in (False, True)}
 """The link-local and multicast addresses, keyed by whether they are IPv6."""
 
 
@@ -132,38 +133,38 @@ class ForgedWalk(SetWalk):
         is_diverted = not is_chosen(packets.fields[slot.ETH_DST]) or port.name in watch.relays
         return self._sent_to(packets, watch.addresses if is_diverted else NOTHING)
 
-    def _try_all(self, flows: list[Row], packets: PacketSet) -> list[Box]:
+    def _try_all(self, flows: list[sb.LogicalFlow], packets: PacketSet) -> list[Box]:
         """Like `SetWalk._try_all`, but packets that match several flows of the same priority take all of them."""
         self.network.pause()
         if self.network.steps > self._limit:
             raise Undecidable("there are too many kinds of packets to analyze; list fewer VMs in each line of the check file")
         left = packets.boxes
-        for _, rivals in groupby(flows, lambda flow: flow["priority"]):
+        for _, rivals in groupby(flows, lambda flow: flow.priority):
             before, taken = left, set[str]()
             for flow in rivals:
-                if taken - {flow["actions"]} and "^" not in flow["match"]:
+                if taken - {flow.actions} and "^" not in flow.match:
                     self._try_again(flow, packets, before, left)
                 rest = self._try(flow, packets, left) if left else left
                 if rest is not left and len(taken) < 2:
-                    taken.add(flow["actions"])
+                    taken.add(flow.actions)
                 left = rest
             if not left:
                 break
         return left
 
-    def _try_again(self, flow: Row, packets: PacketSet, before: list[Box], left: list[Box]) -> None:
+    def _try_again(self, flow: sb.LogicalFlow, packets: PacketSet, before: list[Box], left: list[Box]) -> None:
         matching = self._split(flow, packets, before)[0]
         if matching and (contested := subtract(matching, self._split(flow, packets, left)[0])):
             doubtful = packets.copy(contested)
             doubtful.doubt = doubtful.doubt or EQUAL_PRIORITY
             self._try(flow, doubtful, contested)
 
-    def _split(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> Divided:
+    def _split(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> Divided:
         """Like `SetWalk._split`, but flows cannot match the L4 ports of fragments, unless they read the ports from conntrack."""
-        if not _tests_transport(flow["match"]):
+        if not _tests_transport(flow.match):
             return super()._split(flow, packets, boxes)
         if packets.fields[slot.CT_STATE] and self.network.is_translated(flow):
-            return match_predicate(flow["match"])(self.network, packets.as_tracked(), boxes)
+            return match_predicate(flow.match)(self.network, packets.as_tracked(), boxes)
         whole, fragments = having(packets.fields[slot.NW_FRAG], 0, slot.FRAG_ANY, boxes)
         inside, outside = super()._split(flow, packets, whole)
         for is_later, some in enumerate(having(packets.fields[slot.NW_FRAG], 0, slot.FRAG_LATER, fragments)):
@@ -215,7 +216,7 @@ def standing_for(packets: PacketSet, boxes: Collection[Box]) -> Collection[Box]:
     if packets.doubt != OUTSIDE_ROUTER:
         return boxes
     free = {ETH_SRC: headers.ANY_MAC, ETH_DST: headers.ANY_MAC}
-    free |= {} if packets.source == headers.SOURCE[packets.ipv6] else {IP_SRC: headers.ANY_ADDRESS[packets.ipv6]}
+    free |= {} if packets.source == headers.SOURCE[packets.ipv6] else {IP_SRC: ANY_ADDRESS[packets.ipv6]}
     return dict.fromkeys(tuple(free.get(at, values) for at, values in enumerate(box)) for box in boxes).keys()
 
 
@@ -324,7 +325,7 @@ class Attack:
         for element in members(spread(packets.boxes, SENDER) & self._outsiders):
             spoofer = self.spoofers[element]
             free = {slot.ETH_SRC, slot.ETH_DST, slot.NW_TTL, slot.NW_FRAG}
-            free |= {slot.NW_SRC, slot.IPV6_SRC} if spoofer.sources == headers.ANY_ADDRESS[self.watch.ipv6] else set()
+            free |= {slot.NW_SRC, slot.IPV6_SRC} if spoofer.sources == ANY_ADDRESS[self.watch.ipv6] else set()
             if all(sent == packets.fields[at] or at in free for at, sent in enumerate(self.fields_of(spoofer)[: slot.REG0])):
                 found[spoofer.outsider] = found.get(spoofer.outsider, 0) | 1 << element
         return found

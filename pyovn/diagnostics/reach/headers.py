@@ -9,9 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from pyovn.diagnostics.network.prefixes import ANY_ADDRESS
+from pyovn.diagnostics.network.ranges import exactly, matching
 from pyovn.diagnostics.reach.connections import ANSWERS
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated, WideSource
-from pyovn.diagnostics.reach.ranges import RangeSet, exactly, matching
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, divide, numbers
 from pyovn.diagnostics.reach.values import Bits, bits_of
 from pyovn.packet import slot
@@ -38,9 +39,6 @@ _EXTENSIONS = sum(1 << number for number in (0, 43, 44, 51, 60))
 """The protocol numbers of IPv6 extension headers. Flows match on the protocol that follows them, so they never see these numbers."""
 
 ANY_MAC, UNICAST = matching(0, 0, 48), matching(0, 1 << 40, 48)
-ANY_ADDRESS = {False: matching(0, 0, 32), True: matching(0, 0, 128)}
-MULTICAST = {False: RangeSet.of([(0xE0000000, 0xEFFFFFFF), (0xFFFFFFFF, 0xFFFFFFFF)]), True: matching(0xFF << 120, 0xFF << 120, 128)}
-"""The multicast addresses, keyed by whether they are IPv6. For IPv4, they include the limited broadcast address."""
 _ZERO = exactly([0])
 _TAGS = _ZERO | matching(slot.VLAN_PRESENT, slot.VLAN_PRESENT, 16)
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
 
+from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.reach.condition import NEVER, Predicate, every, term
 from pyovn.diagnostics.reach.connections import DNAT, ends_of, same_ends
-from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import Box, Divided, divide, subtract, tidy
 from pyovn.diagnostics.reach.tracking import nat_zone

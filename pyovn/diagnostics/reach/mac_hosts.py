@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from pyovn.diagnostics.reach.addresses import macs_in
-from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
+from pyovn.diagnostics.network.addresses import macs_in
+from pyovn.diagnostics.network.links import has_gateway
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.translations import distributed_addresses
+from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.origins import Tabulated
 from pyovn.diagnostics.reach.packets import PacketSet
-from pyovn.diagnostics.reach.physical import distributed_addresses, has_gateway
 from pyovn.diagnostics.reach.space import members, spread
 from pyovn.diagnostics.reach.values import INPORT, Bits, bits_of, dimension_of, is_chosen, number_at
-from pyovn.diagnostics.trace.network import LogicalPort, Row
+from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 from pyovn.packet.address_list import parse_mac_mappings
+from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 
@@ -48,8 +50,8 @@ def host_of_router_port(network: ReadNetwork, port: LogicalPort) -> int:
     """The only host that accepts a physical network's frames for a router port; `ANY_HOST` if the port is distributed."""
     if gateway := network.port(PortOptions.chassis_redirect_port(port.options)):
         return network.host_of(gateway)
-    rows = network.northbound.where("Logical_Router_Port", "name", port.name, columns="options")
-    is_centralized = any(RouterPortOptions.reside_on_redirect_chassis(row["options"]) for row in rows)
+    rows = network.northbound.where(nb.LogicalRouterPort, "name", port.name, columns="options")
+    is_centralized = any(RouterPortOptions.reside_on_redirect_chassis(row.options) for row in rows)
     gateways = network.ports(port.datapath, "chassisredirect") if is_centralized else []
     return network.host_of(gateways[0] if len(gateways) == 1 else port)
 
@@ -66,7 +68,7 @@ def is_flooded(network: ReadNetwork, packets: PacketSet) -> bool:
     return any(chassis and has_own_mac(chassis, PortOptions.network_name(localnet.options)) for chassis in hosts)
 
 
-def has_own_mac(chassis: Row, physical_network: str) -> bool:
+def has_own_mac(chassis: sb.Chassis, physical_network: str) -> bool:
     """Whether a host's `ovn-chassis-mac-mappings` has a MAC address for a physical network."""
-    pairs, _ = parse_mac_mappings(ChassisConfig.ovn_chassis_mac_mappings(chassis["other_config"]))
+    pairs, _ = parse_mac_mappings(ChassisConfig.ovn_chassis_mac_mappings(chassis.other_config))
     return physical_network in dict(pairs)

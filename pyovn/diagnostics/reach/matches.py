@@ -3,18 +3,17 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import lru_cache, partial
 
-from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.network.addresses import parse_address
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.condition import ALWAYS, NEVER, Predicate, among, every, predicate_of
 from pyovn.diagnostics.reach.conjuncts import KEPT, conjuncts, port_group_of
-from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import Box, Divided
 from pyovn.diagnostics.reach.values import HOST, INPORT, cases, few_numbers, within
-from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.logical.actions.environment import Action
 from pyovn.logical.actions.read import parse_actions
 from pyovn.logical.actions.reader import ActionContext
@@ -25,6 +24,7 @@ from pyovn.logical.sets import Range, merge
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.logical.tables import Pipeline
 from pyovn.packet.address import parse_ipv4
+from pyovn.schemas import sb
 
 _IN_SET = re.compile(r"ip([46])\.(src|dst) == \$([A-Za-z_][\w.]*)")
 _SET = re.compile(r"([$@])([A-Za-z_][\w.]*)")
@@ -82,20 +82,20 @@ def _on_each_host(packets: PacketSet, boxes: list[Box], divide: Callable[[int, l
     return [box for inside, _ in results for box in inside], [box for _, outside in results for box in outside]
 
 
-def _ports_for_host(network: ReadNetwork, group: Row, host: int) -> list[str]:
+def _ports_for_host(network: ReadNetwork, group: sb.PortGroup, host: int) -> Sequence[str]:
     """The members of a port group as seen by a host's ovn-controller, which omits the VMs of other hosts.
 
     So `inport == @GROUP` matches no packet from a tunnel, unless it comes from a `remote` port.
     """
-    names = as_list(group["ports"])
+    names = group.ports
     if host <= NO_HOST:
         return names
-    network.southbound.prefetch("Port_Binding", "logical_port", names)
+    network.southbound.prefetch(sb.PortBinding, "logical_port", names)
     ports = filter(None, map(network.port, names))
     return [port.name for port in ports if port.kind == "remote" or network.host_of(port) in (ANY_HOST, NO_HOST, host)]
 
 
-def groups_of(network: ReadNetwork, packets: PacketSet, at: int, flows: Mapping[str, list[Row]]) -> Collection[str]:
+def groups_of(network: ReadNetwork, packets: PacketSet, at: int, flows: Mapping[str, list[sb.LogicalFlow]]) -> Collection[str]:
     """The port groups that may contain the packets' `inport` or `outport`; `at` is the index of that field. `flows` has the flows of
     each group.
 
@@ -103,9 +103,9 @@ def groups_of(network: ReadNetwork, packets: PacketSet, at: int, flows: Mapping[
     """
     ports = few_numbers(packets.fields[at], packets.boxes, len(flows) // 2)
     if ports is None:
-        sets = _SET.findall(" ".join(flow["match"] for some in flows.values() for flow in some))
-        network.southbound.prefetch("Address_Set", "name", {name for sign, name in sets if sign == "$"})
-        network.southbound.prefetch("Port_Group", "name", [f"{packets.datapath.key}_{name}" for name in flows])
+        sets = _SET.findall(" ".join(flow.match for some in flows.values() for flow in some))
+        network.southbound.prefetch(sb.AddressSet, "name", {name for sign, name in sets if sign == "$"})
+        network.southbound.prefetch(sb.PortGroup, "name", [f"{packets.datapath.key}_{name}" for name in flows])
         return flows
     by_port = _groups_by_port(network, packets.datapath.key, tuple(flows))
     return {name: None for port in ports for name in by_port.get(port, ())}
@@ -114,16 +114,16 @@ def groups_of(network: ReadNetwork, packets: PacketSet, at: int, flows: Mapping[
 @remembered
 def _groups_by_port(network: ReadNetwork, datapath_key: int, names: tuple[str, ...]) -> dict[int, list[str]]:
     found: dict[int, list[str]] = {}
-    for row in network.southbound.among("Port_Group", "name", [f"{datapath_key}_{name}" for name in names]):
-        for port in as_list(row["ports"]):
-            found.setdefault(network.port_number(port), []).append(row["name"].partition("_")[2])
+    for row in network.southbound.among(sb.PortGroup, "name", [f"{datapath_key}_{name}" for name in names]):
+        for port in row.ports:
+            found.setdefault(network.port_number(port), []).append(row.name.partition("_")[2])
     return found
 
 
 @remembered
 def _members(network: ReadNetwork, datapath_key: int, name: str, host: int) -> tuple[Range, ...]:
     """The port numbers of a group on one datapath, as seen by ovn-controller on a host."""
-    rows = network.southbound.where("Port_Group", "name", f"{datapath_key}_{name}")
+    rows = network.southbound.where(sb.PortGroup, "name", f"{datapath_key}_{name}")
     return merge((port, port) for row in rows for port in map(network.port_number, _ports_for_host(network, row, host)))
 
 
@@ -142,12 +142,15 @@ def _parsed(part: str, scope: Scope) -> Predicate:
 @remembered
 def _named(network: ReadNetwork, part: str, datapath_key: int, host: int) -> Predicate:
     """The predicate for a part with address sets or port groups. A port group without a row for the datapath is empty there."""
-    sets: dict[str, dict[str, list[str]]] = {"$": {}, "@": {}}
+    sets: dict[str, dict[str, Sequence[str]]] = {"$": {}, "@": {}}
     for sign, name in _SET.findall(part):
-        table, own = ("Address_Set", name) if sign == "$" else ("Port_Group", f"{datapath_key}_{name}")
-        row = network.southbound.named(table, own)
+        row: sb.AddressSet | sb.PortGroup | None
+        if sign == "$":
+            row = network.southbound.named(sb.AddressSet, name)
+        else:
+            row = network.southbound.named(sb.PortGroup, f"{datapath_key}_{name}")
         if row is not None:
-            sets[sign][name] = as_list(row["addresses"]) if sign == "$" else _ports_for_host(network, row, host)
+            sets[sign][name] = row.addresses if isinstance(row, sb.AddressSet) else _ports_for_host(network, row, host)
         elif sign == "@":
             sets[sign][name] = []
     if (simple := _IN_SET.fullmatch(part)) and (predicate := _in_addresses(simple[1], simple[2], tuple(sets["$"].get(simple[3], ())))):

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, mac_in
+from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, mac_in
+from pyovn.diagnostics.network.translations import distributed_addresses
+from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, PHYSICAL
 from pyovn.diagnostics.reach.assignments import symbolic
-from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, PHYSICAL
 from pyovn.diagnostics.reach.packets import PacketSet, entering
-from pyovn.diagnostics.reach.physical import distributed_addresses
-from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.space import Box, Divided, divide, intersect, subtract, tidy
 from pyovn.diagnostics.reach.values import (
     HOST,
@@ -34,6 +33,7 @@ from pyovn.logical.actions.nested import Nested
 from pyovn.logical.actions.reader import subfield_of
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMPV6
+from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
 
 BROADCAST, GROUPS, SOLICITED_NODE = 0xFFFFFFFFFFFF, 0x3333FF, 0xFF0200000000000000000001FF
@@ -145,8 +145,8 @@ def owned(context: WalkContext, port: LogicalPort, packets: PacketSet) -> Divide
 
 def _at_parent(context: WalkContext, port: LogicalPort, received: PacketSet) -> PacketSet:
     """Redirect a request for a virtual port's address to the VM that has claimed the port, which answers with its own MAC address."""
-    row = context.network.southbound.one("Port_Binding", "logical_port", port.name) if port.kind == "virtual" else None
-    if row and (parent := context.network.port(only(row["virtual_parent"]) or "")):
+    row = context.network.southbound.one(sb.PortBinding, "logical_port", port.name) if port.kind == "virtual" else None
+    if row and (parent := context.network.port(row.virtual_parent or "")):
         received.fields[OUTPORT] = context.network.port_number(parent.name)
     return received
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
 
-from pyovn.diagnostics.reach.ranges import RangeSet, matching
+from pyovn.diagnostics.network.ranges import RangeSet, matching
 from pyovn.diagnostics.reach.space import LAST, numbers
 from pyovn.logical.sets import Range, contains
 

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.diagnostics.network.hosts import is_linked, is_mapped
+from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, PAIRED
+from pyovn.diagnostics.outside.segments import segments_of
 from pyovn.diagnostics.reach.assignments import symbolic
 from pyovn.diagnostics.reach.connections import CT_SLOTS
 from pyovn.diagnostics.reach.headers import AS_SENT, AS_TRACKED
-from pyovn.diagnostics.reach.hosts import is_linked, is_mapped
 from pyovn.diagnostics.reach.neighbors import owned
-from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, PAIRED
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.physical import by_localnet, distribute, host_pairs, loses_inport, misdirected
 from pyovn.diagnostics.reach.physical_router import forwarded
-from pyovn.diagnostics.reach.segments import on_other_segment, segments_of
+from pyovn.diagnostics.reach.segments import on_other_segment
 from pyovn.diagnostics.reach.space import Box, subtract, tidy
 from pyovn.diagnostics.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, same_host, write
 from pyovn.diagnostics.reach.walk import SetWalk, effect

@@ -7,12 +7,13 @@ from typing import Any, TypeAlias
 from pyovn.diagnostics.reach.connections import ANSWERS, CommittedConnection
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import HOST, INPORT, Bits
-from pyovn.diagnostics.trace.network import Datapath, Row
+from pyovn.diagnostics.trace.network import Datapath
 from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6
+from pyovn.schemas import sb
 
-Trail: TypeAlias = "tuple[Trail, Datapath, Row, list[Bits]] | None"
+Trail: TypeAlias = "tuple[Trail, Datapath, sb.LogicalFlow, list[Bits]] | None"
 """A linked list of visited tables. Each node holds the previous node, the datapath, the matching flow, and the fields before its actions.
 If no flow matched, the flow is a stub with only the `_uuid` of some flow of that table.
 """

@@ -7,9 +7,17 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from pyovn.core.value import Value
-from pyovn.diagnostics.reach.addresses import PortAddress, allowed_by
-from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, ReadNetwork
+from pyovn.diagnostics.network.addresses import (
+    UNKNOWN_MAC,
+    PortAddress,
+    addresses_in,
+    allowed_by,
+    mac_in,
+    parse_address,
+)
+from pyovn.diagnostics.network.endpoints import INTERNET, End
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, ReadNetwork
 from pyovn.diagnostics.reach.origins import Tabulated
 from pyovn.diagnostics.reach.values import Bits, bits_of
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -74,3 +82,11 @@ def _is_entitled(member: PartyMember) -> bool:
     own = member.address
     is_listed = own in listed or (own.ip == link_local(own.mac) and any(each.ipv6 and each.mac == own.mac for each in listed))
     return is_listed or not entries_in_effect(security)
+
+
+def member_of(end: End, address: str, port: LogicalPort | None, *, is_virtual: bool = False) -> PartyMember:
+    """Convert an endpoint with one of its addresses to a member of a `Party`."""
+    asked = parse_address(address, mac_in((*end.port.addresses, *end.port.security)) if end.port else UNKNOWN_MAC)
+    assert asked is not None, address
+    own = next((each for each in addresses_in(end.port.addresses) if each.ip == asked.ip), asked) if end.port else asked
+    return PartyMember(port, own, end.key == INTERNET.key, is_virtual)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pyovn.diagnostics.reach.addresses import PortAddress
+from pyovn.diagnostics.network.addresses import PortAddress
+from pyovn.diagnostics.network.rows import RowChange
+from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
 from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, acknowledgment, replies, requests, understood
-from pyovn.diagnostics.reach.flows import TableId
+from pyovn.diagnostics.reach.flows import TableId, tables_in
 from pyovn.diagnostics.reach.forging import Attack
 from pyovn.diagnostics.reach.matches import match_predicate
-from pyovn.diagnostics.reach.network import OUTWARD, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
-from pyovn.diagnostics.reach.rows import RowChange
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, holds, subtract, tidy
 from pyovn.diagnostics.reach.traffic import as_echo, as_traffic, is_ping
 from pyovn.diagnostics.reach.values import INPORT, Bits, dimension_of, equal, number_at
@@ -115,8 +115,8 @@ def take_southbound(network: ReadNetwork, changes: list[RowChange]) -> None:
     """
     network.southbound.take(changes)
     flows: dict[tuple[str, TableId], set[str]] = {}
-    for datapath, flow in network.tables.take(changes):
-        flows.setdefault((datapath, (flow["pipeline"], flow["table_id"])), set()).add(flow["match"])
+    for datapath, flow in tables_in(network).take(changes):
+        flows.setdefault((datapath, (flow.pipeline, flow.table_id)), set()).add(flow.match)
     results = ((key, network.memory.results.get(key)) for key in network.memory.walks)
     passages = [(key, each) for key, each in results if isinstance(each, Passage | Attack)] if flows else []
     # Test the new flows on behalf of each result, so that the result also depends on their address sets: a flow may start to match

@@ -14,28 +14,28 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
-from operator import itemgetter
+from operator import attrgetter
 from typing import NamedTuple
 
-from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, mac_in, parse_address, text_of
-from pyovn.diagnostics.reach.hosts import is_mapped
-from pyovn.diagnostics.reach.leases import ON_LINK, leases
-from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, PAIRED, ReadNetwork, segment_of
+from pyovn.diagnostics.network.addresses import MULTICAST_BIT, UNKNOWN_MAC, PortAddress, addresses_in, mac_in, text_of
+from pyovn.diagnostics.network.hosts import is_mapped
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.translations import external_macs
+from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, PAIRED, ReadNetwork, segment_of
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import on_segments
 from pyovn.diagnostics.reach.space import Box, divide, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, Bits, cases, cut, within
-from pyovn.diagnostics.reach.walk import MULTICAST_BIT, WalkContext
-from pyovn.diagnostics.trace.network import LogicalPort, as_list
+from pyovn.diagnostics.reach.walk import WalkContext
+from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import Range, contains, merge
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP
+from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions, SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 
-_DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
 _ADDRESS_COLUMNS = "logical_port datapath type mac options"
 
 
@@ -65,14 +65,14 @@ def localnet_on(network: ReadNetwork, localnets: list[LogicalPort], host: int) -
 
 @remembered
 def _always_tunnels(network: ReadNetwork) -> bool:
-    return any(GlobalOptions.always_tunnel(row["options"]) for row in network.northbound.where("NB_Global", columns="options"))
+    return any(GlobalOptions.always_tunnel(row.options) for row in network.northbound.where(nb.NBGlobal, columns="options"))
 
 
 @remembered
 def _tunnelled_ports(network: ReadNetwork, switch: str) -> Sequence[Range]:
     """The ports of migrating VMs and of network functions, which are always reached through a tunnel."""
     rows = network.bindings(switch)
-    names = (row["logical_port"] for row in rows if as_list(row["additional_chassis"]) or SwitchPortOptions.is_nf(row["options"]))
+    names = (row.logical_port for row in rows if row.additional_chassis or SwitchPortOptions.is_nf(row.options))
     return merge((number, number) for number in map(network.port_number, names))
 
 
@@ -93,13 +93,13 @@ def misdirected(network: ReadNetwork, packets: PacketSet, outport: Bits, by_vxla
 @remembered
 def _beyond_vxlan(network: ReadNetwork, datapath: str) -> Sequence[tuple[int, int]]:
     """The ports of a datapath whose tunnel keys VXLAN cannot carry."""
-    names = (row["logical_port"] for row in network.bindings(datapath) if row["tunnel_key"] > VXLAN_FLOOD_KEY)
+    names = (row.logical_port for row in network.bindings(datapath) if row.tunnel_key > VXLAN_FLOOD_KEY)
     return merge((number, number) for number in map(network.port_number, names))
 
 
 @remembered
 def _has_vxlan(network: ReadNetwork) -> bool:
-    return bool(network.southbound.where("Encap", "type", "vxlan"))
+    return bool(network.southbound.where(sb.Encap, "type", "vxlan"))
 
 
 @remembered
@@ -124,19 +124,19 @@ class Attachment(NamedTuple):
 @remembered
 def attachments(network: ReadNetwork, segment: tuple[str, int]) -> list[Attachment]:
     """The logical switches on `segment`, which is a physical network and a VLAN."""
-    localnets = sorted(network.southbound.where("Port_Binding", "type", "localnet"), key=itemgetter("logical_port"))
-    network.southbound.note("Port_Binding", "logical_port", localnets)
-    found = {row["logical_port"]: row["datapath"] for row in localnets if segment_of(row) == segment}
+    localnets = sorted(network.southbound.where(sb.PortBinding, "type", "localnet"), key=attrgetter("logical_port"))
+    network.southbound.note(sb.PortBinding, "logical_port", localnets)
+    found = {row.logical_port: row.datapath for row in localnets if segment_of(row) == segment}
     # Read only the columns with addresses, because ovn-kubernetes has a switch on the segment for each host.
-    rows = network.southbound.among("Port_Binding", "datapath", list(dict.fromkeys(found.values())), columns=_ADDRESS_COLUMNS)
-    sides = {PortOptions.peer(row["options"]): row["datapath"] for row in rows if row["type"] in PAIRED}
+    rows = network.southbound.among(sb.PortBinding, "datapath", list(dict.fromkeys(found.values())), columns=_ADDRESS_COLUMNS)
+    sides = {PortOptions.peer(row.options): row.datapath for row in rows if row.type in PAIRED}
     machines: dict[str, list[str]] = {switch: [] for switch in found.values()}
     peers: dict[str, list[tuple[PortAddress, ...]]] = {switch: [] for switch in found.values()}
     # Leave out `external` ports, because their machines are on the physical network rather than behind the switch.
-    for row in (row for row in rows if row["type"] in ("", "virtual")):
-        machines[row["datapath"]] += network.addresses(row)
-    for row in network.southbound.among("Port_Binding", "logical_port", list(sides), columns="logical_port mac"):
-        peers[sides[row["logical_port"]]].append(addresses_in(network.addresses(row)))
+    for row in (row for row in rows if row.type in ("", "virtual")):
+        machines[row.datapath] += network.addresses(row)
+    for row in network.southbound.among(sb.PortBinding, "logical_port", list(sides), columns="logical_port mac"):
+        peers[sides[row.logical_port]].append(addresses_in(network.addresses(row)))
     return [_attachment(name, machines[switch], _routers(network, switch, peers[switch])) for name, switch in found.items()]
 
 
@@ -172,52 +172,13 @@ def _floods(network: ReadNetwork, localnet: LogicalPort) -> bool:
 @remembered
 def vm_addresses(network: ReadNetwork, ipv6: bool) -> Sequence[Range]:
     """The IPv4 or IPv6 addresses of all VMs."""
-    rows = network.southbound.where("Port_Binding", "type", "", columns="mac")
-    return merge((each.ip, each.ip) for row in rows for each in addresses_in(tuple(as_list(row["mac"]))) if each.ipv6 == ipv6)
-
-
-@remembered
-def external_macs(network: ReadNetwork) -> list[int]:
-    """The MAC address of each distributed floating IP."""
-    rows = network.northbound.where("NAT", "type", "dnat_and_snat", columns="external_mac")
-    return [mac for row in rows for text in as_list(row["external_mac"]) if (mac := mac_in((text,))) != UNKNOWN_MAC]
-
-
-@remembered
-def floating_addresses(network: ReadNetwork) -> list[PortAddress | None]:
-    """The external address of each distributed floating IP."""
-    rows = network.northbound.where("NAT", "type", "dnat_and_snat", columns="external_ip external_mac")
-    return [parse_address(row["external_ip"]) for row in rows if as_list(row["external_mac"])]
+    rows = network.southbound.where(sb.PortBinding, "type", "", columns="mac")
+    return merge((each.ip, each.ip) for row in rows for each in addresses_in(row.mac) if each.ipv6 == ipv6)
 
 
 @remembered
 def _floating_macs(network: ReadNetwork) -> Sequence[Range]:
     return merge((mac, mac) for mac in external_macs(network))
-
-
-class FloatingIp(NamedTuple):
-    """A distributed floating IP."""
-
-    inner: PortAddress
-    outer: PortAddress
-    """The external address, with the `external_mac`."""
-    port: str
-    """The name of the port whose host translates the packets."""
-    uuid: str
-    """The UUID of the NAT row."""
-
-
-@remembered
-def distributed_addresses(network: ReadNetwork, router: str) -> list[FloatingIp]:
-    """The distributed floating IPs of a router."""
-    owner = network.datapath(router).northbound
-    routers = network.northbound.where("Logical_Router", "_uuid", owner, columns="nat") if owner else []
-    found = []
-    for row in network.northbound.among("NAT", "_uuid", [uuid for each in routers for uuid in as_list(each["nat"])]):
-        inner = parse_address(row["logical_ip"])
-        outer = addresses_in(tuple(f"{mac} {row['external_ip']}" for mac in as_list(row["external_mac"])))
-        found += [FloatingIp(inner, outer[0], port, row["_uuid"]) for port in as_list(row["logical_port"])] if inner and outer else []
-    return found
 
 
 class Distribution(NamedTuple):
@@ -288,63 +249,8 @@ def _is_external_next_hop(network: ReadNetwork, address: Bits, *, ipv6: bool) ->
     if not isinstance(address, int):
         return False
     northbound, text = network.northbound, text_of(address, ipv6=ipv6)
-    if not northbound.where("Logical_Router_Static_Route", "nexthop", text, columns=""):
+    if not northbound.where(nb.LogicalRouterStaticRoute, "nexthop", text, columns=""):
         return False
     # Look for a VIP in the routers' address sets, which avoids reading all load balancers.
-    return not (
-        northbound.where("NAT", "external_ip", text, columns="") or network.southbound.where("Address_Set", "addresses", text, columns="")
-    )
-
-
-@remembered
-def physical_routers(network: ReadNetwork, switch: str) -> list[PortAddress]:
-    """The next hops of the default routes of a switch's routers, if they are on the switch's physical network."""
-    localnets, routers = network.localnets(switch), network.routers(switch)
-    if not localnets or not routers:
-        return []
-    northbound, owners = network.northbound, [network.datapath(port.datapath).northbound for port, _ in routers]
-    rows = northbound.among("Logical_Router", "_uuid", list(filter(None, dict.fromkeys(owners))), columns="static_routes")
-    own = {uuid for row in rows for uuid in as_list(row["static_routes"])}
-    routes = (row for row in northbound.among("Logical_Router_Static_Route", "ip_prefix", _DEFAULT_ROUTES) if row["_uuid"] in own)
-    hops, inside = filter(None, map(parse_address, sorted({row["nexthop"] for row in routes}))), own_addresses(network, switch)
-    return [hop for hop in hops if hop.ip not in inside and any(address.covers(hop) for _, address in routers)]
-
-
-def is_provider_network(network: ReadNetwork, switch: str) -> bool:
-    """Whether a switch with a physical network is an uplink of its routers, and not a tenant's VLAN."""
-    return any(has_gateway(port) for port, _ in network.routers(switch)) or bool(physical_routers(network, switch))
-
-
-@remembered
-def is_routed_only_by_ovn(network: ReadNetwork, switch: str) -> bool:
-    """Whether the VMs of a switch send their replies to an OVN router: it is no provider network, and DHCP names no router outside."""
-    if is_provider_network(network, switch):
-        return False
-    hops = {hop for lease in leases(network, switch) for _, hop in lease.routes if hop > ON_LINK}
-    return not hops or hops <= own_addresses(network, switch)
-
-
-def tenant_subnets(network: ReadNetwork, switch: str) -> list[PortAddress]:
-    """The routers' addresses on a switch, if its machines use those routers. A physical machine in such a subnet does so too."""
-    return [own for _, own in network.routers(switch)] if is_routed_only_by_ovn(network, switch) else []
-
-
-def own_addresses(network: ReadNetwork, switch: str) -> set[int]:
-    """The IP addresses of a switch's ports and routers."""
-    routers = {own.ip for _, own in network.routers(switch)}
-    return routers | {own.ip for port in network.ports(switch) for own in addresses_in(port.addresses)}
-
-
-def has_gateway(port: LogicalPort) -> bool:
-    """Whether a router port belongs to a gateway router, or is a distributed gateway port."""
-    return port.kind == "l3gateway" or PortOptions.chassis_redirect_port in port.options
-
-
-@remembered
-def has_disabled_gateway(network: ReadNetwork, switch: str) -> bool:
-    """Whether the default gateway of a logical switch's VMs is a disabled router. A router whose gateway port is on this switch is not
-    their default gateway.
-    """
-    names = [PortOptions.peer(port.options) for port in network.ports(switch) if port.kind in PAIRED and network.peer(port) is None]
-    rows = network.northbound.among("Logical_Router_Port", "name", names)
-    return any(not as_list(row["gateway_chassis"]) and not as_list(row["ha_chassis_group"]) for row in rows)
+    is_translated = bool(northbound.where(nb.NAT, "external_ip", text, columns=""))
+    return not is_translated and not network.southbound.where(sb.AddressSet, "addresses", text, columns="")

@@ -4,30 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from pyovn.core.value import replace
-from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress
-from pyovn.diagnostics.reach.leases import ON_LINK, leases
-from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.prefixes import subnets
+from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
+from pyovn.diagnostics.outside.leases import leases
+from pyovn.diagnostics.outside.routers import external_gateways
 from pyovn.diagnostics.reach.neighbors import Resolution
-from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
-from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.packets import PacketSet, entering
-from pyovn.diagnostics.reach.physical import next_hops, own_addresses, physical_routers
+from pyovn.diagnostics.reach.physical import next_hops
 from pyovn.diagnostics.reach.values import having, within
 from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import Range
 from pyovn.packet import slot
-
-
-@remembered
-def external_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
-    """The addresses, with their netmasks, of the machines outside that a switch's routers or VMs use as their default gateway."""
-    routers, offers = [own for _, own in network.routers(switch)], leases(network, switch)
-    found = {replace(hop, mask=own.mask) for hop in physical_routers(network, switch) for own in routers if own.covers(hop)}
-    offered = {replace(each.subnet, ip=hop) for each in offers for prefix, hop in each.routes if not prefix.mask and hop > ON_LINK}
-    inside = own_addresses(network, switch) if offered else set()
-    return sorted(found | {each for each in offered if each.ip not in inside}, key=lambda each: (each.ip, each.mask))
 
 
 def forwarded(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> Iterator[tuple[LogicalPort, PacketSet]]:

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pyovn.diagnostics.network.addresses import PRIVATE, PortAddress, addresses_in
+from pyovn.diagnostics.network.links import has_disabled_gateway
+from pyovn.diagnostics.network.prefixes import subnets
+from pyovn.diagnostics.network.translations import floating_addresses
+from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork
+from pyovn.diagnostics.outside.leases import leases
+from pyovn.diagnostics.outside.routers import external_gateways, tenant_subnets
 from pyovn.diagnostics.reach import neighbors
-from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress, addresses_in
-from pyovn.diagnostics.reach.leases import leases
-from pyovn.diagnostics.reach.network import PHYSICAL, ReadNetwork
-from pyovn.diagnostics.reach.outside import subnets
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party, on_segments
-from pyovn.diagnostics.reach.physical import floating_addresses, has_disabled_gateway, tenant_subnets
-from pyovn.diagnostics.reach.physical_router import external_gateways
 from pyovn.diagnostics.reach.space import Box, Divided, divide
 from pyovn.diagnostics.reach.values import INPORT, Bits, equal, having, within
 from pyovn.diagnostics.reach.walk import WalkContext

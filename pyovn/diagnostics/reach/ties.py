@@ -14,7 +14,8 @@ from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flow_index import required_part
 from pyovn.diagnostics.reach.flows import lets_pass
 from pyovn.diagnostics.reach.space import Box
-from pyovn.diagnostics.trace.network import Datapath, Row
+from pyovn.diagnostics.trace.network import Datapath
+from pyovn.schemas import sb
 
 _DECISION = re.compile(
     r'^ct_dnat|reg8\[16\] = 1|backends=[^;)]*|ip[46]\.dst ?= ?[^;]*|\b(?:xx)?reg0 = [^;]*|outport = "[^"]*"|reg8\[0\.\.15\] = [1-9]\d*'
@@ -28,8 +29,8 @@ class Tie(NamedTuple):
     """Packets that match two flows of the same priority, which disagree."""
 
     datapath: Datapath
-    flow: Row
-    rival: Row
+    flow: sb.LogicalFlow
+    rival: sb.LogicalFlow
     boxes: list[Box]
 
 
@@ -49,20 +50,20 @@ def _equalities(match: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
 class Rivals:
     """The flows of one table and priority. They are indexed by the values that they require, because most exclude each other."""
 
-    def __init__(self, flows: list[Row]) -> None:
-        self._filed: dict[tuple[str, ...], dict[tuple[str, ...], list[Row]]] = {}
-        for flow in flows if len({decision_of(flow["actions"]) for flow in flows}) > 1 else ():
-            if "^" not in flow["match"]:
-                fields, values = _equalities(flow["match"])
+    def __init__(self, flows: list[sb.LogicalFlow]) -> None:
+        self._filed: dict[tuple[str, ...], dict[tuple[str, ...], list[sb.LogicalFlow]]] = {}
+        for flow in flows if len({decision_of(flow.actions) for flow in flows}) > 1 else ():
+            if "^" not in flow.match:
+                fields, values = _equalities(flow.match)
                 self._filed.setdefault(fields, {}).setdefault(values, []).append(flow)
 
-    def of(self, flow: Row) -> Iterator[Row]:
+    def of(self, flow: sb.LogicalFlow) -> Iterator[sb.LogicalFlow]:
         """The flows that disagree with this one and may match some of its packets."""
-        if not self._filed or "^" in flow["match"]:
+        if not self._filed or "^" in flow.match:
             return
-        required, decision = dict(zip(*_equalities(flow["match"]))), decision_of(flow["actions"])
+        required, decision = dict(zip(*_equalities(flow.match))), decision_of(flow.actions)
         for fields, by_values in self._filed.items():
             wanted = tuple(required.get(field, "") for field in fields)
             for values in (wanted,) if all(wanted) else by_values:
                 if all(one in ("", other) for one, other in zip(wanted, values)):
-                    yield from (rival for rival in by_values.get(values, ()) if decision_of(rival["actions"]) != decision)
+                    yield from (rival for rival in by_values.get(values, ()) if decision_of(rival.actions) != decision)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from pyovn.diagnostics.network.addresses import parse_address
+from pyovn.diagnostics.network.balancers import hairpin_sources
+from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST
 from pyovn.diagnostics.reach import connections as ct
 from pyovn.diagnostics.reach import headers
-from pyovn.diagnostics.reach.addresses import parse_address
-from pyovn.diagnostics.reach.balancers import hairpin_sources
 from pyovn.diagnostics.reach.connections import CommittedConnection, Ends, Zone, ends_of, put_ends, same_ends, turned
 from pyovn.diagnostics.reach.mac_hosts import is_flooded, receiving_host
-from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST
 from pyovn.diagnostics.reach.output import alternatives
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import Box, divide, subtract

@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from pyovn.core.number import whole_number
+from pyovn.diagnostics.network.addresses import PROTOCOLS
 from pyovn.diagnostics.reach.connections import ANSWERS
 from pyovn.diagnostics.reach.space import LAST, PORT, PROTOCOL, SOURCE_PORT, Box, numbers, ranges_of, subtract
 from pyovn.logical.sets import Range
 from pyovn.packet.flow import ICMP, ICMPV6, SCTP, TCP, UDP
 
-PROTOCOLS = {"tcp": TCP, "udp": UDP, "sctp": SCTP}
-"""The protocols that have ports."""
 NAMES = {number: name for name, number in PROTOCOLS.items()}
 ANY_PORT = numbers([(1, LAST)])
 """All L4 ports except port 0, which conntrack treats as invalid."""

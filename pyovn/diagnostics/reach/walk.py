@@ -13,28 +13,30 @@ from heapq import heappop, heappush
 from typing import Any, NamedTuple, TypeAlias
 
 from pyovn.core.value import Value, replace
+from pyovn.diagnostics.network.addresses import MULTICAST_BIT
+from pyovn.diagnostics.network.hosts import is_linked
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.conjuncts import KEPT
-from pyovn.diagnostics.reach.flows import TableId
-from pyovn.diagnostics.reach.hosts import is_linked
+from pyovn.diagnostics.reach.flows import TableId, tables_in
 from pyovn.diagnostics.reach.matches import actions_of, groups_of, match_predicate
-from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party
 from pyovn.diagnostics.reach.segments import on_other_segment
 from pyovn.diagnostics.reach.space import Box, Divided, is_to_itself, tidy
 from pyovn.diagnostics.reach.ties import Rivals, Tie
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, number_at, within
-from pyovn.diagnostics.trace.network import Datapath, Row
+from pyovn.diagnostics.trace.network import Datapath
 from pyovn.logical.actions.environment import Action
 from pyovn.logical.sets import Range, merge
 from pyovn.logical.tables import Pipeline
 from pyovn.logical.templates import expand_templates
+from pyovn.ovsdb.row import replace as row_with
 from pyovn.packet import slot
+from pyovn.schemas import sb
 
 MAX_HOPS = 40
 """Packets that pass more datapaths than this are in a forwarding loop."""
-MULTICAST_BIT = 40
 RESIDENT = re.compile(r'(?<!!)is_chassis_resident\("([^"]+)"\)')
 ROUTING = "ip.ttl--"
 """An action that the flows of routes have."""
@@ -159,7 +161,7 @@ class SetWalk:
 
     def _skip_register_tables(self, packets: PacketSet) -> PacketSet:
         """Advance packets past the tables that only test and set registers, and past this zone's ACLs and QoS rules for remote ports."""
-        table_at, visits, uuid, word = self.network.tables.table, self.context.visits, packets.datapath.uuid, _WORDS[packets.pipeline]
+        table_at, visits, uuid, word = tables_in(self.network).table, self.context.visits, packets.datapath.uuid, _WORDS[packets.pipeline]
         remote = self._remote_ports.get(uuid)
         if remote is None:
             remote = self._remote_ports[uuid] = _remote_port_numbers(self.network, uuid)
@@ -172,7 +174,7 @@ class SetWalk:
                 packets.table += 1
                 continue
             foreign, local = within(fields[_OWN_PORT[packets.pipeline]], remote, packets.boxes) if remote else _NEITHER
-            if foreign and _ZONE_POLICY.search(self.network.tables.stage_name(table)):
+            if foreign and _ZONE_POLICY.search(tables_in(self.network).stage_name(table)):
                 if not local:
                     packets.table += 1
                     continue
@@ -189,55 +191,55 @@ class SetWalk:
 
     def _visit(self, packets: PacketSet) -> None:
         """Divide packets among the flows of their table."""
-        table = self.network.tables.table((packets.datapath.uuid, (_WORDS[packets.pipeline], packets.table)))
+        table = tables_in(self.network).table((packets.datapath.uuid, (_WORDS[packets.pipeline], packets.table)))
         name_of, groups = self.network.port_number.names.__getitem__, partial(groups_of, self.network, packets)
         flows = table.candidates(packets.fields, packets.boxes, name_of, groups)
         if left := self._try_all(flows, packets):
-            self.lost.append(self._matched({"_uuid": table.any_uuid()}, packets, left))
+            self.lost.append(self._matched(sb.LogicalFlow(table.any_uuid()), packets, left))
 
-    def _try_all(self, flows: list[Row], packets: PacketSet) -> list[Box]:
+    def _try_all(self, flows: list[sb.LogicalFlow], packets: PacketSet) -> list[Box]:
         """Apply to each packet the first flow that it matches. Returns the packets that match no flow."""
         left = packets.boxes
         rivals: dict[int, Rivals] = {}
         for after, flow in enumerate(flows, 1):
             before, left = left, self._try(flow, packets, left)
-            if left is not before and after < len(flows) and (priority := flow["priority"]) == flows[after]["priority"]:
+            if left is not before and after < len(flows) and (priority := flow.priority) == flows[after].priority:
                 if priority not in rivals:
-                    rivals[priority] = Rivals([each for each in flows[after - 1 :] if each["priority"] == priority])
+                    rivals[priority] = Rivals([each for each in flows[after - 1 :] if each.priority == priority])
                 self._note_ties(flow, list(rivals[priority].of(flow)), packets, before)
             if not left:
                 break
         return left
 
-    def _note_ties(self, flow: Row, rivals: list[Row], packets: PacketSet, boxes: list[Box]) -> None:
+    def _note_ties(self, flow: sb.LogicalFlow, rivals: list[sb.LogicalFlow], packets: PacketSet, boxes: list[Box]) -> None:
         taken = self._split(flow, packets, boxes)[0] if rivals else []
         for rival in rivals if taken else ():
             if both := self._split(rival, packets, taken)[0]:
                 self.ties.append(Tie(packets.datapath, flow, rival, both))
 
-    def _split(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> Divided:
+    def _split(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> Divided:
         """Divide packets by whether they match a flow."""
         seen = packets.as_tracked() if packets.fields[slot.CT_MARK] and self.network.is_translated(flow) else packets
-        return match_predicate(flow["match"])(self.network, seen, boxes)
+        return match_predicate(flow.match)(self.network, seen, boxes)
 
-    def _try(self, flow: Row, packets: PacketSet, boxes: list[Box], *, is_filled: bool = False) -> list[Box]:
+    def _try(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box], *, is_filled: bool = False) -> list[Box]:
         """Apply a flow to the packets that match it. Returns the remaining packets."""
-        if not is_filled and ("^" in flow["match"] or "^" in flow["actions"]):
+        if not is_filled and ("^" in flow.match or "^" in flow.actions):
             return self._try_template(flow, packets, boxes)
         self.network.steps += 1 + len(boxes) // 8
         inside, outside = self._split(flow, packets, boxes)
         # Ignore a flow that matches only the packets from a VM to itself. Splitting those off would leave one box for each VM.
         if not inside or (outside and all(map(is_to_itself, inside))):
             return boxes
-        if flow["actions"] == "next;" and packets.fields[HOST] != ANY_HOST:
+        if flow.actions == "next;" and packets.fields[HOST] != ANY_HOST:
             self.go_on(self._matched(flow, packets, inside if outside else boxes))
             return outside
-        actions, needs = actions_of(flow["actions"], packets.pipeline, packets.table)
+        actions, needs = actions_of(flow.actions, packets.pipeline, packets.table)
         inside, unfit = needs(self.network, packets, inside)
         if not inside:
             return boxes
         matched = self._matched(flow, packets, inside if outside or unfit else boxes)
-        if matched.fields[HOST] == ANY_HOST and (resident := RESIDENT.search(flow["match"])):
+        if matched.fields[HOST] == ANY_HOST and (resident := RESIDENT.search(flow.match)):
             port = self.network.port(resident[1])
             host = self.network.host_number(port.chassis) if port else ANY_HOST
             if self.follows_physical_networks and on_other_segment(self.network, matched, 0, host):
@@ -245,8 +247,8 @@ class SetWalk:
             actions = actions if self._is_taken_by(host, matched) else ()
             # Keep a broadcast for the remaining flows too, because this flow does not match on the other hosts.
             unfit = unfit + inside if cut(packets.fields[slot.ETH_DST], MULTICAST_BIT, 1) == 1 else unfit
-        if is_forwarding(flow["actions"]):
-            self.forwarded.append(Step(packets.datapath, packets.fields, matched.boxes, flow["_uuid"], flow["actions"]))
+        if is_forwarding(flow.actions):
+            self.forwarded.append(Step(packets.datapath, packets.fields, matched.boxes, flow.uuid, flow.actions))
         self.lost += [each for each in self.act(matched, actions) if not each.gone]
         return outside + unfit
 
@@ -257,17 +259,17 @@ class SetWalk:
             host not in self.context.absent and is_linked(self.network, packets.datapath.uuid, ANY_HOST, host)
         )
 
-    def _try_template(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> list[Box]:
+    def _try_template(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> list[Box]:
         """Like `_try`, for a flow with template variables, which each chassis expands."""
         left: list[Box] = []
         for host, some in cases(packets.fields[HOST], boxes):
             for variables in self.network.template_variables(host, packets.datapath.uuid):
-                filled = {column: expand_templates(flow[column], variables) for column in ("match", "actions")}
-                some = self._try(flow | filled, packets, some, is_filled=True) if some else some
+                filled = row_with(flow, match=expand_templates(flow.match, variables), actions=expand_templates(flow.actions, variables))
+                some = self._try(filled, packets, some, is_filled=True) if some else some
             left += some
         return tidy(left)
 
-    def _matched(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> PacketSet:
+    def _matched(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> PacketSet:
         matched = packets.copy(boxes if boxes is packets.boxes else tidy(boxes))
         if self.context.tracing:
             matched.trail = packets.trail, packets.datapath, flow, packets.fields

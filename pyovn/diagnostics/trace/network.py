@@ -68,11 +68,10 @@ def as_list(value: Any) -> list[Any]:
     return value if isinstance(value, list) else [value]
 
 
-def datapath_of(row: Row) -> Datapath:
-    """Convert a Datapath_Binding row."""
-    ids = row["external_ids"]
-    northbound = ids.get("logical-switch") or ids.get("logical-router") or row["_uuid"]
-    return Datapath(row["_uuid"], row["tunnel_key"], northbound, ids.get("name", northbound), ids.get("name2", ""), "logical-router" in ids)
+def named_datapath(uuid: str, key: int, ids: Mapping[str, str]) -> Datapath:
+    """The datapath of a Datapath_Binding row with these `external_ids`."""
+    northbound = ids.get("logical-switch") or ids.get("logical-router") or uuid
+    return Datapath(uuid, key, northbound, ids.get("name", northbound), ids.get("name2", ""), "logical-router" in ids)
 
 
 def port_of(row: Row) -> LogicalPort:
@@ -105,7 +104,10 @@ class Network:
     def datapaths(self) -> dict[str, Datapath]:
         """Every datapath by uuid."""
         columns = ("_uuid", "tunnel_key", "external_ids")
-        return {row["_uuid"]: datapath_of(row) for row in self._select("Datapath_Binding", [], columns)}
+        return {
+            row["_uuid"]: named_datapath(row["_uuid"], row["tunnel_key"], row["external_ids"])
+            for row in self._select("Datapath_Binding", [], columns)
+        }
 
     def find_datapath(self, name: str) -> Datapath:
         """The datapath with this name, or whose northbound or southbound row has this uuid. Raises UnknownName if there is none or more

@@ -7,7 +7,7 @@ from zlib import crc32
 
 from pyovn.controller.controller import Controller
 from pyovn.controller.facts import Process
-from pyovn.diagnostics.reach.network import bridge_mappings
+from pyovn.diagnostics.network.view import bridge_mappings
 from pyovn.diagnostics.twin.rows import empty_database
 from pyovn.openflow.channel import LocalChannel
 from pyovn.ovsdb.client.local import Local
@@ -38,7 +38,7 @@ class Host:
         """The physical network of each device of the provider bridges. A bridge is cabled to the first of its networks that is in use."""
         used = {PortOptions.network_name(port.options) for port in store.rows(sb.PortBinding).values()}
         bridges = {_BRIDGE: interfaces}
-        mappings = bridge_mappings({"other_config": chassis.other_config})
+        mappings = bridge_mappings(chassis)
         for network, bridge in sorted(mappings.items(), key=lambda mapping: mapping[0] not in used):
             if bridge not in bridges:
                 device = f"uplink{len(self.uplinks)}"

@@ -5,15 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from itertools import count
 from types import ModuleType
-from typing import Any, TypeVar
+from typing import TypeVar
 
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
-from pyovn.diagnostics.reach.rows import Fetch
-from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.diagnostics.network.fetch import Fetch
 from pyovn.logical.templates import expand_templates
 from pyovn.ovsdb.engine.database import Database
-from pyovn.ovsdb.row import Table, defaults_of, replace, schema_of, table_schema, tables_of
+from pyovn.ovsdb.row import Table, replace, schema_of, table_schema, tables_of
 from pyovn.schemas import sb
 
 T = TypeVar("T", bound=Table)
@@ -36,8 +35,8 @@ class _Copy:
     def read(self, table: type[T], column: str = "", values: Iterable[object] = ("",), function: str = "==") -> list[T]:
         """The rows in which a column has one of the values; all rows without a column."""
         conditions = [[column, function, value] if column else [] for value in values]
-        found = self._fetch(table.__table__, conditions, ("_uuid", *table.__columns__)) if conditions else []
-        return [_typed(table, row) for rows in found for row in rows]
+        found = self._fetch(table, conditions, ("_uuid", *table.__columns__)) if conditions else []
+        return [row for rows in found for row in rows]
 
     def keep(self, rows: list[T]) -> list[T]:
         self.rows.update((row.uuid, row) for row in rows)
@@ -45,16 +44,6 @@ class _Copy:
 
     def take(self, table: type[T], column: str = "", values: Iterable[object] = ("",), function: str = "==") -> list[T]:
         return self.keep(self.read(table, column, values, function))
-
-
-def _typed(table: type[T], row: Row) -> T:
-    columns: dict[str, Any] = {}
-    for name, default in defaults_of(table).items():
-        value = row[name]
-        if value in ([], {}):
-            continue
-        columns[name] = tuple(sorted(as_list(value))) if isinstance(default, tuple) else as_list(value)[0]
-    return table(row["_uuid"], **columns)
 
 
 def _references(uuids: Iterable[str]) -> list[list[str]]:

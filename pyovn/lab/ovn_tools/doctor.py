@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from pyovn.cli import doctor as command_line
 from pyovn.cli.client import Target, Unreachable
-from pyovn.cli.why.servers import fetch_through
+from pyovn.cli.why.servers import ServedDatabase
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Exit
-from pyovn.diagnostics.reach.rows import Fetch
+from pyovn.diagnostics.network.fetch import PlainFetch
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
 
@@ -24,12 +24,12 @@ class NodeSystem:
         self._node = node
         self._clients: list[Client] = []
 
-    def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
+    def database(self, name: str, remote: str, tls: Mapping[str, str]) -> PlainFetch:
         try:
             self._clients.append(self._node.connect(Target(remote, name)))
         except Unreachable as error:
             raise CannotCheck(f"{remote}: {error}") from None
-        return fetch_through(self._clients[-1], name)
+        return ServedDatabase(self._clients[-1], name).fetch
 
     def close(self) -> None:
         while self._clients:

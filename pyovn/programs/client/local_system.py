@@ -17,10 +17,10 @@ from queue import Empty, SimpleQueue
 from typing import TypeVar
 
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
-from pyovn.cli.why.servers import fetch_through
+from pyovn.cli.why.servers import ServedDatabase
 from pyovn.core.paths import paths_of
 from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Device, Exit, NoAnswer, OutOfTime
-from pyovn.diagnostics.reach.rows import Fetch
+from pyovn.diagnostics.network.fetch import PlainFetch
 from pyovn.packet import arp, ethernet, icmp6, ipv6
 from pyovn.packet.address import format_mac, link_local
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6
@@ -83,7 +83,7 @@ class LocalSystem:
             details = "; ".join(_without_codes(text) for _, _, text in error.log) if isinstance(error, Unreachable) else ""
             raise CannotCheck(f"{peer}: {error}" + f": {details}" * bool(details)) from None
 
-    def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
+    def database(self, name: str, remote: str, tls: Mapping[str, str]) -> PlainFetch:
         """Connect to a database. One attempt starts at each cluster member in parallel, so that a hung member does not use up
         the time-out.
         """
@@ -92,7 +92,7 @@ class LocalSystem:
         members = remote.split(",")
         orders = (",".join(members[at:] + members[:at]) for at in range(len(members)))
         targets = (Target(order, name, leader_only=False, shuffle=False, tls=dict(tls)) for order in orders)
-        fetch = fetch_through(self._bounded(remote, *(partial(ctl.connect, target) for target in targets)), name)
+        fetch = ServedDatabase(self._bounded(remote, *(partial(ctl.connect, target) for target in targets)), name).fetch
         return lambda table, conditions, columns: self._bounded(remote, partial(fetch, table, conditions, columns))
 
     def close(self) -> None:

@@ -9,7 +9,7 @@ from functools import cached_property
 
 from pyovn.diagnostics.doctor.node import SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.doctor.system import CannotCheck
-from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.network.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.programs.client.local_system import LocalSystem
 from pyovn.schemas.vswitch_settings import PortIds

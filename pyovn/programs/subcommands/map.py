@@ -23,16 +23,16 @@ from pyovn.core.remote import RemoteError, format_address
 from pyovn.core.tls_settings import settings_from
 from pyovn.daemons.link import Link, Service, listen_on, remotes_of
 from pyovn.daemons.real.program import shown
+from pyovn.diagnostics.explain.answer import answer
+from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.map.metrics import metrics
 from pyovn.diagnostics.map.site import Site, Then
 from pyovn.diagnostics.map.view import View, refusal
-from pyovn.diagnostics.reach.network import ReadNetwork
-from pyovn.diagnostics.reach.rows import Fetch
-from pyovn.diagnostics.reach.store import fetch_in
-from pyovn.diagnostics.why.answer import answer
-from pyovn.diagnostics.why.preview import Preview
-from pyovn.diagnostics.why.result import Answer, Unclear
-from pyovn.diagnostics.why.words import is_complete
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.fetch import Fetch, fetch_in
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import is_complete
+from pyovn.diagnostics.policy.preview import Preview
 from pyovn.northd.problems.finder import SB_TABLES
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import Interest
@@ -119,7 +119,7 @@ class Questions:
             for where, store, module in zip(self._remotes or ("", ""), self._view.stores, (nb, sb)):
                 target = Target(where, module.SCHEMA, must_be_current=True, tls=self._tls)
                 client = clients.enter_context(closing(connect(target))) if is_remote(where) else None
-                fetches.append(fetch_through(client, module.SCHEMA) if client else fetch_in(store, tables_of(module)))
+                fetches.append(fetch_through(client, module.SCHEMA) if client else fetch_in(store))
             northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
             result = answer(northbound, southbound, *words, on_hosts=has_hosts)
             if not is_complete(result.remedy) or not is_small(ReadNetwork(northbound, southbound)):

@@ -6,7 +6,7 @@ import pytest
 
 from pyovn.diagnostics.doctor.path import LocalFault, with_faults
 from pyovn.diagnostics.doctor.system import Finding
-from pyovn.diagnostics.why.result import Answer, Hop
+from pyovn.diagnostics.explain.result import Answer, Hop
 from tests.diagnostics.why.small_network import in_lab
 
 

@@ -9,15 +9,13 @@ from functools import partial
 import pytest
 
 from pyovn.daemons.link import Service, listen_on
+from pyovn.diagnostics.explain.answer import answer
+from pyovn.diagnostics.explain.result import Answer, Hop, Row
 from pyovn.diagnostics.map.site import Site
 from pyovn.diagnostics.map.view import View
-from pyovn.diagnostics.reach.store import fetch_in
-from pyovn.diagnostics.why.answer import answer
-from pyovn.diagnostics.why.result import Answer, Hop, Row
-from pyovn.ovsdb.row import tables_of
+from pyovn.diagnostics.network.fetch import fetch_in
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
-from pyovn.schemas import nb, sb
 from pyovn.schemas.nb import ACL
 from tests.diagnostics.map.browser import PROGRAM, Page
 from tests.diagnostics.map.tenants import cloud, visit
@@ -70,7 +68,7 @@ def page(tmp_path_factory):
 
 def test_large_network_can_be_navigated_group_by_group(page):
     network = cloud(6)
-    fetches = [fetch_in(store, tables_of(module)) for store, module in ((network.nb, nb), (network.sb, sb))]
+    fetches = [fetch_in(network.nb), fetch_in(network.sb)]
     with serving(View(network.nb, network.sb), partial(answer, *fetches)) as (_, address):
         assert len(list(visit(page, address, 6))) == 7
         page.open("about:blank")

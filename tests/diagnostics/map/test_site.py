@@ -8,14 +8,12 @@ import json
 import pytest
 
 from pyovn.core.machine import NEVER, Close, Closed, Opened
+from pyovn.diagnostics.explain.answer import answer
 from pyovn.diagnostics.map.metrics import metrics
 from pyovn.diagnostics.map.server import IDLE_S
 from pyovn.diagnostics.map.site import Site
 from pyovn.diagnostics.map.view import View
-from pyovn.diagnostics.reach.store import fetch_in
-from pyovn.diagnostics.why.answer import answer
-from pyovn.ovsdb.row import tables_of
-from pyovn.schemas import nb, sb
+from pyovn.diagnostics.network.fetch import fetch_in
 from tests.diagnostics.picture.networks import ROUTED, Databases
 
 
@@ -49,7 +47,7 @@ def network():
 @pytest.fixture
 def site(network):
     view = View(network.nb, network.sb)
-    fetches = [fetch_in(store, tables_of(module)) for store, module in ((network.nb, nb), (network.sb, sb))]
+    fetches = [fetch_in(network.nb), fetch_in(network.sb)]
 
     def ask(source, destination, traffic, then):
         then(view.answer(answer(*fetches, source, destination, traffic)))

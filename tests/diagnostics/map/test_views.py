@@ -7,17 +7,16 @@ from xml.etree import ElementTree
 
 import pytest
 
+from pyovn.diagnostics.explain.answer import answer
 from pyovn.diagnostics.map.content import content
 from pyovn.diagnostics.map.parts import Parts
 from pyovn.diagnostics.map.search import Index
 from pyovn.diagnostics.map.view import View
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.fetch import fetch_in
 from pyovn.diagnostics.picture.picture import Element, Link, Picture, Rule, RuleSet, ShownPort
-from pyovn.diagnostics.reach.store import fetch_in
-from pyovn.diagnostics.why.answer import answer
-from pyovn.diagnostics.why.result import Unclear
 from pyovn.northd.flow import Problem
-from pyovn.ovsdb.row import tables_of
-from pyovn.schemas import nb, sb
+from pyovn.schemas import nb
 from tests.diagnostics.picture.networks import ROUTED, Databases
 
 NODES = 70
@@ -99,7 +98,7 @@ def test_routers_with_the_same_name_are_different_groups():
 def test_why_query_with_a_switch_as_endpoint_asks_for_one_of_its_vms():
     network = Databases(ROUTED)
     with pytest.raises(Unclear, match="web is a switch; name one of its VMs"):
-        answer(fetch_in(network.nb, tables_of(nb)), fetch_in(network.sb, tables_of(sb)), "web", "vm3", "icmp")
+        answer(fetch_in(network.nb), fetch_in(network.sb), "web", "vm3", "icmp")
 
 
 def test_search_for_a_floating_ip_finds_its_router():

@@ -11,14 +11,14 @@ from collections import Counter
 from ipaddress import ip_address
 from itertools import permutations, product
 
+from pyovn.diagnostics.explain.answer import decide, explain
+from pyovn.diagnostics.explain.question import PacketKind, Question
+from pyovn.diagnostics.explain.survey import SurveyTerms, survey
+from pyovn.diagnostics.network.endpoints import INTERNET, End, find_end
+from pyovn.diagnostics.network.groups import grouped
+from pyovn.diagnostics.network.translations import aliases, seen_from_outside
 from pyovn.diagnostics.reach.space import holds
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, parse_traffic
-from pyovn.diagnostics.why.answer import decide, explain
-from pyovn.diagnostics.why.endpoints import INTERNET, End, find_end
-from pyovn.diagnostics.why.entry import aliases, seen_from_outside
-from pyovn.diagnostics.why.groups import grouped
-from pyovn.diagnostics.why.question import PacketKind, Question
-from pyovn.diagnostics.why.survey import SurveyTerms, survey
 from pyovn.ovsdb.row import defaults_of, table_schema, tables_of
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ICMP, TCP, UDP, parse_flow

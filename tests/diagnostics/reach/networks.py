@@ -6,7 +6,8 @@ from ipaddress import IPv4Address
 from random import Random
 
 from pyovn.cli.why.servers import ServedDatabase
-from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.network.fetch import typed
+from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.lab import Network
 from pyovn.packet.address import format_mac
 from tests.lab.networks import NODES, Machine, Plan, plan_network
@@ -23,7 +24,7 @@ def servers(lab: Network) -> list[ServedDatabase]:
 
 def read(lab: Network) -> ReadNetwork:
     """A `ReadNetwork` for the lab's current databases."""
-    return ReadNetwork(*(server.fetch for server in servers(lab)))
+    return ReadNetwork(*(typed(server.fetch) for server in servers(lab)))
 
 
 def plan_routed(random: Random) -> Plan:

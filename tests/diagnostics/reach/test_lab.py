@@ -11,13 +11,13 @@ from random import Random
 
 import pytest
 
+from pyovn.diagnostics.explain.answer import explain
+from pyovn.diagnostics.explain.question import PacketKind, Question
+from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
+from pyovn.diagnostics.network.endpoints import End
+from pyovn.diagnostics.network.groups import grouped
 from pyovn.diagnostics.reach.space import PROTOCOL, Box, holds, members, ranges_of, subtract
 from pyovn.diagnostics.reach.traffic import parse_traffic
-from pyovn.diagnostics.why.answer import explain
-from pyovn.diagnostics.why.endpoints import End
-from pyovn.diagnostics.why.groups import grouped
-from pyovn.diagnostics.why.question import PacketKind, Question
-from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
 from pyovn.logical.microflow import parse_microflow
 from pyovn.logical.parser import NO_SCOPE
 from pyovn.packet import slot

@@ -6,10 +6,10 @@ from random import Random
 
 import pytest
 
+from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.reach.flow_index import FlowIndex
 from pyovn.diagnostics.reach.flows import LogicalTable
 from pyovn.diagnostics.reach.matches import match_predicate
-from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
 from pyovn.diagnostics.reach.packets import entering
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, TARGET, holds
@@ -21,6 +21,7 @@ from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import NO_SCOPE
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4
+from pyovn.schemas import sb
 
 ATOMS = (
     'inport == "a"', 'inport == "b && ip4.dst == 10.0.0.9 && c"', 'inport == {"a", "x)"}', "ip4.dst == 10.0.0.1", "ip4.dst != 10.0.0.1",
@@ -58,7 +59,7 @@ def test_splitting_a_packet_set_by_a_match_agrees_with_evaluating_each_packet() 
             except LogicalError:
                 expected = False
             assert (holds(inside, point), holds(outside, point)) == (expected, not expected), (match, point)
-            table = LogicalTable([FlowIndex({"": {"match": match, "priority": 0, "actions": "next;"}})])
+            table = LogicalTable([FlowIndex({"": sb.LogicalFlow(match=match, actions="next;")})])
             assert not expected or table.candidates(flow, [], network.port_number.names.__getitem__), match
             assert expected or table.possible_flows(flow).loads is None, match
 

@@ -5,19 +5,18 @@ import random
 import pytest
 
 from pyovn.cli.why import servers
-from pyovn.diagnostics.reach.memory import ROWS_PER_ENTRY, ResultCache, RowListCache
-from pyovn.diagnostics.reach.rows import FEW, MANY, FetchedRows
-from pyovn.diagnostics.reach.store import MANY_CONDITIONS, fetch_in
+from pyovn.diagnostics.network.fetch import MANY_CONDITIONS, fetch_in
+from pyovn.diagnostics.network.memory import ROWS_PER_ENTRY, ResultCache, RowListCache
+from pyovn.diagnostics.network.rows import FEW, MANY, FetchedRows
 from pyovn.lab import load
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.operation import Condition, Delete, Insert, Update
-from pyovn.ovsdb.row import tables_of
 from pyovn.schemas import nb, sb
 from tests.diagnostics.reach import networks
 from tests.diagnostics.why.test_across_hosts import TENANTS
 from tests.ovsdb.wires import empty_database
 
-TABLE = "Load_Balancer"
+TABLE = nb.LoadBalancer
 PROTOCOLS = ("tcp", "udp", "sctp")
 
 
@@ -33,7 +32,7 @@ def commit(store, *operations):
 
 def counting(store):
     """A cache of the store's rows, and the list of the conditions of each request that it makes."""
-    requests, fetch = [], fetch_in(store, tables_of(nb))
+    requests, fetch = [], fetch_in(store)
 
     def counted(table, conditions, columns):
         requests.append(conditions)
@@ -46,7 +45,7 @@ def counting(store):
 @pytest.mark.parametrize("seed", range(3))
 def test_kept_results_follow_changes_of_the_table(seed, capacity):
     rng, store = random.Random(seed), balancers(100)
-    fetch, names = fetch_in(store, tables_of(nb), capacity), [f"lb{each}" for each in range(MANY_CONDITIONS + 1)]
+    fetch, names = fetch_in(store, capacity), [f"lb{each}" for each in range(MANY_CONDITIONS + 1)]
     for step in range(60):
         where, row = [Condition("name", "==", f"lb{rng.randrange(100)}")], {"name": f"new{step}", "protocol": rng.choice(PROTOCOLS)}
         commit(
@@ -56,7 +55,7 @@ def test_kept_results_follow_changes_of_the_table(seed, capacity):
         for column, asked in (("protocol", rng.sample(PROTOCOLS, 2)), ("name", names)):
             results = fetch(TABLE, [[column, "==", each] for each in asked], ("_uuid", "name"))
             expected = [{row.name for row in store.rows(nb.LoadBalancer).values() if getattr(row, column) == each} for each in asked]
-            assert [{row["name"] for row in rows} for rows in results] == expected
+            assert [{row.name for row in rows} for rows in results] == expected
 
 
 def test_cache_drops_the_least_recently_used_entry_and_refuses_one_beyond_its_capacity():
@@ -76,7 +75,7 @@ def test_few_requests_do_not_fetch_the_whole_table():
 def test_cached_table_answers_lookups_by_other_columns():
     rows, requests = counting(balancers(100))
     rows.where(TABLE)
-    assert [rows.where(TABLE, "name", f"lb{each}", columns="protocol")[0]["protocol"] for each in range(0, 100, 2)].count("udp") == 5
+    assert [rows.where(TABLE, "name", f"lb{each}", columns="protocol")[0].protocol for each in range(0, 100, 2)].count("udp") == 5
     assert len(requests) == 1 + FEW
 
 

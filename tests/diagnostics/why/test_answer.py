@@ -6,12 +6,11 @@ import json
 
 import pytest
 
-from pyovn.diagnostics.reach.store import fetch_in
-from pyovn.diagnostics.why.answer import Answer, answer
+from pyovn.diagnostics.explain.answer import answer
+from pyovn.diagnostics.explain.result import Answer
+from pyovn.diagnostics.network.fetch import fetch_in
 from pyovn.lab import Network
 from pyovn.ovsdb.client.local import Local
-from pyovn.ovsdb.row import tables_of
-from pyovn.schemas import nb, sb
 
 
 @pytest.fixture(scope="module")
@@ -45,7 +44,7 @@ def test_why_prints_its_verdict_as_json(net):
 
 def test_why_reads_in_process_databases_without_a_server(net):
     databases = net.nodes["node1"].central
-    fetches = [fetch_in(store, tables_of(module)) for store, module in ((Local(databases.nb), nb), (Local(databases.sb), sb))]
+    fetches = [fetch_in(Local(databases.nb)), fetch_in(Local(databases.sb))]
     found = answer(*fetches, "vm1", "vm2")
     assert isinstance(found, Answer) and found.reached and len(found.back) == 5
 

@@ -10,12 +10,12 @@ from random import Random
 import pytest
 
 from pyovn.cli.why.check import WatchedNetwork
-from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.explain.survey import SurveyTerms, survey
+from pyovn.diagnostics.network.groups import find_group
+from pyovn.diagnostics.network.translations import balanced, external_addresses
+from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.reach.space import subtract
 from pyovn.diagnostics.reach.traffic import ALL, describe
-from pyovn.diagnostics.why.entry import balanced, external_addresses
-from pyovn.diagnostics.why.groups import find_group
-from pyovn.diagnostics.why.survey import SurveyTerms, survey
 from pyovn.lab import Network
 from tests.diagnostics.reach.networks import plan_gateways, random_acl, read, servers, some_machines
 from tests.diagnostics.why.small_network import type_in

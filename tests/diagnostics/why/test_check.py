@@ -8,10 +8,12 @@ import shlex
 import pytest
 
 from pyovn.cli.why.check import WatchedNetwork
+from pyovn.diagnostics.policy.expectations import NOT_EXAMINED, TRUSTED, check, parse_expectations
 from pyovn.diagnostics.reach.traffic import describe
-from pyovn.diagnostics.why.expectations import NOT_EXAMINED, TRUSTED, check, parse_expectations
 from pyovn.lab import load
+from pyovn.ovsdb.row import replace
 from pyovn.programs.subcommands.why import ThisHost
+from pyovn.schemas import sb
 from tests.diagnostics.reach.networks import read, servers
 from tests.diagnostics.why.small_network import type_in
 
@@ -105,8 +107,8 @@ def test_never_expectation_fails_for_spoofed_or_unusual_packets(net, change, lin
 def test_expectations_that_involve_a_lagging_host_are_unclear(net):
     type_in(net, "acl-add db to-lport 1 udp drop")
     network = read(net)
-    for row in network.southbound.where("Chassis_Private", columns="name nb_cfg"):
-        row["nb_cfg"] -= row["name"] == "node2"
+    for row in network.southbound.where(sb.ChassisPrivate, columns="name nb_cfg"):
+        network.southbound.take([(sb.ChassisPrivate, row, replace(row, nb_cfg=row.nb_cfg - (row.name == "node2")))])
     found = [check(network, each, True) for each in parse_expectations("", "must vm1 vm2\nnever vm1 vm2 udp\nmust vm1 internet")]
     assert [each.result for each in found] == ["unclear", "unclear", "ok"] and found[0].error.startswith("node2 has not applied")
 

@@ -6,9 +6,9 @@ from ipaddress import ip_address
 
 import pytest
 
-from pyovn.diagnostics.reach.headers import ANY_ADDRESS
-from pyovn.diagnostics.why.endpoints import find_end
-from pyovn.diagnostics.why.watched import watch_of
+from pyovn.diagnostics.network.endpoints import find_end
+from pyovn.diagnostics.network.prefixes import ANY_ADDRESS
+from pyovn.diagnostics.policy.watched import watch_of
 from pyovn.lab import load
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.test_across_hosts import TENANTS, change

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 
-from pyovn.diagnostics.why.answer import explain
-from pyovn.diagnostics.why.endpoints import INTERNET, find_end
-from pyovn.diagnostics.why.question import PacketKind, Question
+from pyovn.diagnostics.explain.answer import explain
+from pyovn.diagnostics.explain.question import PacketKind, Question
+from pyovn.diagnostics.network.endpoints import INTERNET, find_end
+from pyovn.diagnostics.network.fetch import typed_rows
+from pyovn.schemas import vswitch
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.small_network import in_lab, type_in
 
@@ -16,7 +18,11 @@ def with_tunnel(net, **columns):
     plain = {"external_ids": {}, "error": [], "mtu": 1500, "options": {}, "status": {"tunnel_egress_iface": "ens3"}, "bfd_status": {}}
     interfaces = [plain | {"external_ids": {"iface-id": "vm1"}}, plain | {"options": {"remote_ip": "192.168.0.2"}} | columns]
     network = read(net)
-    return explain(Question(network, find_end(network, "vm1"), find_end(network, "vm2"), PacketKind(), interfaces=interfaces))
+    return explain(
+        Question(
+            network, find_end(network, "vm1"), find_end(network, "vm2"), PacketKind(), interfaces=typed_rows(vswitch.Interface, interfaces)
+        )
+    )
 
 
 def test_small_underlay_mtu_gets_a_note(net):
@@ -32,7 +38,9 @@ def test_bfd_state_is_read_from_the_local_tunnel_interface(net):
 
 def test_why_reports_a_missing_provider_bridge_on_the_local_host(net):
     network, interfaces = read(net), [{"name": "vm1", "external_ids": {"iface-id": "vm1"}}]
-    found = explain(Question(network, find_end(network, "vm1"), INTERNET, PacketKind(), interfaces=interfaces))
+    found = explain(
+        Question(network, find_end(network, "vm1"), INTERNET, PacketKind(), interfaces=typed_rows(vswitch.Interface, interfaces))
+    )
     assert found.sentence == "node1 has no bridge br-ex for the physical network physnet1"
 
 

@@ -10,10 +10,10 @@ import pytest
 
 from pyovn.cli.nbctl import foresight
 from pyovn.cli.why import preview
+from pyovn.diagnostics.explain.survey import SurveyTerms
+from pyovn.diagnostics.policy import difference
+from pyovn.diagnostics.policy.consequences import NOT_EXAMINED
 from pyovn.diagnostics.reach.traffic import ALL, describe
-from pyovn.diagnostics.why import difference
-from pyovn.diagnostics.why.consequences import NOT_EXAMINED
-from pyovn.diagnostics.why.survey import SurveyTerms
 from tests.diagnostics.why.forgers import OUTSIDE, SECOND, Site
 from tests.diagnostics.why.small_network import rows_of, type_in
 

@@ -11,15 +11,14 @@ from pathlib import Path
 import pytest
 
 from pyovn.cli import nbctl
+from pyovn.diagnostics.explain.answer import answer
+from pyovn.diagnostics.explain.causes.dropped import STAGES
+from pyovn.diagnostics.network.fetch import fetch_in
+from pyovn.diagnostics.network.stages import stage_named
 from pyovn.diagnostics.reach.condition import NEVER
 from pyovn.diagnostics.reach.conjuncts import conjuncts
 from pyovn.diagnostics.reach.matches import _plain, actions_of
-from pyovn.diagnostics.reach.store import fetch_in
-from pyovn.diagnostics.why.answer import answer
-from pyovn.diagnostics.why.causes.dropped import STAGES
-from pyovn.diagnostics.why.stages import stage_named
 from pyovn.logical.tables import Pipeline
-from pyovn.ovsdb.row import tables_of
 from pyovn.programs.client.ctl import connect
 from pyovn.programs.client.database_copy import CopyError, read_database
 from pyovn.programs.subcommands import graph, why
@@ -40,7 +39,7 @@ def unpacked(archive, folder):
 def oldest(tmp_path_factory):
     """The clustered database files that ovn-northd 22.03.0 produced for a small network."""
     paths = unpacked(DATA / "22.03.tar.xz", tmp_path_factory.mktemp("oldest"))
-    return [fetch_in(read_database(module, str(path)), tables_of(module)) for module, path in zip((nb, sb), paths)]
+    return [fetch_in(read_database(module, str(path))) for module, path in zip((nb, sb), paths)]
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,8 @@ import json
 import pytest
 
 from pyovn.cli.why import replies
-from pyovn.diagnostics.why.endpoints import INTERNET
+from pyovn.diagnostics.network.endpoints import INTERNET
+from pyovn.schemas import sb
 from tests.diagnostics.why.small_network import type_in
 
 
@@ -59,7 +60,7 @@ def test_broad_fix_lists_all_traffic_that_it_allows(net):
 
 
 def test_in_a_large_network_the_suggested_fix_is_verified_only_with_the_preview_option(net, ordinary_only, monkeypatch):
-    monkeypatch.setitem(replies.SMALL, "Port_Binding", 3)
+    monkeypatch.setitem(replies.SMALL, sb.PortBinding, 3)
     type_in(net, "lsp-set-enabled vm2 disabled")
     assert "effect:  not tested" in net.sh("node1", "pyovn why vm1 vm2").out
     assert "effect:  the traffic passes in a test copy" in net.sh("node1", "pyovn why --preview vm1 vm2").out

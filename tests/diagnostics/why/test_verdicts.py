@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.diagnostics.why.answer import answer
+from pyovn.diagnostics.explain.answer import answer
+from pyovn.diagnostics.network.fetch import typed
 from tests.diagnostics.reach.networks import servers
 from tests.diagnostics.why.mistakes import GET, PING, PING_IN, PING_OUT
 from tests.diagnostics.why.rare_mistakes import BALANCER
@@ -91,8 +92,8 @@ def test_responsible_northbound_row_is_found_despite_a_stale_stage_hint(net, com
             ids |= {"stage-hint": "00000000"} if "stage-hint" in ids else {}
         return found
 
-    expected = answer(northbound, southbound, "vm1", "internet")
-    assert expected.row.uuid and answer(northbound, stale, "vm1", "internet") == expected
+    expected = answer(typed(northbound), typed(southbound), "vm1", "internet")
+    assert expected.row.uuid and answer(typed(northbound), typed(stale), "vm1", "internet") == expected
 
 
 def test_problems_lists_ports_without_addresses(net):

@@ -1,0 +1,172 @@
+"""Explains packet loss due to missing or broken links: from a logical switch to its router or physical network, and between routers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from ipaddress import IPv4Network, IPv6Network, ip_interface, ip_network
+
+from pyovn.diagnostics.explain.causes.machines import port_faults
+from pyovn.diagnostics.explain.packet_trace import Leg
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.explain.result import Cause, Row
+from pyovn.diagnostics.network.addresses import is_within, parse_address
+from pyovn.diagnostics.network.endpoints import ips_of
+from pyovn.diagnostics.network.fetch import present
+from pyovn.diagnostics.network.view import bridge_mappings
+from pyovn.diagnostics.network.words import atom, called, nbctl, nearest, set_port
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort
+from pyovn.schemas import nb, sb
+from pyovn.schemas.nb_settings import SwitchPortOptions
+from pyovn.schemas.sb_settings import PortOptions
+
+
+def subnet_of(address: str) -> IPv4Network | IPv6Network:
+    """The likely subnet of an address whose prefix length is unknown."""
+    return ip_network(f"{address}/{64 if ':' in address else 24}", strict=False)
+
+
+def _faulty(question: Question, switch: Datapath, option: str) -> Cause | None:
+    """The first fault of a switch's ports that have this option."""
+    return next(
+        (cause for port in question.network.ports(switch.uuid) if option in port.options for cause in port_faults(question, port)), None
+    )
+
+
+def cut_off(question: Question, leg: Leg) -> Cause | None:
+    """The cause if the receiver's subnet has no router, so that no route can lead to it."""
+    port, address = question.receiver(leg), leg.seen_destination
+    if port is None or (wanted := parse_address(address)) is None:
+        return None
+    routers = (own for _, own in question.network.routers(port.datapath) if own.ipv6 == wanted.ipv6)
+    return None if any(own.covers(wanted) or not own.has_subnet for own in routers) else without_router(question, port, address)
+
+
+def unattached(question: Question, leg: Leg, port: LogicalPort) -> Cause | None:
+    """The cause if a router port has no peer."""
+    network, peer = question.network, question.network.peer(port)
+    row = question.northbound.named(nb.LogicalRouterPort, port.name)
+    if row is None or (peer is not None and network.peer(peer) is port):
+        return None
+    if named := row.peer:
+        fact = f"the router port {port.name} has the peer {named}"
+        if other := question.northbound.named(nb.LogicalRouterPort, named):
+            if disabled := disabled_router(question, other):
+                return disabled
+            remedy = nbctl("set", "Logical_Router_Port", named, f"peer={atom(port.name)}")
+            return Cause(f"{fact}, whose own peer is a different port", Row("Logical_Router_Port", named, "peer"), (remedy,))
+        remedy = nbctl("clear", "Logical_Router_Port", port.name, "peer")
+        return Cause(f"{fact}, which is not a router port", Row("Logical_Router_Port", port.name, "peer", row.uuid), (remedy,))
+    remedy = nbctl("lsp-add-router-port", "SWITCH", f"to-{port.name}", port.name)
+    decided = Row("Logical_Router_Port", port.name, "name", row.uuid)
+    return cut_off(question, leg) or Cause(f"no switch has a port for the router port {port.name}", decided, (remedy,))
+
+
+def without_router(question: Question, port: LogicalPort, address: str) -> Cause:
+    """Explain which part of the link between a port's switch and a router is missing."""
+    switch = question.network.datapath(port.datapath)
+    name = called(switch)
+    subnet, taken = subnet_of(address), {ip for each in question.network.ports(switch.uuid) for ip in ips_of(each)}
+    own = f"{next((each for each in subnet.hosts() if str(each) not in taken), subnet[1])}/{subnet.prefixlen}"
+    if cause := _faulty(question, switch, SwitchPortOptions.router_port):
+        return cause
+    for side in _sides(question, port):
+        peer = SwitchPortOptions.router_port(side.options)
+        row = question.northbound.named(nb.LogicalRouterPort, peer) if peer else None
+        if row is None:
+            return _dangling(question, side, peer)
+        cause = disabled_router(question, row)
+        if cause is not None:
+            return cause
+        networks = row.networks
+        remedy = nbctl("add", "Logical_Router_Port", peer, "networks", atom(own))
+        fact = f"{address} of {port.name} is not on the network of its router: {peer} has {', '.join(networks)}"
+        return Cause(fact, Row("Logical_Router_Port", peer, "networks", row.uuid), (remedy,))
+    free = _free_port(question, address)
+    if free is not None:
+        holder = question.northbound.one(nb.LogicalRouter, "ports", free.uuid)
+        fact = f"switch {name} has no port for the router port {free.name}"
+        remedy = nbctl("lsp-add-router-port", question.record(switch), f"{name}-{holder.name if holder else free.name}", free.name)
+        return Cause(fact, Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
+    known = _router_beyond(question)
+    router = known or "r1"
+    mac = "02:00:" + ":".join(f"{byte:02x}" for byte in ip_interface(own).packed[-4:])
+    link = "lsp-add-router-port", question.record(switch), f"{name}-{router}", f"{router}-{name}"
+    remedy = nbctl(*(() if known else ("lr-add", router, "--")), "lrp-add", router, f"{router}-{name}", mac, own, "--", *link)
+    return Cause(f"switch {name} has no router", Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
+
+
+def _sides(question: Question, port: LogicalPort) -> Iterator[nb.LogicalSwitchPort]:
+    """The ports of type `router` on a port's switch."""
+    names = {each.name for each in question.network.ports(port.datapath)}
+    return (each for each in question.northbound.where(nb.LogicalSwitchPort, "type", "router") if each.name in names)
+
+
+def _free_ports(question: Question) -> list[nb.LogicalRouterPort]:
+    """The router ports that are not attached to anything."""
+    sides = question.northbound.where(nb.LogicalSwitchPort, "type", "router")
+    taken = {SwitchPortOptions.router_port(row.options) for row in sides}
+    return [row for row in question.northbound.where(nb.LogicalRouterPort) if row.name not in taken and not present(row.peer)]
+
+
+def _free_port(question: Question, address: str) -> nb.LogicalRouterPort | None:
+    """An unattached router port whose subnet contains the address."""
+    ports = _free_ports(question)
+    return next((row for row in ports for text in row.networks if is_within(address, text)), None)
+
+
+def _dangling(question: Question, side: nb.LogicalSwitchPort, peer: str) -> Cause:
+    """The cause for a port of type `router` whose `router-port` is missing or does not exist."""
+    free = [row.name for row in _free_ports(question)]
+    near = (nearest(peer, free, 0.5) or free or ["ROUTERPORT"])[0]
+    fact = f"{side.name} should lead to a router, but there is no router port {peer}" if peer else f"{side.name} names no router port"
+    row = Row("Logical_Switch_Port", side.name, "options", side.uuid)
+    return Cause(fact, row, (set_port(side.name, "options:router-port", near),))
+
+
+def _router_beyond(question: Question) -> str:
+    """The name of the other endpoint's router, or else of any router."""
+    for port in (question.goal.port, question.start.port):
+        for side, _ in question.routers(question.network.datapath(port.datapath)) if port else ():
+            return question.record(question.network.datapath(side.datapath))
+    row = next(iter(question.northbound.where(nb.LogicalRouter)), None)
+    return str(row.name) if row else ""
+
+
+def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Cause | None:
+    """The cause if a router port or its router is disabled."""
+    router = question.northbound.one(nb.LogicalRouter, "ports", port.uuid)
+    if router is not None and router.enabled is False:
+        remedy = nbctl("set", "Logical_Router", router.name, "enabled=true")
+        return Cause(f"router {router.name} is disabled", Row("Logical_Router", router.name, "enabled", router.uuid), (remedy,))
+    if port.enabled is False:
+        remedy = nbctl("lrp-set-enabled", port.name, "enabled")
+        row = Row("Logical_Router_Port", port.name, "enabled", port.uuid)
+        return Cause(f"the router port {port.name} is disabled", row, (remedy,))
+    return None
+
+
+def lacks_localnet(question: Question, switch: Datapath) -> bool:
+    """Whether a logical switch seems meant to reach a physical network but cannot.
+
+    That is so if none of its localnet ports is usable, or if it has no localnet port and only a single port or only gateway ports.
+    """
+    ports = question.network.localnets(switch.uuid)
+    if ports:
+        return not any("unknown" in port.addresses and not any(port_faults(question, port)) for port in ports)
+    others = [port for port in question.network.ports(switch.uuid) if port.kind not in ("localport", "chassisredirect")]
+    are_gateways = all((peer := question.network.peer(port)) and PortOptions.chassis_redirect_port in peer.options for port in others)
+    return not switch.is_router and (len(others) == 1 or are_gateways)
+
+
+def without_localnet(question: Question, switch: Datapath) -> Cause:
+    """Explain why a switch does not reach a physical network."""
+    if found := _faulty(question, switch, SwitchPortOptions.network_name):
+        return found
+    for port in question.network.localnets(switch.uuid):
+        fact = f"{port.name} does not have the address unknown, so its switch sends no unicast to the physical network"
+        return Cause(fact, Row("Logical_Switch_Port", port.name, "addresses"), (nbctl("lsp-set-addresses", port.name, "unknown"),))
+    name = called(switch)
+    mapped = (own for each in question.southbound.where(sb.Chassis) for own in bridge_mappings(each))
+    network = next(mapped, "NETWORK")
+    remedy = nbctl("lsp-add-localnet-port", question.record(switch), f"{name}-{network}", network)
+    return Cause(f"switch {name} has no port to a physical network", Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))

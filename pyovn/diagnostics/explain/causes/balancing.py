@@ -1,0 +1,242 @@
+"""Explains packet loss due to load balancers that do not deliver a packet to a backend."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+
+from pyovn.core.value import replace
+from pyovn.diagnostics.checks.health_checks import probed_from, unanswerable
+from pyovn.diagnostics.explain.causes.outside import by_nat, without_gateway
+from pyovn.diagnostics.explain.causes.permissions import by_stateless
+from pyovn.diagnostics.explain.causes.route_commands import destination_of
+from pyovn.diagnostics.explain.external_router import RoutedBack, routed_back
+from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.explain.result import Cause, Row
+from pyovn.diagnostics.network.balancers import balancers_of, vips_of, without_port
+from pyovn.diagnostics.network.endpoints import free_address, owners, plain_address
+from pyovn.diagnostics.network.stages import REFUSING
+from pyovn.diagnostics.network.translations import translating
+from pyovn.diagnostics.network.view import MACHINES, PHYSICAL
+from pyovn.diagnostics.network.words import atom, called, nbctl, place
+from pyovn.diagnostics.trace.network import Datapath
+from pyovn.logical.templates import template_names
+from pyovn.northd.pipeline import Stage
+from pyovn.schemas import nb
+
+STAGES = (Stage.LS_IN_LB, Stage.LR_IN_DNAT)
+"""The stages in which load balancers choose a backend."""
+_NO_BACKENDS = re.compile(r"backends=[;)]")
+
+
+def used(question: Question, leg: Leg) -> nb.LoadBalancer | None:
+    """The load balancer that chose the packet's backend, or None."""
+    hints = (table.hint for table in leg.tables if table.stage in STAGES)
+    return next((row for hint in hints if (row := question.northbound.hinted(nb.LoadBalancer, hint)) is not None), None)
+
+
+def without_backend(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a VIP whose backends are missing or all offline."""
+    row = question.northbound.hinted(nb.LoadBalancer, last.hint)
+    if row is None:
+        return Cause(f"a load balancer rejects it: {last.match}")
+    vips = _vips(question, row).items()
+    vip, backends = max(vips, key=lambda each: each[0].endswith(f":{question.traffic.port}"), default=("", ""))
+    decided = Row("Load_Balancer", question.balancer_name(row), "vips", row.uuid)
+    if not backends:
+        remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, "IP:PORT")
+        is_literal = vip in row.vips and not row.vips[vip]
+        return Cause(f"load balancer {question.balancer_name(row)} has no backends for {vip}", decided, (remedy,) if is_literal else ())
+    fact = f"health checks say that all backends of load balancer {decided.name} are offline: {backends}"
+    return next(_unprobed(question, decided, backends, fact), Cause(fact, decided))
+
+
+def empty_template(question: Question, leg: Leg) -> Cause | None:
+    """The cause if a load balancer has matched the packet but has not translated it, because its variable for the backends is empty."""
+    steps = (step for step in leg.tables if step.stage in STAGES and _NO_BACKENDS.search(step.actions))
+    return next((without_backend(question, leg, step) for step in steps), None)
+
+
+def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.LoadBalancer]) -> Cause | None:
+    """The cause if one of these load balancers has a VIP for the packet's L4 port, but the host lacks one of its template variables."""
+    network, traffic, chassis = question.network, question.traffic, question.network.chassis(step.host)
+    attached = balancers_of(network, step.datapath.uuid)
+    for row in (each for each in rows if each.uuid in attached and _protocol(each) == traffic.protocol):
+        for vip in (each for each in row.vips if each.endswith(f":{traffic.port}")):
+            used_names = template_names(f"{vip} {row.vips[vip]}")
+            if chassis and (missing := used_names.difference(*network.template_variables(step.host, step.datapath.uuid))):
+                name = question.balancer_name(row)
+                fact = f"load balancer {name} has the VIP {vip}, but {chassis.name} has no template variable {min(missing)}"
+                return Cause(fact, Row("Chassis_Template_Var", chassis.name, "variables"))
+    return None
+
+
+def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Iterator[Cause]:
+    """Causes for health checks whose source is not a free address of the backend's subnet, so that the replies go elsewhere."""
+    network, addresses = question.network, set(map(without_port, backends.split(",")))
+    (rows,) = question.northbound.fetch(nb.LoadBalancer, [["_uuid", "==", ["uuid", decided.uuid]]], ("_uuid", "ip_port_mappings"))
+    for key, mapping in (each for row in rows for each in row.ip_port_mappings.items() if without_port(each[0]) in addresses):
+        probed = probed_from(network, mapping)
+        if probed is None or probed[1].ipv6:
+            continue
+        port, source = probed
+        is_taken = any(each.datapath == port.datapath and each.kind != "localport" for each in owners(network, str(source)))
+        if is_taken or unanswerable(network, key, port, source):
+            setting = f"ip_port_mappings:{atom(key)}={atom(f'{port.name}:{free_address(network, port)}')}"
+            sentence, row = (
+                f"{fact}; the probes' source {source} is not a free address in the subnet",
+                replace(decided, column="ip_port_mappings"),
+            )
+            yield Cause(sentence, row, (nbctl("set", "Load_Balancer", decided.name, setting),))
+
+
+def missing_backend(question: Question, leg: Leg, address: str) -> Cause | None:
+    """The cause if no port has the address of the chosen backend."""
+    row = used(question, leg)
+    if row is None:
+        return None
+    fitting = [(vip, backends) for vip, backends in vips_of(question.network, row) if address in map(without_port, backends.split(","))]
+    if not fitting:
+        return None
+    vip, backends = fitting[0]
+    others = ",".join(each for each in backends.split(",") if without_port(each) != address) or "IP:PORT"
+    decided = Row("Load_Balancer", question.balancer_name(row), "vips", row.uuid)
+    remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, others)
+    return Cause(f"no port has the address {address}, a backend of load balancer {question.balancer_name(row)}", decided, (remedy,))
+
+
+def _vips(question: Question, row: nb.LoadBalancer) -> dict[str, str]:
+    """The VIPs of a load balancer whose IP address is the destination that the user asked about, each with its backends."""
+    address = question.goal.addresses[0]
+    return {vip: backends for vip, backends in vips_of(question.network, row) if without_port(vip) == address}
+
+
+def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
+    """Causes for a packet that was sent to a VIP but not load balanced."""
+    if question.goal.port is not None or leg.is_understood or used(question, leg) is not None:
+        return
+    if leg.seen_destination != leg.destination if leg.resolved else leg.next_hop != leg.destination:
+        # Do not blame the load balancer: a NAT rule has the same address, or the packet did not reach a router.
+        return
+    if not leg.departed and leg.tables and leg.tables[-1].stage in REFUSING:
+        # Do not blame the load balancer: the packet was dropped before the load balancing stage.
+        return
+    traffic, address = question.traffic, question.goal.addresses[0]
+    rows = [row for row in question.northbound.where(nb.LoadBalancer) if _vips(question, row)]
+    is_outside = leg.departed is not None and leg.departed.kind in PHYSICAL
+    back = routed_back(leg.stray) if rows and is_outside and leg.stray else RoutedBack([], [])
+    if fitting := [row for row in rows if _services(question, row) & {"all", str(traffic)}]:
+        cause = _unmet(question, leg, fitting[0])
+        if back.possible and {table.datapath.uuid for table in leg.tables} & set(translating(question.network, address)):
+            sentence = f"{cause.sentence}, so it arrives only if a physical router sends it back"
+            yield replace(cause, sentence=sentence, certain=False)
+        elif not any(back):
+            yield cause
+    elif rows and not back.possible and not (leg.arrived and leg.departed and leg.departed.kind in MACHINES):
+        # A VM that gets the packet may serve other ports of the address, as a node of ovn-kubernetes does behind its management port.
+        row = max(rows, key=lambda row: _protocol(row) == traffic.protocol)
+        name = question.balancer_name(row)
+        decided = Row("Load_Balancer", name, "vips", row.uuid)
+        if traffic.protocol == "icmp":
+            yield Cause(f"{address} is an address of load balancer {name}, which does not answer ping", decided)
+        else:
+            fact = f"load balancer {name} has {address} for {' and '.join(sorted(_services(question, row)))}, not for {traffic}"
+            yield Cause(fact, decided, (_more(question, leg, row),) if traffic.port else ())
+
+
+def _protocol(row: nb.LoadBalancer) -> str:
+    return str(row.protocol or "tcp")
+
+
+def _services(question: Question, row: nb.LoadBalancer) -> set[str]:
+    """The protocols and ports, such as `tcp/80`, that a load balancer serves on the destination address that the user asked about."""
+    return {"all" if plain_address(vip) else f"{_protocol(row)}/{vip.rpartition(':')[2]}" for vip in _vips(question, row)}
+
+
+def _home(question: Question, leg: Leg, row: nb.LoadBalancer) -> Datapath | None:
+    """The datapath to which a load balancer must be attached to handle this packet; None if that may be any of several routers.
+
+    That is the sender's logical switch, or its router if the sender is external or if the VIP needs an ARP reply.
+    """
+    network, switch, address = question.network, question.network.datapath(leg.port.datapath), question.goal.addresses[0]
+    sides = question.routers(switch) if leg.port.kind in PHYSICAL or not leg.resolved else []
+    routers = list(dict.fromkeys(port.datapath for port, _ in sides))
+    if len(routers) < 2:
+        return network.datapath(routers[0]) if routers else switch
+    # Tenants can have the same private addresses, so the backends are the weakest sign.
+    users = [each for each in translating(network, address) if row.uuid in balancers_of(network, each)]
+    addresses = map(without_port, ",".join(_vips(question, row).values()).split(","))
+    backends = [port.datapath for each in addresses if each for port in owners(network, each)]
+    beside = ({port.datapath for each in some if each != switch.uuid for port, _ in network.routers(each)} for some in (users, backends))
+    signs = set(users), {port.datapath for port, own in sides if str(own.ip) == address}, *beside
+    found = next(filter(None, (each.intersection(routers) for each in signs)), set())
+    return network.datapath(min(found)) if len(found) == 1 or found & set(users) else None
+
+
+def _attached(question: Question, home: Datapath, row: nb.LoadBalancer, fact: str) -> Cause | None:
+    """The cause if a load balancer is not attached to a switch or router."""
+    table, command = ("Logical_Router", "lr-lb-add") if home.is_router else ("Logical_Switch", "ls-lb-add")
+    if row.uuid in balancers_of(question.network, home.uuid):
+        return None
+    remedy = nbctl(command, question.record(home), question.balancer_name(row))
+    return Cause(fact, Row(table, called(home), "load_balancer", home.northbound), (remedy,))
+
+
+def _unmet(question: Question, leg: Leg, row: nb.LoadBalancer) -> Cause:
+    """Explain why a load balancer with a matching VIP did not handle the packet."""
+    name, home = question.balancer_name(row), _home(question, leg, row)
+    fact, decided = f"{leg.destination} is load balancer {name}", Row("Load_Balancer", name, "vips", row.uuid)
+    if home is None:
+        return Cause(f"{fact}, which no router on the sender's switch has", decided, (nbctl("lr-lb-add", "ROUTER", name),))
+    unanswered = Cause(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
+    if not leg.resolved and not home.is_router:
+        return unanswered
+    cause = next((undefined_template(question, step, [row]) for step in reversed(leg.tables) if step.datapath is home), None)
+    cause = cause or _attached(question, home, row, f"{fact}, which {place(home)} does not have")
+    cause = cause or by_stateless(question, home, f"{fact}, which the packet does not reach")
+    if cause is None and leg.port.kind in PHYSICAL:
+        cause = without_gateway(question, home.uuid, leg.port.datapath, f"{fact}: {called(home)} has it")
+    return cause or (Cause(f"{fact}, which {place(home)} does not apply to it", decided) if leg.resolved else unanswered)
+
+
+def is_mistranslated(question: Question) -> bool:
+    """Whether NAT has given the reply a source address that the request never had as its destination."""
+    there, back = question.there, question.back
+    return there is not None and back is not None and back.resolved and back.seen_source not in map(destination_of, there.tables)
+
+
+def wrong_reply_source(question: Question, back: Leg) -> Iterator[Cause]:
+    """Causes for a reply whose source is not the requested address, because it bypassed the load balancer or NAT rule."""
+    if back.is_understood or question.there is None:
+        return
+    row, switch = used(question, question.there), question.network.datapath(question.there.port.datapath)
+    fact = f"the reply comes from {back.seen_source}, not from {question.there.destination}, to which the request was sent"
+    cause = None
+    if row is not None and not is_mistranslated(question):
+        name = question.balancer_name(row)
+        fact = f"{fact}: it bypasses load balancer {name}"
+        cause = None if question.there.port.kind in PHYSICAL else _attached(question, switch, row, fact)
+        cause = cause or by_stateless(question, switch, fact) or Cause(fact, Row("Load_Balancer", name, "vips", row.uuid))
+    yield cause or by_nat(question, question.there, fact)
+
+
+def hairpin(question: Question, there: Leg) -> Cause:
+    """The cause for a packet that a router has sent back to its sender with the sender's own source address. Only a load balancer on a
+    logical switch rewrites the source of such packets.
+    """
+    row, fact = used(question, there), f"it returns to its sender with the sender's own address {there.seen_source}"
+    return (row and _attached(question, question.network.datapath(there.port.datapath), row, fact)) or by_nat(question, there, fact)
+
+
+def _more(question: Question, leg: Leg, row: nb.LoadBalancer) -> str:
+    """The command that makes the load balancer serve the protocol and port that the user asked about."""
+    address, traffic = question.goal.addresses[0], question.traffic
+    vip = f"[{address}]:{traffic.port}" if ":" in address else f"{address}:{traffic.port}"
+    known = next(iter(_vips(question, row).values())).split(",")
+    backends = ",".join(f"{each.rpartition(':')[0]}:{traffic.port}" for each in known if each)
+    if traffic.protocol == _protocol(row):
+        return nbctl("lb-add", question.balancer_name(row), vip, backends)
+    name, home = f"{question.balancer_name(row)}-{traffic.protocol}", _home(question, leg, row)
+    attach = "ls-lb-add" if home and not home.is_router else "lr-lb-add", question.record(home) if home else "ROUTER", name
+    return nbctl("lb-add", name, vip, backends, traffic.protocol, "--", *attach)

@@ -1,0 +1,86 @@
+"""Maps the last table of a lost packet to the responsible northbound row."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from pyovn.diagnostics.explain.causes.balancing import empty_template, undefined_template, without_backend
+from pyovn.diagnostics.explain.causes.machines import disabled
+from pyovn.diagnostics.explain.causes.neighbors import closed_port, no_router, unanswered, unknown
+from pyovn.diagnostics.explain.causes.permissions import by_acl, by_port_security
+from pyovn.diagnostics.explain.causes.routes import by_policy, looping, strayed, unresolved, unrouted
+from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.explain.result import Cause, Row
+from pyovn.diagnostics.network.endpoints import ips_of
+from pyovn.diagnostics.network.stages import ACL_ACTION, ACL_EVAL, PORT_SECURITY, REFUSING
+from pyovn.diagnostics.network.words import place
+from pyovn.northd.pipeline import Stage
+from pyovn.packet import slot
+from pyovn.schemas import nb
+from pyovn.schemas.sb_settings import PortOptions
+
+
+def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop in the L2 look-up, which happens for a disabled port."""
+    row = question.northbound.hinted(nb.LogicalSwitchPort, last.hint)
+    port = question.network.port(row.name) if row else None
+    found = next(disabled(question, port, row), None) if port and row else None
+    return found or _unexplained(last)
+
+
+def _for_router(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a packet to the router's own address, where no service runs."""
+    port = next((port for port in question.network.ports(last.datapath.uuid) if leg.destination in ips_of(port)), None)
+    if port is None or leg is question.back:
+        return _unexplained(last)
+    row = Row("Logical_Router_Port", PortOptions.distributed_port(port.options) or port.name, "networks")
+    cause = undefined_template(question, last, question.northbound.where(nb.LoadBalancer))
+    return cause or Cause(f"{leg.destination} is {place(last.datapath)} itself, which answers only ping", row)
+
+
+STAGES: dict[Stage | None, Callable[[Question, Leg, TraceStep], Cause]] = {
+    **dict.fromkeys(PORT_SECURITY, by_port_security),
+    **dict.fromkeys((*ACL_EVAL, *ACL_ACTION), by_acl),
+    Stage.LS_IN_LB: without_backend,
+    Stage.LS_IN_L2_LKUP: _by_switch,
+    Stage.LS_IN_L2_UNKNOWN: unknown,
+    Stage.LR_IN_ADMISSION: closed_port,
+    Stage.LR_IN_DNAT: without_backend,
+    Stage.LR_IN_IP_INPUT: _for_router,
+    Stage.LR_IN_ARP_RESOLVE: _for_router,
+    Stage.LR_IN_IP_ROUTING: unrouted,
+    Stage.LR_IN_IP_ROUTING_ECMP: unrouted,
+    Stage.LR_IN_POLICY: by_policy,
+    Stage.LR_OUT_DELIVERY: closed_port,
+}
+"""Maps each dropping stage to the function that finds the responsible row."""
+
+
+def dropped(question: Question, leg: Leg) -> Cause:
+    """The cause for a packet that did not arrive, or whose next hop did not answer."""
+    last = leg.tables[-1] if leg.tables else None
+    if not leg.next_hop:
+        return no_router(question, leg)
+    if leg.is_looping:
+        return looping(question, leg)
+    if found := empty_template(question, leg):
+        return found
+    asking = next((table for table in leg.tables if table.stage == Stage.LR_IN_ARP_REQUEST and not table.packet[slot.ETH_DST]), None)
+    if leg.resolved and asking is not None:
+        return unresolved(question, leg, asking)
+    if leg.resolved and leg.departed:
+        return strayed(question, leg, leg.departed)
+    is_refused = last is not None and not leg.departed and last.stage in REFUSING
+    if last is not None and last.stage in STAGES and (leg.resolved or is_refused):
+        return STAGES[last.stage](question, leg, last)
+    return unanswered(question, leg) if last is None or not leg.resolved else _unexplained(last)
+
+
+def _unexplained(last: TraceStep) -> Cause:
+    """The fallback cause, which names the logical flow."""
+    if not last.uuid:
+        return Cause(f"{place(last.datapath)} has no flow for it")
+    reason = f"{last.description} ({last.match})" if last.description else last.match
+    row = Row("Logical_Flow", last.stage_name, "match", last.uuid)
+    return Cause(f"{place(last.datapath)} drops it in {last.stage_name}: {reason}", row)

@@ -1,0 +1,77 @@
+"""Finds the MAC bindings that a packet uses, and explains packet loss due to a stale one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import NamedTuple
+
+from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.explain.result import Cause, Row
+from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, parse_address
+from pyovn.diagnostics.network.endpoints import owners
+from pyovn.diagnostics.network.words import command, nbctl
+from pyovn.diagnostics.reach.neighbors import resolve_by_router
+from pyovn.diagnostics.reach.packets import entering
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, number_at
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.packet import slot
+from pyovn.packet.address import format_mac, parse_mac
+from pyovn.schemas import sb
+
+
+class UsedBinding(NamedTuple):
+    """A MAC binding from which a router takes a packet's destination MAC address."""
+
+    port: LogicalPort
+    address: PortAddress
+    """The next hop, with the binding's MAC address."""
+    step: TraceStep
+
+
+def used_bindings(question: Question, leg: Leg) -> Iterator[UsedBinding]:
+    for step, following in pairwise(leg.tables):
+        ipv6 = "get_nd(" in step.actions
+        port = question.network.port_at(step.packet[OUTPORT]) if ipv6 or "get_arp(" in step.actions else None
+        if port is not None:
+            ip, mac = step.next_hop(ipv6=ipv6), following.packet[slot.ETH_DST]
+            if question.network.mac_bindings(port.name).get((ip, ipv6)) == mac:
+                yield UsedBinding(port, PortAddress(ip, ipv6, 0, mac), step)
+
+
+def stale_bindings(question: Question, leg: Leg) -> Iterator[Cause]:
+    """Causes for the MAC bindings of a packet that differ from the ARP or ND reply that OVN or one of its VMs would send."""
+    for binding in used_bindings(question, leg):
+        # Any parent may hold the address of a virtual port that is not bound.
+        is_unclaimed = any(port.kind == "virtual" and not port.chassis for port in owners(question.network, str(binding.address)))
+        answers = set() if is_unclaimed else _answers(leg, binding)
+        if answers and binding.address.mac not in answers:
+            yield _stale(question, binding, min(answers))
+
+
+def _answers(leg: Leg, binding: UsedBinding) -> set[int]:
+    """The MAC addresses that the router would learn without the binding, except those of machines that are only assumed to exist."""
+    assert leg.context is not None and leg.journey is not None
+    port, address, step = binding
+    packets = entering(step.datapath, step.packet[INPORT], step.packet[HOST], leg.journey.steps[-1].boxes)
+    packets.fields[:] = step.packet
+    resolutions, _ = resolve_by_router(leg.context, packets, port, address.ip, ipv6=address.ipv6)
+    return {number_at(mac, 0) for each in resolutions for mac, _, assumed in each.found if not assumed} - {UNKNOWN_MAC}
+
+
+def _stale(question: Question, binding: UsedBinding, right: int) -> Cause:
+    port, address, _ = binding
+    fact = f"has {format_mac(address.mac)} for {address}, but that address is at {format_mac(right)}"
+    for row in question.southbound.where(sb.StaticMACBinding, "logical_port", port.name):
+        if _has(row, address):
+            decided, remedy = Row("Static_MAC_Binding", row.ip, "mac"), nbctl("static-mac-binding-del", port.name, row.ip)
+            return Cause(f"a static MAC binding of {port.name} {fact}", decided, (remedy,))
+    learned = next(row for row in question.southbound.where(sb.MACBinding, "logical_port", port.name) if _has(row, address))
+    decided, remedy = Row("MAC_Binding", learned.ip, "mac", learned.uuid), command("ovn-sbctl", "destroy", "MAC_Binding", learned.uuid)
+    return Cause(f"a stale MAC binding of {port.name} {fact}", decided, (remedy,))
+
+
+def _has(row: sb.MACBinding | sb.StaticMACBinding, address: PortAddress) -> bool:
+    listed = parse_address(row.ip)
+    return listed is not None and (listed.ip, listed.ipv6, parse_mac(row.mac)) == (address.ip, address.ipv6, address.mac)

@@ -1,0 +1,135 @@
+"""Causes for packets that cannot leave their first subnet, because it has no router or the next hop does not answer."""
+
+from __future__ import annotations
+
+from ipaddress import ip_address
+
+from pyovn.diagnostics.explain.behind_vms import held_by, may_use
+from pyovn.diagnostics.explain.causes.attachments import (
+    disabled_router,
+    lacks_localnet,
+    subnet_of,
+    unattached,
+    without_localnet,
+    without_router,
+)
+from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.explain.result import Cause, Row
+from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, is_within, mac_in, parse_address
+from pyovn.diagnostics.network.endpoints import ips_of
+from pyovn.diagnostics.network.words import atom, called, nbctl, place, some_of
+from pyovn.diagnostics.outside.leases import leases, routing_tables
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort
+from pyovn.northd.pipeline import Stage
+from pyovn.packet import slot
+from pyovn.packet.address import format_mac
+from pyovn.schemas import nb
+from pyovn.schemas.sb_settings import PortOptions
+
+
+def no_router(question: Question, leg: Leg) -> Cause:
+    """The cause for a sender whose subnet has no router, or that has no route."""
+    network, destination = question.network, parse_address(leg.destination)
+    for lease in leases(network, leg.port.datapath, network.port_number(leg.port.name)):
+        if destination and is_within(leg.source, lease.row.cidr) and lease.lacks_route(destination):
+            return _without_route(question, leg, lease.row)
+    if ip_address(leg.destination) in subnet_of(leg.source):
+        return _not_beside(question, leg, leg.destination)
+    return without_router(question, leg.port, leg.source)
+
+
+def _without_route(question: Question, leg: Leg, row: nb.DHCPOptions) -> Cause:
+    """The cause if DHCP options have no default route."""
+    routers = question.routers(question.network.datapath(leg.port.datapath))
+    router = next((str(own.ip) for _, own in routers if is_within(str(own.ip), row.cidr)), "ROUTER")
+    settings = [f"options:router={router}"]
+    if classless := routing_tables(row.options)[0]:
+        routes = ", ".join(map(",".join, [*classless, ("0.0.0.0/0", router)]))
+        settings.append(f"options:classless_static_route={atom(f'{{{routes}}}')}")
+    decided, remedy = Row("DHCP_Options", row.cidr, "options", row.uuid), nbctl("set", "DHCP_Options", row.uuid, *settings)
+    return Cause(f"DHCP gives {leg.port.name} no router, so it has no route to {leg.destination}", decided, (remedy,))
+
+
+def unanswered(question: Question, leg: Leg) -> Cause:
+    """The cause for a next hop that does not answer ARP."""
+    switch = question.network.datapath(leg.port.datapath)
+    for side, address in question.routers(switch):
+        row = question.northbound.named(nb.LogicalRouterPort, side.name) if str(address.ip) == leg.next_hop else None
+        found = disabled_router(question, row) if row else None
+        if found is not None:
+            return found
+    return _not_beside(question, leg, leg.next_hop)
+
+
+def _not_beside(question: Question, leg: Leg, address: str) -> Cause:
+    """The cause for an address that the sender expects on its own switch, but that is not there."""
+    switch, port = question.network.datapath(leg.port.datapath), (question.start if leg is question.back else question.goal).port
+    if port is None or port.datapath == switch.uuid or address not in ips_of(port):
+        return no_such_address(question, switch, address)
+    if not question.routers(switch) and ip_address(address) not in subnet_of(leg.source):
+        return without_router(question, leg.port, leg.source)
+    other = question.network.datapath(port.datapath)
+    fact = f"{leg.source} and {address} are in one subnet, but on two switches: {called(switch)} and {called(other)}"
+    decided = Row("Logical_Switch", called(other), "ports", other.northbound)
+    is_at_home = any(ip_address(address) in own.network for _, own in question.routers(other))
+    if is_at_home or any(address in ips_of(each) for each in question.network.ports(switch.uuid)):
+        return Cause(f"{fact}, which are separate networks with the same addresses", decided)
+    row = question.northbound.named(nb.LogicalSwitchPort, port.name)
+    leave, join = (("Logical_Switch", question.record(each), "ports", row.uuid if row else "PORT") for each in (other, switch))
+    return Cause(fact, decided, (nbctl("remove", *leave, "--", "add", *join),))
+
+
+def no_such_address(question: Question, switch: Datapath, address: str) -> Cause:
+    """The cause for an address that no port has. It is uncertain if some port has only a MAC address in the databases."""
+    ports, ends = question.network.ports(switch.uuid), (question.start.port, question.goal.port)
+    decided = Row("Logical_Router" if switch.is_router else "Logical_Switch", called(switch), "ports", switch.northbound)
+    if question.network.localnets(switch.uuid) and lacks_localnet(question, switch):
+        return without_localnet(question, switch)
+    if found := in_port_security(question, switch, address):
+        return found
+    if names := [port.name for port in ports if not port.kind and port.addresses and not ips_of(port) and port not in ends]:
+        fact = f"the databases have no IP address for {some_of(names)}; use {names[0]}@{address} if you mean that port"
+        return Cause(fact, decided, certain=False)
+    return Cause(f"no port on {place(switch)} has the address {address}", decided)
+
+
+def in_port_security(question: Question, switch: Datapath, address: str) -> Cause | None:
+    """The cause if no port of a switch has an address, but a VM there is allowed to use it, and may answer ARP for it."""
+    ports, wanted = question.network.ports(switch.uuid), parse_address(address)
+    if wanted is None or any(address in ips_of(port) for port in ports):
+        return None
+    allowed = (port for port in ports if not port.kind and port is not question.goal.port and may_use(port, wanted))
+    return next((Cause(held_by(address, port), certain=False) for port in allowed), None)
+
+
+def closed_port(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a router port that accepts or sends nothing."""
+    port = question.network.port_at(last.packet[INPORT if last.stage == Stage.LR_IN_ADMISSION else OUTPORT])
+    row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
+    found = disabled_router(question, row) or unattached(question, leg, port) if port and row else None
+    if found is None and port is not None and PortOptions.chassis_redirect_port in port.options and last.stage == Stage.LR_IN_ADMISSION:
+        fact = f"{port.name} is a gateway port, which accepts packets only on its gateway chassis"
+        return Cause(fact, Row("Logical_Router_Port", port.name, "gateway_chassis"))
+    direction = "in" if last.stage == Stage.LR_IN_ADMISSION else "out"
+    return found or Cause(f"{place(last.datapath)} lets no packets {direction} through the port {port and port.name}")
+
+
+def unknown(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a destination MAC address that no port of the switch has."""
+    name, mac = called(last.datapath), format_mac(last.packet[slot.ETH_DST])
+    for side in question.network.ports(last.datapath.uuid):
+        peer = question.network.peer(side)
+        if peer is not None and mac_in(side.addresses) == last.packet[slot.ETH_DST] != UNKNOWN_MAC:
+            return _other_mac(side, peer)
+    if lacks_localnet(question, last.datapath):
+        return without_localnet(question, last.datapath)
+    return Cause(f"no port of switch {name} has the MAC address {mac}", Row("Logical_Switch", name, "ports", last.datapath.northbound))
+
+
+def _other_mac(side: LogicalPort, port: LogicalPort) -> Cause:
+    """The cause if a switch's router port has a different MAC address than its peer."""
+    advertised, own = (format_mac(mac_in(each.addresses)) for each in (side, port))
+    fact = f"{side.name} has the MAC address {advertised}, but its router port {port.name} has {own}"
+    return Cause(fact, Row("Logical_Switch_Port", side.name, "addresses"), (nbctl("lsp-set-addresses", side.name, "router"),))

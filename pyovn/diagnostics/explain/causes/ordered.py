@@ -1,0 +1,117 @@
+"""Lists all causes that keep a packet from arriving, in the order of its path."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.core.value import replace
+from pyovn.diagnostics.explain.causes.balancing import bypassed, hairpin, is_mistranslated, wrong_reply_source
+from pyovn.diagnostics.explain.causes.dropped import dropped
+from pyovn.diagnostics.explain.causes.floating_ips import centralized_floating_ips
+from pyovn.diagnostics.explain.causes.hosts import host_faults
+from pyovn.diagnostics.explain.causes.mac_bindings import stale_bindings
+from pyovn.diagnostics.explain.causes.machines import port_faults
+from pyovn.diagnostics.explain.causes.outside import (
+    answered_by_host,
+    decided_elsewhere,
+    private_source,
+    transit_router,
+    unknown_entry,
+    unknown_outside,
+    untranslated,
+    without_snat,
+)
+from pyovn.diagnostics.explain.causes.permissions import arp_blocked
+from pyovn.diagnostics.explain.packet_trace import Leg
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.explain.result import Cause, Row
+from pyovn.diagnostics.network.endpoints import INTERNET
+from pyovn.diagnostics.network.hosts import behind
+from pyovn.diagnostics.network.words import nbctl
+from pyovn.diagnostics.reach.values import OUTPORT
+from pyovn.northd.pipeline import Stage
+
+
+def causes(question: Question) -> Iterator[Cause]:
+    """Every cause that stops the packet or its reply, in path order. The first one is reported as the answer."""
+    yield from port_faults(question, question.entry if question.is_from_other_zone else question.start.port)
+    yield from transit_router(question)
+    yield from unknown_entry(question)
+    if found := list(_on_path(question)):
+        yield from decided_elsewhere(question)
+        yield from centralized_floating_ips(question)
+        yield from _blaming_stale_bindings(question, found)
+
+
+def _blaming_stale_bindings(question: Question, found: list[Cause]) -> Iterator[Cause]:
+    """Put stale MAC bindings before the other causes. If the misdirected request is lost, the others are only its consequences."""
+    for leg in question.legs:
+        stale = [replace(cause, certain=found[0].certain) for cause in stale_bindings(question, leg)]
+        yield from stale
+        if stale and leg is question.there and not leg.arrived:
+            return
+    yield from found
+
+
+def _on_path(question: Question) -> Iterator[Cause]:
+    yield from no_common_path(question)
+    yield from unknown_outside(question)
+    there, back = question.there, question.back
+    if there is not None:
+        if shared := list(answered_by_host(question, there)):
+            yield from (*host_faults(question, there), *shared)
+            return
+        yield from bypassed(question, there)
+        yield from host_faults(question, there)
+        if not there.arrived:
+            # Check the receiver's port first, because a fault there would explain why its logical switch cannot deliver.
+            is_undelivered = there.tables and there.tables[-1].stage in (Stage.LS_IN_L2_LKUP, Stage.LS_IN_L2_UNKNOWN)
+            is_unanswered = not there.resolved and there.next_hop == there.destination
+            yield from port_faults(question, question.goal.port or question.receiver(there)) if is_undelivered or is_unanswered else ()
+            yield from arp_blocked(question, there) if is_unanswered or there.resolved else ()
+            yield from untranslated(question, there)
+            yield _dropped(question, there)
+        elif back is None:
+            yield from wrong_reply_source(question, there)
+        elif there.seen_source == there.seen_destination:
+            yield hairpin(question, there)
+            return
+        yield from private_source(question, there)
+        yield from without_snat(question, there)
+    yield from port_faults(question, there.departed if there and there.arrived else question.goal.port)
+    if back is not None:
+        yield from host_faults(question, back)
+        # Check the reply's source address even if the reply was dropped at the requester's port: stateful ACLs there drop a reply from
+        # another address, as the VM itself would.
+        is_home = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
+        is_translated = is_mistranslated(question)
+        if back.arrived or is_translated or (is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)):
+            yield from wrong_reply_source(question, back)
+        yield from () if back.arrived else [_dropped(question, back)]
+    if question.later is not None and not question.later.arrived:
+        yield _dropped(question, question.later)
+
+
+def _dropped(question: Question, leg: Leg) -> Cause:
+    """The cause of a drop. It is not certain on a host that is behind, because that host may still have older flows."""
+    cause = dropped(question, leg)
+    is_outdated = question.on_hosts and bool(leg.tables) and not leg.departed and leg.tables[-1].host in behind(question.network)
+    return replace(cause, certain=False) if is_outdated else cause
+
+
+def no_common_path(question: Question) -> Iterator[Cause]:
+    """The causes for which no packet can be sent at all: no physical network leads to the receiver, an endpoint has no IP address, or
+    the endpoints have no address family in common.
+    """
+    start, goal = question.start, question.goal
+    if question.entry is None:
+        outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "
+        yield Cause(f"{outside}no physical network leads to {goal.name}: no connected switch has a port of type localnet")
+    elif not start.addresses or not goal.addresses:
+        yield Cause(f"{(goal if start.addresses else start).name} has no IP address")
+    elif not question.families:
+        kinds = ["IPv6" if ":" in end.addresses[0] else "IPv4" for end in (start, goal)]
+        fact = f"{start.name} has only an {kinds[0]} address, and {goal.name} only an {kinds[1]} one"
+        port, missing = (goal.port, kinds[0]) if goal.port else (start.port, kinds[1])
+        remedy = (nbctl("lsp-set-addresses", port.name, f"{port.addresses[0]} {missing.upper()}"),) if port and port.addresses else ()
+        yield Cause(fact, Row("Logical_Switch_Port", port.name, "addresses") if port else None, remedy)

@@ -1,0 +1,249 @@
+"""Explains packet loss due to NAT rules, and due to private addresses that are visible on physical networks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from ipaddress import ip_address
+
+from pyovn.core.value import replace
+from pyovn.diagnostics.explain.behind_vms import behind_port, ports_before
+from pyovn.diagnostics.explain.causes.route_commands import network_of
+from pyovn.diagnostics.explain.packet_trace import Leg
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.explain.result import Cause, Row
+from pyovn.diagnostics.explain.shared_address import for_host
+from pyovn.diagnostics.network.addresses import is_private, is_within, parse_address, text_of
+from pyovn.diagnostics.network.balancers import vips_of, without_port
+from pyovn.diagnostics.network.endpoints import INTERNET, gateways_of_one_host, ips_of
+from pyovn.diagnostics.network.links import distances, has_gateway
+from pyovn.diagnostics.network.prefixes import subnets
+from pyovn.diagnostics.network.routes import all_remote_ports
+from pyovn.diagnostics.network.translations import balanced, external_addresses, is_inside_address
+from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork, bridge_mappings
+from pyovn.diagnostics.network.words import atom, called, nbctl, some_of
+from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.space import Box
+from pyovn.diagnostics.reach.values import OUTPORT, Bits, equal, within
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.northd.pipeline import Stage
+from pyovn.packet import slot
+from pyovn.schemas import nb, sb
+from pyovn.schemas.sb_settings import PortOptions
+
+
+def unknown_outside(question: Question) -> Iterator[Cause]:
+    """The cause for a packet from the internet to a private address."""
+    port, address = question.goal.port, next(iter(question.goal.family(ipv6=question.ipv6)), "")
+    if question.start.key != INTERNET.key or not is_private(address) or (question.there and question.there.next_hop == address):
+        return
+    if port is None or address not in ips_of(port):
+        yield Cause(f"{address} is a private address, to which the internet has no route; name an external machine by its address")
+    elif vips := _forwarding_vips(question, address):
+        yield Cause(f"{address} is a private address; a load balancer forwards {some_of(vips)} to it, so ask about that address and port")
+    else:
+        router, free = _free_address(question, port)
+        remedy = _published(question, router, free, address)
+        family = f"IPv{6 if question.ipv6 else 4} " if any((":" in each) != question.ipv6 for each in ips_of(port)) else ""
+        fact = f"{called(port)} has only the {family}address {address}, which is unreachable from outside"
+        yield Cause(f"{fact}: no NAT rule gives it an external address", Row("Logical_Router", router, "nat"), (remedy,))
+
+
+def unknown_entry(question: Question) -> Iterator[Cause]:
+    """The cause if the packets of a sender without a port do not arrive from a physical network, but may come another way."""
+    network, start, goal = question.network, question.start, question.goal
+    if start.port is not None or (question.there and question.there.arrived and question.back and question.back.arrived):
+        return
+    if not question.is_from_other_zone and is_inside_address(network, start):
+        fact = f"{start.name} is an address of a router, a NAT rule or a load balancer, and not of a machine outside"
+        yield Cause(f"{fact}; name the VM behind it", certain=False)
+    elif not question.is_from_other_zone and (address := parse_address(start.key)) and (ports := ports_before(network, address)):
+        yield Cause(behind_port(start.name, min(ports, key=lambda port: port is goal.port)), certain=False)
+    elif question.entry is None and goal.port is None and not is_inside_address(network, goal):
+        yield Cause(f"neither {start.name} nor {goal.name} is in this network; name a VM, a VIP or a NAT address", certain=False)
+    elif _is_unclaimed_neighbor(question) and all_remote_ports(network):
+        yield Cause(f"this availability zone does not have {goal.name}, but another zone or a machine outside may", certain=False)
+    elif question.entry is None and (zones := all_remote_ports(network)):
+        linked = distances(network, goal.port.datapath) if goal.port else None
+        if port := next((each for each in zones if linked is None or each.datapath in linked), None):
+            fact = f"no physical network leads to {goal.name}, but the availability zone behind {port.name} may forward the packets"
+            yield Cause(f"{fact}; ask in that zone", certain=False)
+
+
+def _is_unclaimed_neighbor(question: Question) -> bool:
+    """Whether a sender outside gets no ARP reply for a destination on the physical network, and no row has that address."""
+    there, goal = question.there, question.goal
+    is_unanswered = there is not None and not there.resolved and there.next_hop == there.destination
+    return is_unanswered and goal.port is None and not is_inside_address(question.network, goal)
+
+
+def transit_router(question: Question) -> Iterator[Cause]:
+    """The cause if the packet comes from or is routed to a router's port in another availability zone."""
+    outports = (question.network.port_at(leg.tables[-1].packet[OUTPORT]) for leg in question.legs if leg.tables)
+    for port in (question.entry, *outports):
+        if port and port.kind == "remote" and (router := question.network.datapath(port.datapath)).is_router:
+            yield Cause(f"the path crosses the transit router {called(router)}, which is not analyzed", certain=False)
+
+
+def decided_elsewhere(question: Question) -> Iterator[Cause]:
+    """The first cause if the traffic from another availability zone to an address that no port has fails. In ovn-kubernetes, the
+    sender's own zone translates VIPs, and sends packets for external addresses to its own physical network.
+    """
+    if question.is_from_other_zone and question.goal.port is None and question.there:
+        fact = f"{question.start.name} is in another availability zone, which may translate {question.there.destination}"
+        yield Cause(f"{fact} or route it another way; ask in that zone", certain=False)
+
+
+def answered_by_host(question: Question, leg: Leg) -> Iterator[Cause]:
+    """The cause if a gateway router refuses a request that its host may answer, because they share the address."""
+    if leg.journey and question.goal.port is None:
+        yield from (Cause(fact, certain=False) for fact, _ in for_host(question.network, leg.journey))
+
+
+def _forwarding_vips(question: Question, address: str) -> list[str]:
+    """The external load balancer VIPs that forward to `address` on the L4 port that the user asked about, but listen on a different L4
+    port.
+    """
+    network, port = question.network, question.traffic.port
+    subnets = [str(own.network) for _, own in question.routers(network.datapath(question.entry.datapath))] if question.entry else []
+    backend = f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+    rows = (row for row in question.northbound.where(nb.LoadBalancer) if (row.protocol or "tcp") == question.traffic.protocol)
+    vips = {vip for row in rows for vip, backends in vips_of(network, row) if backend in backends.split(",")}
+    outer = (vip for vip in vips if without_port(vip) and any(is_within(without_port(vip), subnet) for subnet in subnets))
+    return sorted(vip for vip in outer if not vip.endswith(f":{port}"))
+
+
+def _published(question: Question, router: str, outside: str, inside: str) -> str:
+    """The command that exposes a VM externally: a load balancer for one L4 port, or else a NAT rule."""
+    traffic = question.traffic
+    if not traffic.port:
+        return nbctl("lr-nat-add", router, "dnat_and_snat", outside, inside)
+    name, ends = f"{question.goal.name}-{traffic.protocol}-{traffic.port}", (f"[{ip}]" if ":" in ip else ip for ip in (outside, inside))
+    return nbctl("lb-add", name, *(f"{ip}:{traffic.port}" for ip in ends), traffic.protocol, "--", "lr-lb-add", router, name)
+
+
+def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
+    """The VM's nearest router on a physical network, and an address there that is unused according to the databases."""
+    network = question.network
+    routers = question.routers(network.datapath(question.entry.datapath)) if question.entry else []
+    if question.entry is None or not routers:
+        return "ROUTER", "EXTERNAL_IP"
+    far = distances(network, machine.datapath)
+    port, address = min(routers, key=lambda each: far.get(each[0].datapath, len(far)))
+    used = {row.external_ip for row in question.northbound.where(nb.NAT)} | {str(own.ip) for _, own in routers} | balanced(network).keys()
+    used |= {row.nexthop for row in question.northbound.where(nb.LogicalRouterStaticRoute)}
+    used |= {ip for each in network.ports(question.entry.datapath) for ip in ips_of(each)}
+    used |= {text_of(ip, ipv6=ipv6) for ip, ipv6 in network.mac_bindings(port.name)}
+    free = next((str(each) for each in address.network.hosts() if str(each) not in used), "EXTERNAL_IP")
+    return question.record(network.datapath(port.datapath)), free
+
+
+def untranslated(question: Question, leg: Leg) -> Iterator[Cause]:
+    """Causes for a NAT rule on a router without a gateway chassis."""
+    if leg.port.kind in PHYSICAL:
+        for router in external_addresses(question.network).get(leg.destination, ()):
+            fact = f"{called(question.network.datapath(router))} has a NAT rule for {leg.destination}"
+            yield from filter(None, [without_gateway(question, router, leg.port.datapath, fact)])
+
+
+def without_gateway(question: Question, router: str, switch: str, fact: str) -> Cause | None:
+    """The cause if a router's port on a switch has no gateway chassis, so that no host applies its NAT rules."""
+    ports = [port for port, _ in question.network.routers(switch) if port.datapath == router]
+    if not ports or any(map(has_gateway, ports)):
+        return None
+    networks = {PortOptions.network_name(port.options) for port in question.network.localnets(switch)}
+    hosts = sorted((networks.isdisjoint(bridge_mappings(row)), row.name) for row in question.southbound.where(sb.Chassis))
+    remedy = nbctl("lrp-set-gateway-chassis", ports[0].name, hosts[0][1] if hosts else "HOST")
+    decided = Row("Logical_Router_Port", ports[0].name, "gateway_chassis")
+    return Cause(f"{fact}, but no port with a gateway chassis, where it would apply", decided, (remedy,))
+
+
+def _applied(question: Question, leg: Leg, stage: Stage) -> nb.NAT | None:
+    """The last NAT rule that a packet matched in a stage."""
+    return next(filter(None, (question.of_router(table, nb.NAT, "nat") for table in reversed(leg.tables) if table.stage == stage)), None)
+
+
+def _rule(row: nb.NAT, column: str) -> Row:
+    return Row("NAT", f"{row.type} {row.external_ip}", column, row.uuid)
+
+
+def by_nat(question: Question, there: Leg, fact: str) -> Cause:
+    """The cause if a NAT rule translates only the request or only the reply."""
+    if rule := _applied(question, there, Stage.LR_IN_DNAT):
+        return Cause(f"{fact}: the {rule.type} rule for {rule.logical_ip} translates only the request", _rule(rule, "logical_ip"))
+    if question.back and (rule := _applied(question, question.back, Stage.LR_OUT_SNAT)):
+        return Cause(f"{fact}: the {rule.type} rule for {rule.logical_ip} translates only the reply", _rule(rule, "logical_ip"))
+    return Cause(fact)
+
+
+def without_snat(question: Question, leg: Leg) -> Iterator[Cause]:
+    """The cause for a packet that leaves without SNAT, because the rule's router has no gateway chassis."""
+    if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or leg.seen_source != leg.source:
+        return
+    for router in dict.fromkeys(table.datapath for table in leg.tables if table.datapath.is_router):
+        if port := next((port for port, _ in question.network.routers(leg.departed.datapath) if port.datapath == router.uuid), None):
+            fact = f"only an external route can bring replies back to {leg.source}: {called(router)} has a snat rule for it"
+            found = without_gateway(question, port.datapath, leg.departed.datapath, fact)
+            is_placed = bool(question.network.ports(router.uuid, "chassisredirect"))
+            if (
+                found
+                and not is_placed
+                and any(is_within(leg.source, rule.logical_ip) for rule in _sources(question.network, router.northbound))
+            ):
+                yield replace(found, certain=False)
+
+
+def snat_without_gateway(network: ReadNetwork, source: Bits, arrival: PacketSet) -> Iterator[tuple[str, list[Box]]]:
+    """Like `without_snat`, for a set of packets that were sent from `source`. Yields a sentence with the affected packets."""
+    outport = arrival.fields[OUTPORT]
+    departed = network.port_at(outport)
+    if departed is None or departed.kind not in PHYSICAL or not (boxes := equal(arrival.source, source, arrival.boxes)[0]):
+        return
+    for port in {port for port, own in network.routers(departed.datapath) if own.mac == arrival.fields[slot.ETH_SRC]}:
+        if not has_gateway(port) and not network.ports(port.datapath, "chassisredirect"):
+            router = network.datapath(port.datapath)
+            covered = subnets((parse_address(rule.logical_ip) for rule in _sources(network, router.northbound)), ipv6=arrival.ipv6)
+            sentence = f"only an external route can bring replies back: {called(router)} has a snat rule, but no gateway chassis"
+            yield sentence, within(source, covered.ranges(), boxes)[0]
+
+
+def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
+    """Causes for a packet that leaves with a private source address, to which external hosts cannot reply."""
+    if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or is_private(leg.seen_destination):
+        return
+    source, routers = leg.seen_source, question.routers(question.network.datapath(leg.departed.datapath))
+    is_near = any(ip_address(each) in address.network for each in (source, leg.seen_destination) for _, address in routers)
+    if not is_private(source) or not routers or is_near or leg.is_understood:
+        return
+    if leg.port.datapath == leg.departed.datapath and question.back and question.back.next_hop == source:
+        # The VM's subnet has a physical router, which may translate its address.
+        return
+    passed = {table.datapath.uuid for table in leg.tables}
+    port, own = max(routers, key=lambda each: each[0].datapath in passed)
+    router = question.network.datapath(port.datapath)
+    remedy = nbctl("lr-nat-add", question.record(router), "snat", own.ip, network_of(question, source) or source)
+    problem = f"it leaves with its own address {source}, to which external machines cannot reply"
+    rules = _sources(question.network, router.northbound)
+    fitting = next((rule for rule in rules if is_within(source, rule.logical_ip)), None)
+    if source != leg.source and any(port in gateways_of_one_host(question.network, each)[1:] for each in ips_of(port)):
+        fact = f"it leaves router {called(router)} with the address {source}"
+        yield Cause(f"{fact}, and the databases do not show whether the host's provider bridge translates that", certain=False)
+    elif (applied := _applied(question, leg, Stage.LR_OUT_SNAT)) and applied in rules and source != leg.source:
+        fact = f"it leaves with the address {source}, to which external machines cannot reply: {port.name} is on {own.network}"
+        yield Cause(fact, _rule(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, f"external_ip={atom(str(own.ip))}"),))
+    elif fitting is not None:
+        fact = f"{problem}: {called(router)} has a {fitting.type} rule for it"
+        found = without_gateway(question, router.uuid, leg.departed.datapath, fact)
+        yield found or Cause(f"{fact}, which does not apply at {port.name}", _rule(fitting, "external_ip"))
+    elif rules:
+        fact = f"{problem}: the snat rule of {called(router)} is for {some_of([rule.logical_ip for rule in rules])}"
+        yield Cause(fact, _rule(rules[0], "logical_ip"), (remedy,))
+    else:
+        row = Row("Logical_Router", called(router), "nat", router.northbound)
+        yield Cause(f"{problem}: {called(router)} has no snat rule", row, (remedy,))
+
+
+def _sources(network: ReadNetwork, router: str) -> list[nb.NAT]:
+    """A router's `snat` and `dnat_and_snat` rules."""
+    row = network.northbound.row(nb.LogicalRouter, router)
+    own = row.nat if row else []
+    return [rule for rule in network.northbound.where(nb.NAT) if rule.uuid in own and rule.type != "dnat"]

@@ -1,0 +1,112 @@
+"""The commands that change a router's routes and policies, and the next hops that they propose."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from ipaddress import ip_interface, ip_network
+
+from pyovn.diagnostics.explain.causes.permissions import HIGHEST, make_room, match_for
+from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, is_within, text_of
+from pyovn.diagnostics.network.endpoints import ips_of
+from pyovn.diagnostics.network.fetch import present
+from pyovn.diagnostics.network.links import distances
+from pyovn.diagnostics.network.words import nbctl
+from pyovn.diagnostics.reach.values import INPORT
+from pyovn.diagnostics.trace.network import Datapath
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV6
+from pyovn.schemas import nb
+from pyovn.schemas.nb_settings import RouterPortOptions
+
+
+def static_routes(question: Question, router: Datapath) -> list[nb.LogicalRouterStaticRoute]:
+    row = question.northbound.row(nb.LogicalRouter, router.northbound)
+    return question.northbound.among(nb.LogicalRouterStaticRoute, "_uuid", row.static_routes if row else [])
+
+
+def route_options(table: str, policy: str | None = None) -> list[str]:
+    """The `ovn-nbctl` options that select a route's table and policy."""
+    return [f"--route-table={table}"] * bool(table) + ["--policy=src-ip"] * (policy == "src-ip")
+
+
+def route_removal(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> str:
+    """The command that removes a route without removing other routes for the same prefix."""
+    if sum(each.ip_prefix == route.ip_prefix for each in static_routes(question, router)) > 1:
+        return nbctl("remove", "Logical_Router", question.record(router), "static_routes", route.uuid)
+    return nbctl(*route_options(route.route_table), "lr-route-del", question.record(router), route.ip_prefix)
+
+
+def route_change(question: Question, leg: Leg, last: TraceStep, route: nb.LogicalRouterStaticRoute) -> str:
+    """The command that changes a route's next hop, or removes the route if another one applies."""
+    router, destination = last.datapath, destination_of(last)
+    if network_of(question, destination, router) or any(each != route for each in routes_for(question, last)):
+        return route_removal(question, router, route)
+    options, hop = route_options(route.route_table, route.policy), next_hop(question, leg, router)
+    words = "lr-route-add", question.record(router), route.ip_prefix, "NEXTHOP" if hop == route.nexthop else hop
+    port = ("--", "clear", "Logical_Router_Static_Route", route.uuid, "output_port") if route.output_port else ()
+    return nbctl("--may-exist", *options, *words, *port)
+
+
+def policy_exception(question: Question, leg: Leg, table: TraceStep, policy: nb.LogicalRouterPolicy) -> str:
+    """The command that adds a routing policy for just this traffic, with a higher priority than `policy`."""
+    options = *make_room("Logical_Router_Policy", policy), *(f"--chain={chain}" for chain in present(policy.chain))
+    match = match_for(table.packet, ("src", "dst"), is_reply=leg is question.back)
+    return nbctl(*options, "lr-policy-add", question.record(table.datapath), min(policy.priority + 1, HIGHEST), match, "allow")
+
+
+def destination_of(table: TraceStep) -> str:
+    """The packet's destination IP address when it entered this table."""
+    ipv6 = table.packet[slot.ETH_TYPE] == ETH_IPV6
+    return text_of(table.packet[slot.IPV6_DST if ipv6 else slot.NW_DST], ipv6=ipv6)
+
+
+def route_table(question: Question, table: TraceStep) -> str:
+    """The route table of the port on which a packet entered the router."""
+    port = question.network.port_at(table.packet[INPORT])
+    row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
+    return RouterPortOptions.route_table(row.options) if row else ""
+
+
+def routes_for(question: Question, last: TraceStep) -> list[nb.LogicalRouterStaticRoute]:
+    """The static routes for a packet's destination, the longest prefix first."""
+    table, destination = route_table(question, last), destination_of(last)
+    rows = [row for row in static_routes(question, last.datapath) if (row.route_table or "") == table]
+    fitting = [route for route in rows if route.policy != "src-ip" and is_within(destination, route.ip_prefix)]
+    return sorted(fitting, key=lambda route: -ip_network(route.ip_prefix, strict=False).prefixlen)
+
+
+def network_of(question: Question, destination: str, router: Datapath | None = None) -> str:
+    """The subnet that contains the destination, among the ports of one router or of all. Empty if there is none."""
+    own = {port.name for port in question.network.ports(router.uuid)} if router else None
+    for port in question.northbound.where(nb.LogicalRouterPort):
+        for network in port.networks if own is None or port.name in own else ():
+            if is_within(destination, network):
+                return str(ip_interface(network).network)
+    return ""
+
+
+def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
+    """Suggest a next hop: the adjacent router nearest to the receiver, or the only external neighbor. Otherwise the placeholder NEXTHOP."""
+    network, receiver, beside = question.network, question.receiver(leg), list(_neighbors(question, router))
+    if receiver is not None:
+        far = distances(network, receiver.datapath)
+        nearer = [(far[other], ip) for other, ip in beside if far.get(other, len(far)) < far.get(router.uuid, 0)]
+        return min(nearer)[1] if nearer else "NEXTHOP"
+    outward = [port for port in network.ports(router.uuid) if (side := network.peer(port)) and network.localnets(side.datapath)]
+    bound = ((port, PortAddress(ip, ipv6, -1)) for port in outward for ip, ipv6 in network.mac_bindings(port.name) if ipv6 == question.ipv6)
+    learned = {str(address) for port, address in bound if any(own.covers(address) for own in addresses_in(port.addresses))}
+    passed = {table.datapath.uuid for table in leg.tables}
+    known = learned - {ip for _, ip in beside} if outward else {ip for other, ip in beside if other not in passed}
+    return known.pop() if len(known) == 1 else "NEXTHOP"
+
+
+def _neighbors(question: Question, router: Datapath) -> Iterator[tuple[str, str]]:
+    """The routers that are linked to this one, directly or by a switch, with their addresses there."""
+    for side in question.network.peers(router.uuid):
+        beyond = question.network.datapath(side.datapath)
+        if beyond.is_router:
+            yield from ((beyond.uuid, ip) for ip in ips_of(side) if (":" in ip) == question.ipv6)
+        else:
+            yield from ((port.datapath, str(own.ip)) for port, own in question.routers(beyond) if port.datapath != router.uuid)

@@ -1,0 +1,205 @@
+"""Explains packet loss due to routing: a missing route, a routing policy, or an unreachable next hop."""
+
+from __future__ import annotations
+
+from ipaddress import ip_network
+
+from pyovn.core.value import replace
+from pyovn.diagnostics.explain.causes import route_commands as commands
+from pyovn.diagnostics.explain.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
+from pyovn.diagnostics.explain.causes.balancing import missing_backend
+from pyovn.diagnostics.explain.causes.machines import port_faults
+from pyovn.diagnostics.explain.causes.neighbors import in_port_security, no_such_address
+from pyovn.diagnostics.explain.causes.route_commands import destination_of, network_of
+from pyovn.diagnostics.explain.external_router import failing_anyway, routed_back
+from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.explain.result import Cause, Row
+from pyovn.diagnostics.network.addresses import is_private, is_within, text_of
+from pyovn.diagnostics.network.endpoints import INTERNET, ips_of
+from pyovn.diagnostics.network.stages import ROUTING
+from pyovn.diagnostics.network.view import PHYSICAL
+from pyovn.diagnostics.network.words import called, nbctl, some_of
+from pyovn.diagnostics.reach.values import OUTPORT
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort
+from pyovn.northd.pipeline import Stage
+from pyovn.packet.address_list import split_words
+from pyovn.schemas import nb
+from pyovn.schemas.sb_settings import PortOptions
+
+ROUTE, POLICY = "Logical_Router_Static_Route", "Logical_Router_Policy"
+
+
+def _route(router: Datapath, row: nb.LogicalRouterStaticRoute, column: str = "nexthop") -> Row:
+    return Row(ROUTE, f"{called(router)} {row.ip_prefix}", column, row.uuid)
+
+
+def unrouted(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop in the routing stage."""
+    router, destination = last.datapath, destination_of(last)
+    if (route := question.of_router(last, nb.LogicalRouterStaticRoute, "static_routes")) and route.nexthop == "discard":
+        fact = f"the route {route.ip_prefix} of {called(router)} discards packets to {destination}"
+        return Cause(fact, _route(router, route), (commands.route_removal(question, router, route),))
+    return _missing(question, leg, last, f"{called(router)} has no route to {destination}")
+
+
+def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Cause:
+    """Explain why a router has no usable route for a packet."""
+    router, destination, table = last.datapath, destination_of(last), commands.route_table(question, last)
+    for route in commands.routes_for(question, last):
+        fault, column = _fault(question, router, route)
+        if fault:
+            remedy = nbctl("clear", ROUTE, route.uuid, column)
+            remedy = commands.route_change(question, leg, last, route) if column == "nexthop" else remedy
+            fact = f"{called(router)} does not use its route {route.ip_prefix} via {route.nexthop}: {fault}"
+            return Cause(fact, _route(router, route, column), (remedy,))
+    is_inside = question.receiver(leg) is not None or is_private(destination)
+    prefix = network_of(question, destination) or str(ip_network(destination if is_inside else "::/0" if question.ipv6 else "0.0.0.0/0"))
+    words = "lr-route-add", question.record(router), prefix, commands.next_hop(question, leg, router)
+    decided = Row("Logical_Router", called(router), "static_routes", router.northbound)
+    remedy = nbctl(*commands.route_options(table), *words)
+    return cut_off(question, leg) or Cause(f"{fact} in the route table {table}" if table else fact, decided, (remedy,))
+
+
+def _fault(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> tuple[str, str]:
+    """The reason why a route is not used, and the responsible column."""
+    ports = [port for port in question.network.ports(router.uuid) if port.kind != "chassisredirect"]
+    port = route.output_port
+    if port and port not in [each.name for each in ports]:
+        return f"its output_port {port} is not a port of this router", "output_port"
+    if not port and not any(
+        is_within(route.nexthop, word) for each in ports for entry in each.addresses for word in split_words(entry)[1:]
+    ):
+        return "no port of the router is on the network of the next hop", "nexthop"
+    session = question.northbound.row(nb.BFD, route.bfd or "") if route.bfd else None
+    if session is not None and session.status != "up":
+        return f"BFD says that the next hop is {session.status or 'unknown'}", "bfd"
+    return "", ""
+
+
+def by_policy(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop by a routing policy."""
+    name = called(last.datapath)
+    row = question.of_router(last, nb.LogicalRouterPolicy, "policies")
+    if row is None:
+        return Cause(f"a routing policy of {name} drops packets to {destination_of(last)}")
+    decided = Row(POLICY, f"{name} {row.priority}", "match", row.uuid)
+    remedy = commands.policy_exception(question, leg, last, row)
+    return Cause(f"the routing policy {row.priority} of {name} drops it: {row.match}", decided, (remedy,))
+
+
+def unresolved(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a next hop whose MAC address the router cannot resolve."""
+    address, network = destination_of(last), question.network
+    port = network.port_at(last.packet[OUTPORT])
+    port = network.port(PortOptions.distributed_port(port.options) or port.name) if port else None
+    side = network.peer(port) if port else None
+    if port is not None and (cause := unattached(question, leg, port)):
+        return cause
+    beyond = network.datapath(side.datapath) if side else last.datapath
+    here = [each for each in leg.tables if each.datapath is last.datapath]
+    if question.goal.port is None and lacks_localnet(question, beyond):
+        return without_localnet(question, beyond)
+    if cause := in_port_security(question, beyond, text_of(last.next_hop(ipv6=question.ipv6), ipv6=question.ipv6)):
+        return cause
+    if chosen := _chosen(question, leg, here):
+        return replace(chosen, sentence=f"no port has the address {chosen.sentence}")
+    cause = next(port_faults(question, question.receiver(leg)), None) or no_such_address(question, beyond, address)
+    is_nobody = cause.certain and not cause.remedy
+    return (missing_backend(question, leg, address) or _nowhere_translated(question, here, address) or cause) if is_nobody else cause
+
+
+def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
+    """The cause for a packet that has left the network by a port other than its receiver's."""
+    receiver, routed = question.receiver(leg), [table for table in leg.tables if table.stage == Stage.LR_IN_IP_ROUTING]
+    if found := next(port_faults(question, receiver), None):
+        return found
+    where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else called(port)
+    decided = Row("Logical_Switch_Port", port.name, "addresses")
+    may_return = port.kind in PHYSICAL and receiver is not None and question.network.localnets(receiver.datapath)
+    what = "the reply" if leg is question.back else "it"
+    if receiver and may_return and not (question.needs_reply and leg.stray and failing_anyway(leg.stray)):
+        fact = f"{what} leaves by {where}, and the databases do not show whether that leads to the network of {receiver.name}"
+        return Cause(fact, certain=False)
+    if port.kind in PHYSICAL and leg is question.back and _is_for_external_machine(question, leg):
+        fact = f"the reply leaves by {port.name}, and the databases do not show whether that network leads to {question.start.name} too"
+        return Cause(fact, certain=False)
+    if port.kind in PHYSICAL and leg.stray and any(back := routed_back(leg.stray)):
+        fact, address = f"{what} leaves by {where}", leg.seen_destination
+        if back.possible:
+            return Cause(f"{fact}, and the databases do not show whether a router there has a route to {address}", certain=False)
+        hint = f"`pyovn why internet {address} {question.traffic}`"
+        return Cause(f"{fact}, and would not arrive even if a router there had a route to {address}; {hint} shows the way in")
+    if not routed and leg.next_hop != leg.destination and leg.seen_destination not in ips_of(port):
+        return _to_next_hop(leg, port, f"{what} goes to {where}")
+    if not routed or leg.seen_destination in ips_of(port):
+        return Cause(f"it arrives at {where} instead", decided)
+    chosen = _chosen(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])
+    if chosen is None:
+        return cut_off(question, leg) or Cause(f"it arrives at {where} instead", decided)
+    if port.kind not in PHYSICAL:
+        return replace(chosen, sentence=f"{what} goes to {where}, which would have to forward it: to {chosen.sentence}", certain=False)
+    if chosen.row and chosen.row.name.endswith("/0") and receiver is not None:
+        fact = f"{called(routed[-1].datapath)} has no better route to {leg.seen_destination} than to {where}"
+        return _missing(question, leg, routed[-1], fact)
+    return replace(chosen, sentence=f"{what} goes to {where} instead: to {chosen.sentence}")
+
+
+def _is_for_external_machine(question: Question, reply: Leg) -> bool:
+    """Whether a reply has the addresses that a sender without a port expects. That sender may be on several physical networks."""
+    start, there = question.start, question.there
+    is_external = start.port is None and start.key != INTERNET.key
+    return is_external and there is not None and (reply.seen_source, reply.seen_destination) == (there.destination, there.source)
+
+
+def _to_next_hop(leg: Leg, port: LogicalPort, fact: str) -> Cause:
+    """The cause for a packet that a VM sends to a router outside, or to another VM."""
+    fact = f"{fact}, because {leg.source} uses the router {leg.next_hop}"
+    if port.kind in PHYSICAL:
+        return Cause(f"{fact}, which is assumed to have no route to {leg.seen_destination}")
+    return Cause(f"{fact}, and that VM would have to forward it", certain=False)
+
+
+def _nowhere_translated(question: Question, tables: list[TraceStep], address: str) -> Cause | None:
+    """The cause if a NAT rule translates to an address that no port has."""
+    hint = next((table.hint for table in tables if table.stage == Stage.LR_IN_DNAT), "")
+    row = question.northbound.hinted(nb.NAT, hint)
+    if row is None:
+        return None
+    router = question.record(tables[0].datapath)
+    remedy = nbctl("lr-nat-del", router, row.type, row.external_ip)
+    decided = Row("NAT", f"{row.type} {row.external_ip}", "logical_ip", row.uuid)
+    return Cause(f"{row.external_ip} is translated to {address}, which no port has", decided, (remedy,))
+
+
+def _chosen(question: Question, leg: Leg, tables: list[TraceStep]) -> Cause | None:
+    """The cause that names the route or policy that chose the next hop. Its sentence is only a noun phrase, which the
+    caller must complete.
+    """
+    for table in reversed(tables):
+        router, name = table.datapath, called(table.datapath)
+        policy = (
+            question.of_router(table, nb.LogicalRouterPolicy, "policies")
+            if table.stage in (Stage.LR_IN_POLICY, Stage.LR_IN_POLICY_ECMP)
+            else None
+        )
+        if policy is not None and policy.action == "reroute":
+            fact = f"{', '.join(policy.nexthops)}, to which policy {policy.priority} of {name} reroutes it"
+            decided = Row(POLICY, f"{name} {policy.priority}", "nexthops", policy.uuid)
+            return Cause(fact, decided, (commands.policy_exception(question, leg, table, policy),))
+        if table.stage in ROUTING and (route := question.of_router(table, nb.LogicalRouterStaticRoute, "static_routes")):
+            fact = f"{route.nexthop}, the next hop of {name}'s route {route.ip_prefix}"
+            return Cause(fact, _route(router, route), (commands.route_change(question, leg, table, route),))
+    return None
+
+
+def looping(question: Question, leg: Leg) -> Cause:
+    """The cause for a routing loop."""
+    circle = {table.datapath: table for table in leg.tables[len(leg.tables) // 2 :] if table.stage == Stage.LR_IN_IP_ROUTING}
+    fact = f"it loops between {some_of(sorted(map(called, circle)))}"
+    routes = [(row, each) for each in circle if (row := question.of_router(circle[each], nb.LogicalRouterStaticRoute, "static_routes"))]
+    if not routes:
+        return Cause(fact)
+    row, router = max(routes, key=lambda each: circle[each[1]].priority)
+    decided, remedy = _route(router, row), commands.route_removal(question, router, row)
+    return Cause(f"{fact}: {called(router)} has the route {row.ip_prefix} via {row.nexthop}", decided, (remedy,))

@@ -1,0 +1,232 @@
+"""Formats packet sets as table lines of senders, targets and traffic."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from itertools import accumulate
+from operator import or_
+from typing import Protocol, TypeVar
+
+from pyovn.core.value import Value
+from pyovn.diagnostics.explain.answer import explain
+from pyovn.diagnostics.explain.notes import outdated, used_by
+from pyovn.diagnostics.explain.question import PacketKind, Question, kind_of
+from pyovn.diagnostics.explain.result import Answer
+from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
+from pyovn.diagnostics.explain.unknown import undecided, unexamined
+from pyovn.diagnostics.network.endpoints import End
+from pyovn.diagnostics.network.groups import find_groups, grouped, machines_on
+from pyovn.diagnostics.network.hosts import behind
+from pyovn.diagnostics.network.translations import aliases
+from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
+from pyovn.diagnostics.network.words import called, in_order
+from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, members, subtract, to_others
+from pyovn.diagnostics.reach.traffic import ALL, as_traffic, describe
+from pyovn.diagnostics.reach.values import HOST, having
+
+
+class TrafficLine(Value, frozen=True):
+    """Traffic that is the same from each of the senders to each of the targets, except from an endpoint to itself."""
+
+    senders: tuple[str, ...]
+    targets: tuple[str, ...]
+    traffic: str
+    pairs: int
+    senders_briefly: tuple[str, ...]
+    """The senders for display, with `switch NAME` in place of the list of all VMs of a switch."""
+    targets_briefly: tuple[str, ...]
+    packet: str = ""
+    """The microflow of an example packet, if the traffic arrives."""
+    how: str = ""
+    """The unusual properties of the example packet; empty if an ordinary sender would send it."""
+
+
+class Part(Protocol):
+    """The reachability result for one batch of senders and targets. `senders` and `targets` map their numbers to the endpoints."""
+
+    senders: dict[int, End]
+    targets: dict[int, End]
+
+    def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
+        """An example packet that arrives: both endpoints, its microflow, and its unusual properties."""
+
+
+P = TypeVar("P", bound=Part)
+
+
+class TrafficTable(Value, frozen=True):
+    """The traffic between two groups."""
+
+    source: str
+    destination: str
+    traffic: str
+    reached: bool
+    """Whether any packet arrives and gets a reply."""
+    passes: tuple[TrafficLine, ...]
+    sometimes: tuple[TrafficLine, ...]
+    """Traffic that passes for only some backends or next hops."""
+    one_way: tuple[TrafficLine, ...]
+    """Traffic that arrives, but whose replies do not."""
+    nothing: tuple[TrafficLine, ...]
+    """The pairs between which none of the traffic arrives."""
+    example: Answer | None
+    """The explanation for one pair of endpoints from `nothing` or `unknown`."""
+    on_no_host: tuple[str, ...]
+    unknown: tuple[TrafficLine, ...] = ()
+    """Traffic that may pass over a path outside OVN."""
+    certain: bool = True
+    """False if nothing is known to pass, but something may."""
+    only_ipv4: tuple[TrafficLine, ...] = ()
+    only_ipv6: tuple[TrafficLine, ...] = ()
+    """Traffic that passes in only one address family, although both endpoints have both."""
+    notes: tuple[str, ...] = ()
+    """Warnings about daemons that have not applied the latest changes, so that the table may not hold yet."""
+
+
+def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyTerms) -> TrafficTable:
+    """Follow all packets from one group to another. Raises `Unclear`."""
+    parts = survey(network, *find_groups(network, source, destination), terms)
+    doubts = {part: unexamined(network, part) + undecided(network, part) for part in parts}
+    doubts = {part: found + (_dropped_on_late_hosts(network, part) if terms.on_hosts else []) for part, found in doubts.items()}
+    unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
+    passes = lines(network, parts, lambda part: subtract(part.reliable, unknown[part]))
+    sometimes = lines(network, parts, lambda part: subtract(part.answered, [*part.reliable, *unknown[part]]) if part.at_risk else [])
+    blocked = {part: subtract(part.asked, {(*box[:PROTOCOL], -1, -1, -1) for box in (*part.arrives, *unknown[part])}) for part in parts}
+    first = next(((part, box) for part in parts for box in to_others(blocked[part])), None)
+    ends = _ends(parts).values() if terms.on_hosts else ()
+    unbound = {called(end.port) for end in ends if end.port and network.host_of(end.port) == NO_HOST}
+    doubt, reached = next((answer for part in parts for _, answer in doubts[part]), None), bool(passes or sometimes)
+    example = doubt or (explained(network, *first, on_hosts=terms.on_hosts) if first else None)
+    # Drop an example packet that arrives, because it would not explain the blocked traffic. That happens for an external sender, for
+    # which `explained` targets the VM's floating IP.
+    example = None if example and example.reached else example
+    return TrafficTable(
+        source, destination, describe(terms.traffic), reached, passes, sometimes,
+        lines(network, parts, lambda part: subtract(part.one_way, unknown[part])), lines(network, parts, blocked.__getitem__),
+        example, tuple(in_order(unbound)), lines(network, parts, unknown.__getitem__), reached or example is None or example.certain,
+        *single_families(network, parts), tuple(outdated(network, partial(used_by, network, ends)) if ends else ()),
+    )  # fmt: skip
+
+
+def _dropped_on_late_hosts(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box], Answer]]:
+    """The packets that a host which is behind should drop, or whose replies it should. Each set has an example answer."""
+    results, late = [], behind(network)
+    for journey in (each for passage in part.passages for each in passage.journeys) if late else ():
+        drops = (step for step in journey.steps if not step.uuid)
+        lost = (box for step in drops for host in late for box in having(step.fields[HOST], host, -1, step.boxes)[0])
+        boxes = to_others(subtract(as_traffic(lost), part.answered))
+        if boxes and not (answer := explained(network, part, min(boxes), on_hosts=True)).certain:
+            results.append((boxes, answer))
+    return results
+
+
+def single_families(network: ReadNetwork, parts: Sequence[Reachability]) -> tuple[tuple[TrafficLine, ...], tuple[TrafficLine, ...]]:
+    """The traffic that passes only by IPv4, and only by IPv6, between dual-stack endpoints."""
+    return lines(network, parts, lambda part: part.only_by(ipv6=False)), lines(network, parts, lambda part: part.only_by(ipv6=True))
+
+
+def passing(question: Question) -> str:
+    """Describe all traffic that passes between the question's endpoints and gets replies. An external sender may also use the
+    receiver's VIPs.
+    """
+    terms = SurveyTerms(ALL, question.on_hosts, families=question.families)
+    network, start, goal = question.network, question.start, question.goal
+    others = [] if start.port or question.is_for_one_address else aliases(network, goal)
+    parts = (Reachability(network, frozenset([start]), frozenset(ends), terms) for ends in ([goal], others) if ends)
+    return describe(box for part in parts for box in part.answered)
+
+
+def explained(network: ReadNetwork, part: Reachability, box: Box, *, on_hosts: bool) -> Answer:
+    """The full answer for one packet of a set."""
+    sender, target, probe = _sample(part, box)
+    start, goal, *_ = part.witness(sender, target, probe) or (part.senders[sender], part.targets[target])
+    return explain(Question(network, start, goal, probe, on_hosts))
+
+
+def _sample(part: Part, box: Box) -> tuple[int, int, PacketKind]:
+    """Choose a packet from a set, with the endpoints whose names sort first."""
+    senders = sorted(members(box[SENDER]), key=lambda number: part.senders[number].key)
+    sender = next(each for each in senders if 1 << each != box[TARGET])
+    return sender, min(members(box[TARGET] & ~(1 << sender)), key=lambda number: part.targets[number].key), kind_of(box)
+
+
+def _ends(parts: Sequence[Part]) -> dict[int, End]:
+    distinct = {id(ends): ends for part in parts for ends in (part.senders, part.targets)}
+    return {number: end for ends in distinct.values() for number, end in ends.items()}
+
+
+def lines(network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[Box]]) -> tuple[TrafficLine, ...]:
+    """Format the packets that `chosen` selects from each part as few table lines. No pair of endpoints appears twice."""
+    by_targets: dict[tuple[int, str], tuple[int, P, Box]] = {}
+    for part in parts:
+        for box, traffic in _cells(chosen(part)):
+            known = by_targets.get((box[TARGET], traffic), (0, part, box))
+            by_targets[box[TARGET], traffic] = known[0] | box[SENDER], known[1], known[2]
+    by_senders: dict[tuple[int, str], tuple[int, P, Box]] = {}
+    for (targets, traffic), (senders, part, box) in by_targets.items():
+        known = by_senders.get((senders, traffic), (0, part, box))
+        by_senders[senders, traffic] = known[0] | targets, known[1], known[2]
+    ends, rows = _ends(parts) if by_senders else {}, []
+    for (senders, traffic), (targets, part, box) in by_senders.items():
+        some, others = ([ends[number] for number in members(_without(*pair))] for pair in ((senders, targets), (targets, senders)))
+        pairs, witness = senders.bit_count() * targets.bit_count() - (senders & targets).bit_count(), part.witness(*_sample(part, box))
+        briefly = _briefly(network, some), _briefly(network, others)
+        rows.append(TrafficLine(_keys(some), _keys(others), traffic, pairs, *briefly, *(witness[2:] if witness else ())))
+    return tuple(sorted(rows, key=lambda line: (-line.pairs, line.senders, line.targets)))
+
+
+def _without(ends: int, others: int) -> int:
+    """The bit set `ends` of a line's senders or targets. If the opposite side, `others`, is a single endpoint, that endpoint is removed
+    from `ends`.
+    """
+    return ends & ~others if others.bit_count() == 1 else ends
+
+
+def _cells(boxes: list[Box]) -> Iterator[tuple[Box, str]]:
+    """Group senders and targets that have the same traffic. Yields a `Box` of sample packets, and a description of the traffic."""
+    words: dict[frozenset[Box], str] = {}
+    for senders, theirs in _classes(boxes, SENDER):
+        alike: dict[str, Box] = {}
+        for targets, own in _classes(theirs, TARGET):
+            kinds = frozenset(box[PROTOCOL:] for box in own)
+            traffic = words[kinds] = words.get(kinds) or describe(own)
+            alike[traffic] = (senders, targets | alike.get(traffic, (0, 0))[TARGET], *min(kinds))
+        yield from ((box, traffic) for traffic, box in alike.items() if not is_to_itself(box))
+
+
+def _classes(boxes: list[Box], dimension: int) -> list[tuple[int, list[Box]]]:
+    """Group the senders or targets that occur in exactly the same packet sets. Returns each group as a bit set, with those packet sets."""
+    by_elements: dict[int, list[Box]] = {}
+    for box in boxes:
+        by_elements.setdefault(box[dimension], []).append(box)
+    order = sorted(by_elements, key=int.bit_count, reverse=True)
+    # Precompute the union of all later packet sets, so that a class can be finished as soon as none of them has any of its elements.
+    later = list(accumulate(reversed(order), or_, initial=0))[:-1]
+    final: list[tuple[int, list[Box]]] = []
+    open_: list[tuple[int, list[Box]]] = [(-1, [])]
+    for elements, coming in zip(order, reversed(later)):
+        refined = [(known & elements, own + by_elements[elements]) for known, own in open_ if known & elements]
+        refined += [(rest, own) for known, own in open_ if (rest := known ^ known & elements)]
+        final += [each for each in refined if not each[0] & coming]
+        open_ = [each for each in refined if each[0] & coming]
+    return [each for each in final if each[1]]
+
+
+def _keys(ends: Iterable[End]) -> tuple[str, ...]:
+    return tuple(sorted(end.key for end in ends))
+
+
+def _briefly(network: ReadNetwork, ends: list[End]) -> tuple[str, ...]:
+    switches = Counter[str]()
+    names: list[str] = []
+    for datapath, some in grouped(ends).items():
+        whole = machines_on(network, datapath) if datapath and len(some) > 2 else frozenset()
+        others = in_order(end.name for end in whole - some)
+        is_whole = len(whole) > max(2, 4 * len(others)) and len(others) <= 3 and not {end.name for end in some}.intersection(others)
+        exception = f" (but {', '.join(others)})" if others else ""
+        switches.update([f"{called(network.datapath(datapath))}{exception}"] if is_whole else [])
+        names += (end.name for end in (some - whole if is_whole else some))
+    by_name = (f"switch {name}" if switches[name] == 1 else f"{switches[name]:,} switches named {name}" for name in in_order(switches))
+    return (*by_name, *in_order(names))

@@ -1,0 +1,119 @@
+"""Notes for an answer of `pyovn why`: daemons that are behind, problems that hosts report for the two ports, and MTU problems."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator
+
+from pyovn.core.number import whole_number
+from pyovn.diagnostics.explain.causes.hosts import own_tunnel, tunnels
+from pyovn.diagnostics.explain.dhcp import without_lease
+from pyovn.diagnostics.explain.path import host_name
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.endpoints import INTERNET, End
+from pyovn.diagnostics.network.hosts import behind, is_compiled, reported
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import in_order, nbctl, some_of
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.schemas import nb, sb
+from pyovn.schemas.nb_settings import RouterPortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds
+
+NOT_COMPILED = "the southbound database lacks the latest changes; is ovn-northd running?"
+ETHERNET_MTU = 1500
+OVERHEAD = {"geneve": 58, "vxlan": 50}
+"""The bytes that a tunnel over IPv4 adds to a packet, including the inner Ethernet header and OVN's Geneve option."""
+MORE_FOR_IPV6 = 20
+
+
+def notes(question: Question) -> Iterator[str]:
+    """Facts that do not decide the answer but may matter."""
+    for end in (end for end in (question.start, question.goal) if end.is_guessed):
+        yield f"{end.name} has no IP address in the databases, so {end.addresses[0]} is assumed; give its address as {end.key}@ADDRESS"
+    if question.start.port is None and question.entry is not None and question.start.key != INTERNET.key:
+        yield f"{question.start.name} is not a VM of this network, so its packets are assumed to enter through {question.entry.name}"
+    for name in sorted(without_lease(question.network, filter(None, (question.start.port, question.goal.port)))):
+        yield f"{name} gets no DHCP reply, so its VM is assumed to have a static address; check its ACLs and `pyovn problems`"
+    yield from _narrow_gateways(question)
+    if question.on_hosts:
+        yield from _narrow_tunnels(question)
+        yield from doubts(question)
+        yield from _reports(question)
+
+
+def doubts(question: Question) -> Iterator[str]:
+    """The `outdated` warnings for the path of a question."""
+    if question.on_hosts:
+        yield from outdated(question.network, lambda late: late & {table.host for leg in question.legs for table in leg.tables})
+
+
+def outdated(network: ReadNetwork, relevant: Callable[[frozenset[int]], frozenset[int]]) -> Iterator[str]:
+    """Warnings about daemons that have not applied the latest `nb_cfg`, so that older flows are in effect. If any hosts are behind,
+    `relevant` selects those that matter.
+    """
+    if not is_compiled(network):
+        yield NOT_COMPILED
+    if (late := behind(network)) and (late := relevant(late)):
+        names = in_order(str(row.hostname or row.name) for row in map(network.chassis, late) if row)
+        yield f"{some_of(names)} {'has' if len(names) == 1 else 'have'} not applied the latest changes; is ovn-controller running there?"
+
+
+def used_by(network: ReadNetwork, ends: Collection[End], hosts: frozenset[int]) -> frozenset[int]:
+    """Those of the hosts that have one of these endpoints. An endpoint without a port may use any host."""
+    return hosts & {network.host_of(end.port) for end in ends if end.port} if all(end.port for end in ends) else hosts
+
+
+def _reports(question: Question) -> Iterator[str]:
+    """The problems that any ovn-controller reports for the two ports."""
+    names = [end.port.name for end in (question.start, question.goal) if end.port]
+    for row in question.southbound.where(sb.ChassisPrivate):
+        lines = (line for line in reported(row) if any(f"lport {name}{after}" in line for name in names for after in ", "))
+        yield from (f"chassis {row.name} reports: {line}" for line in lines)
+
+
+def overhead(question: Question, host: int) -> int:
+    """The encapsulation overhead of a host's tunnels, in bytes."""
+    chassis = question.network.chassis(host)
+    encaps = question.network.encapsulations(chassis) if chassis else []
+    return max((OVERHEAD.get(row.type, 0) + MORE_FOR_IPV6 * (":" in row.ip) for row in encaps), default=OVERHEAD["geneve"])
+
+
+def _dhcp(question: Question, port: LogicalPort | None) -> nb.DHCPOptions | None:
+    row = question.northbound.named(nb.LogicalSwitchPort, port.name) if port else None
+    uuid = row.dhcpv4_options if row else None
+    return question.northbound.row(nb.DHCPOptions, uuid) if uuid else None
+
+
+def machine_mtu(question: Question) -> int:
+    """The smaller MTU of the two VMs, from DHCP or their local interfaces. The default is Ethernet's."""
+    known = []
+    for port in filter(None, (question.start.port, question.goal.port)):
+        options = _dhcp(question, port)
+        known += [whole_number(options.options.get("mtu", ""))] if options else []
+        known += [row.mtu or 0 for row in question.interfaces if InterfaceIds.iface_id(row.external_ids) == port.name]
+    return min(filter(None, known), default=ETHERNET_MTU)
+
+
+def _too_long(question: Question, mtu: int, fact: str) -> Iterator[str]:
+    if 0 < mtu < machine_mtu(question):
+        options = _dhcp(question, question.start.port) or _dhcp(question, question.goal.port)
+        remedy = f": {nbctl('set', 'DHCP_Options', options.uuid, f'options:mtu={mtu}')}" if options else ""
+        yield f"packets longer than {mtu} bytes do not fit: {fact}; set that MTU in the VMs{remedy}"
+
+
+def _narrow_gateways(question: Question) -> Iterator[str]:
+    """Notes on router ports whose `gateway_mtu` is below the VMs' MTU."""
+    for table in (table for leg in question.legs for table in leg.tables if "check_pkt_larger" in table.actions):
+        port = question.network.port_at(table.packet[OUTPORT] or table.packet[INPORT])
+        row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
+        mtu = RouterPortOptions.gateway_mtu(row.options) if row else 0
+        yield from _too_long(question, mtu, f"router port {port and port.name} has options:gateway_mtu={mtu}")
+
+
+def _narrow_tunnels(question: Question) -> Iterator[str]:
+    """Notes on local tunnels whose egress device has too small an MTU."""
+    for near, far in (pair for leg in question.legs for pair in tunnels(question, leg)):
+        row, added = own_tunnel(question, near, far), overhead(question, far)
+        if row is not None and row.mtu:
+            device = f"{row.status.get('tunnel_egress_iface')} of {host_name(question, near)}"
+            yield from _too_long(question, row.mtu - added, f"a tunnel adds {added}, and {device} has the MTU {row.mtu}")

@@ -1,0 +1,170 @@
+"""The state of one `pyovn why` question: its two endpoints, the traffic, and the traced packets."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from ipaddress import IPv4Interface, IPv6Interface, ip_interface
+from typing import TypeVar
+
+from pyovn.core.value import Value
+from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.network.addresses import is_private, parse_address
+from pyovn.diagnostics.network.endpoints import INTERNET, End, ips_of, owners
+from pyovn.diagnostics.network.fetch import elements
+from pyovn.diagnostics.network.rows import NORTHBOUND, FetchedRows
+from pyovn.diagnostics.network.translations import translating
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.reach.exchange import Journey
+from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowest
+from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NAMES, as_echo, with_ports
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort
+from pyovn.packet.flow import ICMP
+from pyovn.schemas import nb, vswitch
+
+Rule = TypeVar("Rule", nb.NAT, nb.LogicalRouterPolicy, nb.LogicalRouterStaticRoute)
+
+
+class PacketKind(Value, frozen=True):
+    """The protocol and ports of one packet. Pings of both families have the protocol number of ICMP."""
+
+    number: int = ICMP
+    source_port: int = 0
+    port: int = 0
+
+    @property
+    def protocol(self) -> str:
+        """The protocol's name, as in `parse_traffic`."""
+        return "icmp" if self.number == ICMP else NAMES.get(self.number, f"ip/{self.number}")
+
+    def __str__(self) -> str:
+        return f"{self.protocol}/{self.port}" if self.port else self.protocol
+
+    def fields(self, *, ipv6: bool) -> dict[str, int]:
+        """The packet's fields, named as in logical matches."""
+        if self.number == ICMP:
+            return {"icmp6.type": 128} if ipv6 else {"icmp4.type": 8}
+        ports = {f"{self.protocol}.src": self.source_port, f"{self.protocol}.dst": self.port}
+        return ports | ({"tcp.flags": 2} if self.protocol == "tcp" else {}) if self.number in NAMES else {"ip.proto": self.number}
+
+    def box(self, *, ipv6: bool) -> Box:
+        """The packet set that contains only this packet."""
+        return as_echo(ipv6=ipv6) if self.number == ICMP else with_ports(self.number, 1 << self.port, 1 << self.source_port)
+
+
+def kind_of(box: Box) -> PacketKind:
+    """Choose one packet from a set."""
+    sources = box[SOURCE_PORT]
+    return PacketKind(lowest(box[PROTOCOL]), CLIENT_PORT if sources >> CLIENT_PORT & 1 else lowest(sources), lowest(box[PORT]))
+
+
+class Question(Value, frozen=True):
+    """A question about traffic from `start` to `goal`."""
+
+    network: ReadNetwork
+    start: End
+    goal: End
+    traffic: PacketKind
+    on_hosts: bool = True
+    """Whether the state of hosts, such as bindings and tunnels, is considered in addition to the logical network."""
+    interfaces: Sequence[vswitch.Interface] = ()
+    """The `Interface` rows of the local Open vSwitch, if there is one. A tunnel's `mtu` is that of its egress device."""
+    needs_reply: bool = True
+    """False for a `never` line, which a request violates even if it gets no reply."""
+    entry: LogicalPort | None = None
+    """The port by which the first packet enters. None if an external sender has no way in."""
+    there: Leg | None = None
+    back: Leg | None = None
+    later: Leg | None = None
+    """The sender's second packet, if it can be treated differently from the first."""
+    by_pipeline: bool = False
+    """Whether to send the packet through a copy of the hosts too."""
+
+    @property
+    def northbound(self) -> FetchedRows:
+        return self.network.northbound
+
+    @property
+    def southbound(self) -> FetchedRows:
+        return self.network.southbound
+
+    @property
+    def families(self) -> tuple[bool, ...]:
+        """The address families that both ends have: IPv4 (False) and IPv6 (True)."""
+        return tuple(ipv6 for ipv6 in (False, True) if self.start.family(ipv6=ipv6) and self.goal.family(ipv6=ipv6))
+
+    @property
+    def ipv6(self) -> bool:
+        return self.families[:1] == (True,)
+
+    @property
+    def is_from_other_zone(self) -> bool:
+        """Whether the first packet comes from another availability zone."""
+        return self.entry is not None and self.entry.kind == "remote"
+
+    @property
+    def is_for_one_address(self) -> bool:
+        """Whether the target was given by an address that the sender can use, so that its VIPs and NAT addresses do not count."""
+        name = self.goal.name
+        return name in self.goal.addresses and not (self.start.key == INTERNET.key and is_private(name))
+
+    @property
+    def legs(self) -> list[Leg]:
+        """The traces of the request and the reply."""
+        return [leg for leg in (self.there, self.back) if leg]
+
+    @property
+    def journeys(self) -> list[Journey]:
+        return [leg.journey for leg in self.legs if leg.journey]
+
+    def routers(self, switch: Datapath) -> list[tuple[LogicalPort, IPv4Interface | IPv6Interface]]:
+        """The addresses of routers on a switch, with the routers' ports."""
+        found = self.network.routers(switch.uuid)
+        return [(port, ip_interface(f"{own}/{own.mask.bit_count()}")) for port, own in found if own.ipv6 == self.ipv6]
+
+    def receiver(self, leg: Leg) -> LogicalPort | None:
+        """The VM port that has the packet's final destination address."""
+        end = self.start if leg is self.back else self.goal
+        if end.port is not None:
+            address = leg.seen_destination
+            is_own = address in ips_of(end.port) or (address in end.addresses and not translating(self.network, address))
+            return end.port if end.is_guessed or is_own else None
+        found = owners(self.network, leg.seen_destination) if leg.seen_destination not in ("", leg.destination) else []
+        return found[0] if len(found) == 1 else None
+
+    def balancer_name(self, row: nb.LoadBalancer) -> str:
+        """A load balancer's name, or its UUID if the name is not unique."""
+        is_unique = row.name and len(self.northbound.where(nb.LoadBalancer, "name", row.name, columns="")) == 1
+        return row.name if is_unique else row.uuid
+
+    def record(self, datapath: Datapath) -> str:
+        """The argument by which a command refers to a switch or router: its name, or its UUID if the name is not unique."""
+        rows = self.northbound.where(nb.LogicalRouter if datapath.is_router else nb.LogicalSwitch, "name", datapath.name, columns="")
+        return datapath.name if datapath.name and len(rows) == 1 else datapath.northbound
+
+    def of_router(self, table: TraceStep, kind: type[Rule], column: str) -> Rule | None:
+        """The northbound row, in the table `kind`, that caused the router flow of a trace step. `column` is the Logical_Router column
+        that refers to such rows.
+
+        Identical flows of several routers share one Logical_Flow row, so the stage hint can name another router's row. This router's
+        equal row is then returned.
+        """
+        row, router = self.northbound.hinted(kind, table.hint), self.northbound.row(nb.LogicalRouter, table.datapath.northbound)
+        if row is None and router is not None and table.hint:
+            # Upstream ovn-northd keeps the old stage hint when a row is recreated unchanged. Search the router's rows for one that matches
+            # the flow.
+            return next((each for each in self.northbound.among(kind, "_uuid", elements(router, column)) if _fits(each, table)), None)
+        if row is None or router is None or row.uuid in elements(router, column):
+            return row
+        twins = self.northbound.among(kind, "_uuid", elements(router, column))
+        return next((twin for twin in twins if all(getattr(twin, name) == getattr(row, name) for name in NORTHBOUND[kind].split())), row)
+
+
+def _fits(row: nb.NAT | nb.LogicalRouterPolicy | nb.LogicalRouterStaticRoute, table: TraceStep) -> bool:
+    """Whether a flow could have been generated from this route, policy or NAT rule."""
+    if isinstance(row, nb.LogicalRouterPolicy):
+        return bool(row.priority == table.priority and row.match in table.match)
+    if isinstance(row, nb.NAT):
+        return {row.external_ip, row.logical_ip} <= set(re.split(r"[ (),;=]", f"{table.match} {table.actions}"))
+    prefix, action = parse_address(row.ip_prefix), "drop;" if row.nexthop == "discard" else f"reg0 = {row.nexthop};"
+    return prefix is not None and table.match.endswith(f" {prefix}/{prefix.mask.bit_count()}") and action in table.actions

@@ -1,0 +1,88 @@
+"""The result types of `pyovn why`. Their field names are the keys of its JSON output."""
+
+from __future__ import annotations
+
+from pyovn.core.value import Value
+
+NOT_ALWAYS = "not always: "
+"""Begins a note about a load balancer backend or an ECMP route that fails while others work."""
+PERHAPS_NOT_ALWAYS = "perhaps not always: "
+"""Begins a note about a backend or route whose outcome is unknown, while others work."""
+
+
+class Hop(Value, frozen=True):
+    """One step of a packet's path: a VM's port, a switch, a router, or an external network."""
+
+    kind: str
+    """`port`, `switch`, `router` or `outside`."""
+    name: str
+    host: str = ""
+    """The chassis that the packet is on. Empty if that is not determined."""
+    inport: str = ""
+    """The port by which the packet enters. Empty for a hop of kind `port`."""
+    outport: str = ""
+    """The port by which the packet leaves. Empty where the path ends."""
+    uuid: str = ""
+    """The UUID of the northbound row, for a switch or router."""
+
+
+class Row(Value, frozen=True):
+    """The database row that decides the answer."""
+
+    table: str
+    name: str
+    """The row's name, or another recognizable description."""
+    column: str
+    uuid: str = ""
+
+
+class Answer(Value, frozen=True):
+    """The answer to a question about one kind of packet."""
+
+    source: str
+    destination: str
+    traffic: str
+    reached: bool
+    sentence: str
+    way: tuple[Hop, ...] = ()
+    """The path of the request. If the answer is *no*, it ends where the packet is lost."""
+    back: tuple[Hop, ...] = ()
+    """The path of the reply."""
+    row: Row | None = None
+    remedy: tuple[str, ...] = ()
+    """If the answer is *no*, the commands that would let the traffic pass."""
+    depends: tuple[str, ...] = ()
+    """The conditions on which a *yes* depends. If a remedy was tried on a copy of the databases, the conditions on which its success
+    depends.
+    """
+    notes: tuple[str, ...] = ()
+    """Further findings on the path."""
+    passes: str = ""
+    """All traffic that passes between the endpoints. Set only if the user has not asked about specific traffic."""
+    certain: bool = True
+    """False if the answer is *unknown*."""
+    packet: str = ""
+    """The microflow of a spoofed packet that gets through."""
+    owner: tuple[str, ...] = ()
+    """The Neutron or Kubernetes object that owns the row, and the command that would change it."""
+    effect: str = ""
+    """The effect of the remedy on a copy of the databases. Empty if it was not tried."""
+    opens: tuple[str, ...] = ()
+    closes: tuple[str, ...] = ()
+    """The other traffic that the remedy allows (`opens`) and blocks (`closes`)."""
+    tunnels: tuple[tuple[str, ...], ...] = ()
+    """If the answer is *yes*, the sorted pairs of hosts between which the request or the reply takes a tunnel."""
+    uplinks: tuple[str, ...] = ()
+    """If the answer is *yes*, the hosts on which the request or the reply leaves for a physical network or arrives from one."""
+    pipeline: tuple[str, ...] = ()
+    """With `--pipeline`, the paths and the result of a connection through a copy of the hosts."""
+
+
+class Cause(Value, frozen=True):
+    """A reason why a packet does not arrive."""
+
+    sentence: str
+    row: Row | None = None
+    remedy: tuple[str, ...] = ()
+    certain: bool = True
+    owner: tuple[str, ...] = ()

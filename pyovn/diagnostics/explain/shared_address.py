@@ -1,0 +1,42 @@
+"""Finds the requests that a host may answer, because it shares its address with a gateway router, as a node of ovn-kubernetes does.
+
+The flows of the host's provider bridge, which are in no database, decide whether the host or the router gets a packet.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.diagnostics.network.addresses import addresses_in
+from pyovn.diagnostics.network.endpoints import is_shared_with_host
+from pyovn.diagnostics.network.translations import node_ports
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import called
+from pyovn.diagnostics.reach.exchange import Journey
+from pyovn.diagnostics.reach.space import PORT, Box, divide
+from pyovn.diagnostics.reach.steps import Doubt
+from pyovn.diagnostics.reach.values import INPORT, equal
+from pyovn.diagnostics.reach.walk import Step
+from pyovn.packet import slot
+
+
+def for_host(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """The requests for a shared address that a router drops or routes untranslated, apart from those for NodePorts, with a sentence."""
+    ipv6 = journey.sent.ipv6
+    for step in journey.steps if journey.is_request else ():
+        number = step.fields[INPORT]
+        port = network.port_at(number) if step.datapath.is_router else None
+        if port is None or port.kind != "l3gateway":
+            continue
+        for own in (each for each in addresses_in(port.addresses) if each.ipv6 == ipv6):
+            boxes = equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], own.ip, step.boxes)[0]
+            if boxes and is_shared_with_host(network, str(own)) and (boxes := _without_node_ports(network, step, boxes)):
+                fact = f"router {called(step.datapath)} does not serve it, but its host may share the address {own}"
+                yield f"{fact}, and the databases do not show what the host accepts", boxes
+
+
+def _without_node_ports(network: ReadNetwork, step: Step, boxes: list[Box]) -> list[Box]:
+    port = step.fields[slot.TP_DST]
+    if isinstance(port, int):
+        return [] if node_ports(network) >> port & 1 else boxes
+    return divide(boxes, PORT, node_ports(network))[1]

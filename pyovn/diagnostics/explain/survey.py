@@ -1,0 +1,331 @@
+"""Computes the traffic between two groups of endpoints. All senders of one switch are followed together, to all targets at once."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from functools import cached_property
+from itertools import product
+from typing import NamedTuple
+
+from pyovn.diagnostics.explain.question import PacketKind
+from pyovn.diagnostics.network.addresses import text_of
+from pyovn.diagnostics.network.endpoints import End, check_sender, is_one_vm, sending_port
+from pyovn.diagnostics.network.groups import OUTSIDE, EndGroup, EndSet, ends_in
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.routes import ports_toward_zone
+from pyovn.diagnostics.network.translations import aliases, is_inside_address, node_ports
+from pyovn.diagnostics.network.view import MACHINES, OUTWARD, PHYSICAL, ReadNetwork
+from pyovn.diagnostics.outside.entry import ways_in
+from pyovn.diagnostics.outside.inner_networks import InnerExit, exits_toward
+from pyovn.diagnostics.reach.neighbors import owned
+from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.parties import Party, PartyMember, member_of
+from pyovn.diagnostics.reach.passage import Passage
+from pyovn.diagnostics.reach.space import (
+    PROTOCOL,
+    SENDER,
+    SOURCE_PORT,
+    TARGET,
+    Box,
+    Divided,
+    divide,
+    intersect,
+    subtract,
+    tidy,
+    to_others,
+)
+from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NO_PORT, as_traffic
+from pyovn.diagnostics.reach.values import OUTPORT, cases, equal
+from pyovn.diagnostics.reach.walk import Visits, WalkContext
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.logical.lexer import quote
+from pyovn.packet import slot
+from pyovn.packet.address import format_mac
+
+MAX_PARTS = 1000
+"""When the databases are watched for changes, up to this many pairs of logical switches are computed separately, so that a change
+invalidates few results.
+"""
+USUAL_SOURCE_PORTS = NO_PORT | 1 << CLIENT_PORT
+
+
+class SurveyTerms(NamedTuple):
+    """The options for computing the reachability between two groups of endpoints."""
+
+    traffic: tuple[Box, ...]
+    on_hosts: bool = True
+    """Whether packets are lost at unbound ports, and where tunnels or bridges are missing."""
+    by_aliases: bool = False
+    """Whether the targets' VIPs and NAT addresses are targets too."""
+    families: tuple[bool, ...] = (False, True)
+    """The address families: False for IPv4, True for IPv6."""
+    absent: frozenset[int] = frozenset()
+    """The hosts that are assumed to be down."""
+
+
+class Landing(NamedTuple):
+    """A port to which traffic is delivered, with its translated address and L4 port, if any."""
+
+    name: str
+    address: str
+    port: int
+
+
+class Reachability:
+    """The traffic from some endpoints to others, between any of their addresses. Its packet sets may overlap."""
+
+    def __init__(self, network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> None:
+        self._network = network
+        self.senders, self.targets = _numbered(network, senders), _numbered(network, targets)
+        own = _between(network, _within_one_vm(network, senders, targets))
+        self.asked = subtract([(_elements(network, senders), _elements(network, targets), *box[PROTOCOL:]) for box in terms.traffic], own)
+        self.passages = list(_passages(network, senders, targets, terms))
+        self.at_risk = _real([box for each in self.passages for box in each.at_risk])
+        if terms.by_aliases and (others := _aliases(network, targets)):
+            self.targets = self.targets | _numbered(network, others)
+            self.passages += _passages(network, senders, others, terms)
+            own += _between(network, ((end, alias) for end in senders for alias in aliases(network, end) if alias in others))
+        self.arrives = _real(subtract([box for each in self.passages for box in each.arrives], own))
+        self.answered = _real(subtract([box for each in self.passages for box in each.answered], own))
+
+    @cached_property
+    def reliable(self) -> list[Box]:
+        """The packets that always arrive and get replies."""
+        return subtract(self.answered, self.at_risk)
+
+    @cached_property
+    def _unreliable(self) -> list[Box]:
+        return _real(subtract(self.asked, self.reliable))
+
+    @property
+    def missing(self) -> list[Box]:
+        """The requested packets that do not always arrive and get a reply, unless they fail only if their source port is a NodePort.
+
+        It is not cached, because the load balancers can change without affecting these packets.
+        """
+        return self.without_node_ports(self._unreliable)
+
+    def without_node_ports(self, boxes: list[Box]) -> list[Box]:
+        """The packet sets that have some source port other than a NodePort."""
+        # Test the usual source ports first, because `node_ports` reads all load balancers.
+        return [box for box in boxes if box[SOURCE_PORT] & USUAL_SOURCE_PORTS or box[SOURCE_PORT] & ~node_ports(self._network)]
+
+    @property
+    def fails_from_node_ports(self) -> bool:
+        """Whether `missing` leaves out any packets."""
+        return len(self.missing) < len(self._unreliable)
+
+    @cached_property
+    def one_way(self) -> list[Box]:
+        """The packets that arrive but get no reply."""
+        return _real(subtract(self.arrives, self.answered))
+
+    def only_by(self, *, ipv6: bool) -> list[Box]:
+        """The packets that succeed in this address family and fail in the other."""
+        own, others = ([each for each in self.passages if each.context.sender.ipv6 == family] for family in (ipv6, not ipv6))
+        tried = {(each.context.sender.everybody, each.context.receiver.everybody) for each in others}
+        boxes = [box for each in own for box in each.answered] if tried else []
+        return _real(subtract(intersect(boxes, tried), (box for each in others for box in each.answered)))
+
+    def assumed(self) -> set[tuple[str, str]]:
+        """The addresses that are assumed to exist, each with the port that leads to it: next hops, and targets behind VMs or in
+        other availability zones.
+        """
+        hops = _next_hops(each for passage in self.passages for each in passage.arrivals)
+        for passage, each, port in self._leaving_by((*MACHINES, "remote")):
+            if port.kind == "remote":
+                # Leave out the backends of a VIP.
+                boxes = equal(each.destination, passage.context.receiver.ip, each.boxes)[0]
+            else:
+                # A VM that does not have the address is a next hop, or has `unknown` addresses.
+                boxes = owned(passage.context, port, each.copy(divide(each.boxes, TARGET, passage.context.receiver.portless)[0]))[1]
+            hops |= {(text_of(address, ipv6=each.ipv6), port.name) for address, _ in cases(each.destination, boxes)}
+        return hops
+
+    def assumed_by_replies(self) -> set[tuple[str, str]]:
+        """The next hops that the replies need, each with the port that leads to it."""
+        return _next_hops(each for passage in self.passages for each in passage.returns)
+
+    def crosses_zones(self) -> bool:
+        """Whether some of the traffic comes from or goes to another availability zone."""
+        numbers = {each.fields[OUTPORT] for passage in self.passages for each in passage.arrivals}
+        numbers |= {passage.context.sender.port for passage in self.passages}
+        ports = (self._network.port_at(number) for number in numbers if isinstance(number, int))
+        return any(port and port.kind == "remote" for port in ports)
+
+    def _leaving_by(self, kinds: Collection[str]) -> Iterator[tuple[Passage, PacketSet, LogicalPort]]:
+        """The requests that leave by ports of these types, each with its port."""
+        requests = ((passage, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply)
+        for passage, each in requests:
+            outport = each.fields[OUTPORT]
+            if (port := self._network.port_at(outport)) and port.kind in kinds:
+                yield passage, each, port
+
+    def localnets(self) -> set[LogicalPort]:
+        """The localnet ports by which requests from the outside enter and get replies, by which requests leave for the outside, or
+        behind which a next hop is assumed. A port without the address `unknown` carries only broadcasts to the outside, and is left out.
+        """
+        entries = (member.port for each in self.passages if each.answered for member in each.context.sender.members.values())
+        hops = (self._network.port(name) for _, name in self.assumed() | self.assumed_by_replies())
+        leaving = (port for _, _, port in self._leaving_by(("localnet",)))
+        return {port for port in (*entries, *hops, *leaving) if port and port.kind == "localnet" and "unknown" in port.addresses}
+
+    def physical_targets(self) -> set[str]:
+        """The addresses for which some of the traffic goes to a physical network."""
+        leaving = (each for _, each, _ in self._leaving_by(PHYSICAL))
+        return {text_of(address, ipv6=each.ipv6) for each in leaving for address, _ in cases(each.destination, each.boxes)}
+
+    def leaving_for_outside(self, *, ipv6: bool) -> Divided:
+        """The packets that go to a physical network with their sender's own address, and those that go there after SNAT."""
+        leaving = ((passage.context.sender, each) for passage, each, _ in self._leaving_by(PHYSICAL) if each.ipv6 == ipv6)
+        parts = [equal(each.source, sender.ip, each.boxes) for sender, each in leaving]
+        return as_traffic(box for own, _ in parts for box in own), as_traffic(box for _, translated in parts for box in translated)
+
+    def sources_for_other_zones(self) -> set[str]:
+        """The sources of the traffic for other availability zones, except for the VMs' own addresses."""
+        found: set[str] = set()
+        for passage, each, _ in self._leaving_by(("remote",)):
+            is_outside = any(self.senders[number].port is None for number in passage.context.sender.members)
+            boxes = each.boxes if is_outside else equal(each.source, passage.context.sender.ip, each.boxes)[1]
+            found |= {text_of(address, ipv6=each.ipv6) for address, _ in cases(each.source, boxes)} if boxes else set()
+        return found
+
+    def external_addresses(self) -> set[str]:
+        """The addresses to which machines outside send this traffic or its replies. Includes all that are the result of NAT."""
+        found: set[str] = set()
+        for passage in self.passages:
+            sender, receiver = passage.context.sender, passage.context.receiver
+            if any(self.senders[number].port is None for number in sender.members):
+                found |= {str(member.address) for member in receiver.members.values()}
+            leaving = (each for each in passage.arrivals if divide(each.boxes, TARGET, receiver.portless)[0])
+            found |= {text_of(each.source, ipv6=each.ipv6) for each in leaving if isinstance(each.source, int)}
+        return found
+
+    def landings(self) -> Iterator[tuple[Landing, list[Box]]]:
+        """The ports that receive the traffic for targets without a port of their own, such as VIPs, each with its packets. Traffic that
+        leaves OVN untranslated is omitted.
+        """
+        for context, each in ((passage.context, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply):
+            outport, address, port = each.fields[OUTPORT], each.destination, each.fields[slot.TP_DST]
+            there = context.network.port_at(outport)
+            for target, boxes in cases(context.receiver.ip, divide(each.boxes, TARGET, context.receiver.portless)[0]):
+                text = text_of(address, ipv6=each.ipv6) if isinstance(address, int) and address != target else ""
+                if there is not None and (text or there.kind not in OUTWARD):
+                    yield Landing(there.name, text, port if isinstance(port, int) and text else 0), as_traffic(boxes)
+
+    def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
+        """An example packet that arrives: both endpoints with only its addresses, and its microflow for `ovn-trace` and `inject-pkt`."""
+        packet = sender, target, probe.number, probe.source_port, probe.port
+        for passage in sorted(self.passages, key=lambda each: not each.is_answered(packet)):
+            hop = passage.first_hop(packet)
+            if hop is not None:
+                start, goal = passage.context.sender.members[sender], passage.context.receiver.members[target]
+                version, source, destination = 6 if start.address.ipv6 else 4, str(start.address), str(goal.address)
+                words = {
+                    "inport": quote(start.port.name if start.port else ""), "eth.src": format_mac(start.address.mac),
+                    "eth.dst": format_mac(hop), f"ip{version}.src": source, f"ip{version}.dst": destination, "ip.ttl": 64,
+                    **probe.fields(ipv6=start.address.ipv6),
+                }  # fmt: skip
+                return *self.ends(passage, sender, target), " && ".join(f"{field} == {value}" for field, value in words.items()), ""
+        return None
+
+    def ends(self, passage: Passage, sender: int, target: int) -> tuple[End, End]:
+        """The sender and the target, each reduced to the one address that it uses in `passage`."""
+        source, destination = passage.context.sender.members[sender].address, passage.context.receiver.members[target].address
+        return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(addresses=(str(destination),))
+
+
+def _between(network: ReadNetwork, pairs: Iterable[tuple[End, End]]) -> list[Box]:
+    """All packets from the first endpoint of each pair to the second."""
+    return [(1 << network.end_number(sender.key), 1 << network.end_number(target.key), -1, -1, -1) for sender, target in pairs]
+
+
+def _within_one_vm(network: ReadNetwork, senders: EndSet, targets: EndSet) -> Iterator[tuple[End, End]]:
+    """The pairs of a virtual port and the VM that holds its address, in both directions."""
+    yield from ((one, other) for one in _on_other_ports(network, senders) for other in targets if is_one_vm(network, one, other))
+    yield from ((one, other) for other in _on_other_ports(network, targets) for one in senders if is_one_vm(network, one, other))
+
+
+@remembered
+def _on_other_ports(network: ReadNetwork, ends: EndSet) -> list[End]:
+    """The endpoints whose key is not the name of their port, such as virtual ports that a VM has claimed."""
+    return [end for end in ends if end.port and end.port.name != end.key]
+
+
+def _next_hops(arrivals: Iterable[PacketSet]) -> set[tuple[str, str]]:
+    return {(text_of(address, ipv6=each.ipv6), port) for each in arrivals for address, port in each.assumed if isinstance(address, int)}
+
+
+def _real(boxes: list[Box]) -> list[Box]:
+    return to_others(tidy(boxes))
+
+
+def survey(network: ReadNetwork, senders: EndGroup, targets: EndGroup, terms: SurveyTerms) -> list[Reachability]:
+    """The traffic from one group of endpoints to another, with one `Reachability` for each logical switch that has senders."""
+    for end in senders.get(OUTSIDE, ()):
+        check_sender(network, end)
+    is_fine = network.memory.watching and len(senders) * len(targets) <= MAX_PARTS
+    parts = list(targets.values()) if is_fine else [ends_in(targets)]
+    return [_part(network, some, others, terms) for some in senders.values() for others in parts]
+
+
+@remembered
+def _part(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Reachability:
+    return Reachability(network, senders, targets, terms)
+
+
+@remembered
+def _numbered(network: ReadNetwork, ends: EndSet) -> dict[int, End]:
+    return {network.end_number(end.key): end for end in sorted(ends, key=lambda end: end.key)}
+
+
+@remembered
+def _elements(network: ReadNetwork, ends: EndSet) -> int:
+    return sum(1 << number for number in _numbered(network, ends))
+
+
+@remembered
+def _aliases(network: ReadNetwork, ends: EndSet) -> EndSet:
+    return frozenset(alias for end in ends for alias in aliases(network, end)) - ends
+
+
+def _passages(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[Passage]:
+    """Follow the traffic from each sender address to each target address. External senders use the nearest entry port."""
+    ways = _by_entry(network, senders, targets, terms) if any(end.port is None for end in senders) else [(senders, None, targets)]
+    for (some, entry, ends), ipv6 in product(ways, terms.families):
+        for sender in _parties(network, some, SENDER, ipv6, entry):
+            for target in _parties(network, ends, TARGET, ipv6, None):
+                yield _passage(network, sender, target, terms._replace(by_aliases=False, families=()))
+
+
+def _by_entry(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[tuple[EndSet, LogicalPort, EndSet]]:
+    """The external senders that enter by the same port, with that port and the targets for which they use it."""
+    alike: dict[tuple[LogicalPort | InnerExit, ...], list[End]] = {}
+    for sender in sorted(senders, key=lambda end: end.key):
+        alike.setdefault((*ports_toward_zone(network, sender), *exits_toward(network, sender)), []).append(sender)
+    for some in alike.values():
+        behind: dict[LogicalPort, list[End]] = {}
+        for entries, end in (ways_in(network, some[0], end, is_translated=not terms.by_aliases) for end in targets):
+            for entry in entries:
+                behind.setdefault(entry, []).append(end)
+        yield from ((frozenset(some), entry, frozenset(ends)) for entry, ends in behind.items())
+
+
+@remembered
+def _parties(network: ReadNetwork, ends: EndSet, dimension: int, ipv6: bool, entry: LogicalPort | None) -> list[Party]:
+    """Split the endpoints into sets with one address each: a `Party` with every endpoint's first address of a family, another with the
+    second addresses, and so on. The senders of `external` ports get sets of their own.
+    """
+    ranks: dict[tuple[int, bool], dict[int, PartyMember]] = {}
+    for number, end in _numbered(network, ends).items():
+        is_virtual = dimension == TARGET and is_inside_address(network, end)
+        port = sending_port(network, end.port) if end.port and dimension == SENDER else end.port
+        for rank, address in enumerate(end.family(ipv6=ipv6)):
+            ranks.setdefault((rank, port is end.port), {})[number] = member_of(end, address, port or entry, is_virtual=is_virtual)
+    return [Party(network, dimension, members) for members in ranks.values()]
+
+
+@remembered
+def _passage(network: ReadNetwork, sender: Party, target: Party, terms: SurveyTerms) -> Passage:
+    visits: Visits | None = {} if network.memory.watching else None
+    return Passage(WalkContext(network, sender, target, terms.on_hosts, visits=visits, absent=terms.absent), terms.traffic)

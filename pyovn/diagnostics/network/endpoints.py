@@ -1,0 +1,240 @@
+"""Resolves the port names, VM names and addresses that are given to `pyovn why` to endpoints."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from pyovn.diagnostics.network.addresses import (
+    NO_UNICAST,
+    PortAddress,
+    addresses_in,
+    allowed_by,
+    is_within,
+    mac_in,
+    parse_address,
+    text_of,
+)
+from pyovn.diagnostics.network.errors import Ambiguous, Unclear
+from pyovn.diagnostics.network.links import distances
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.view import MACHINES, PAIRED, ReadNetwork
+from pyovn.diagnostics.network.words import called, machine_names, nearest, some_of
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.schemas import nb, sb
+from pyovn.schemas.sb_settings import DatapathIds, PortOptions
+
+LINK_LOCAL = PortAddress(0xA9FE0000, False, 0xFFFF0000)
+ADDRESS = "address:"
+"""The prefix for an address that stands for no port, even if a port has it."""
+
+
+class End(NamedTuple):
+    """An endpoint: a VM behind a port, or an address that no port has."""
+
+    key: str
+    """An unambiguous name for the endpoint, which `pyovn why` accepts as an argument."""
+    name: str
+    port: LogicalPort | None
+    addresses: tuple[str, ...]
+    """The VM's IP addresses, or only the address that the user has given."""
+    is_guessed: bool = False
+    """Whether the databases have no address for the endpoint, so that a free address is assumed."""
+
+    def family(self, *, ipv6: bool) -> list[str]:
+        return [each for each in self.addresses if (":" in each) == ipv6]
+
+    def at(self, address: str) -> End:
+        """The same VM with only this address."""
+        return End(f"{self.key}@{address}", f"{self.name}@{address}", self.port, (address,))
+
+
+INTERNET = End("internet", "the internet", None, ("1.1.1.1", "2606:4700:4700::1111"))
+"""For single packets, the internet is represented by these two addresses."""
+NEIGHBOR = End("physical", "a neighbor outside", None, ())
+"""The endpoint for any machine on a physical network or in another availability zone. It has no addresses, and only the `never` lines
+of `pyovn check` accept it.
+"""
+
+
+def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End | None:
+    """Resolve a port name, VM name or address. If several tenants have the address, choose the one nearest to `asker`.
+
+    Raises `Unclear` if the result is ambiguous.
+    """
+    port, address = network.port(text), plain_address(text.removeprefix(ADDRESS))
+    name, _, own = text.rpartition("@")
+    if text == INTERNET.key:
+        return INTERNET
+    if port is not None and port.kind == "localnet":
+        raise Unclear(f"{text} leads to a physical network; name an address there, or internet")
+    if any(is_within(address, each) for each in NO_UNICAST):
+        raise Unclear(f"{text} is not a unicast address")
+    if port is not None:
+        return end_of(network, port)
+    if name and plain_address(own):
+        end, own = find_end(network, name), plain_address(own)
+        return end and (end.at(own)._replace(name=end.name) if end.port else End(own, own, None, (own,)))
+    if address and text.startswith(ADDRESS):
+        return End(address, address, None, (address,))
+    ports = owners(network, address) if address else ports_called(network, text)
+    if len(ports) > 1 and address and asker and asker.port:
+        far = distances(network, asker.port.datapath)
+        nearest_links = min(far.get(each.datapath, len(far)) for each in ports)
+        ports = [each for each in ports if far.get(each.datapath, len(far)) == nearest_links]
+    if len(ports) > 1:
+        fits = "is the address of" if address else "fits"
+        names = [each.name if each.friendly in ("", text, each.name) else f"{each.name} ({each.friendly})" for each in ports]
+        raise Ambiguous(f"{text} {fits} {len(ports)} ports; name one of them: {some_of(names)}")
+    end = end_of(network, ports[0]) if ports else None
+    return End(end.key if end else address, address, end.port if end else None, (address,)) if address else end
+
+
+def end_of(network: ReadNetwork, port: LogicalPort) -> End:
+    """The endpoint for a port."""
+    if port.kind in (*PAIRED, "chassisredirect"):
+        # The name of a router port means the router itself, so use the router's addresses.
+        own = port if network.datapath(port.datapath).is_router else network.peer(port) or port
+        return End(port.name, port.name, None, ips_of(own))
+    name, addresses = called(port), ips_of(port) or tuple(map(str, allowed_by(port.security)))
+    row = network.southbound.one(sb.PortBinding, "logical_port", port.name) if port.kind == "virtual" else None
+    holder = network.port(row.virtual_parent or "") if row else None
+    return End(port.name, name, holder or port, addresses or (free_address(network, port),), not addresses)
+
+
+def is_one_vm(network: ReadNetwork, one: End, other: End) -> bool:
+    """Whether two endpoints are addresses of the same VM, one of them through a virtual port. Their traffic does not leave the VM."""
+    return one.port is not None and one.port is other.port and one.key != other.key and all(network.port(end.key) for end in (one, other))
+
+
+def check_sender(network: ReadNetwork, end: End) -> None:
+    """Raise `Unclear` if the endpoint is a router port, which opens no connections, or an address that a host shares with a router."""
+    if end.port is None and end.key != INTERNET.key and network.port(end.key):
+        raise Unclear(f"{end.name} is a router port, which does not open connections; name a VM")
+    if end.port is None and end.key != INTERNET.key and any(is_shared_with_host(network, each) for each in end.addresses):
+        fact = f"{end.name} is an address of a gateway router and its host, and the databases do not show the host's routes"
+        raise Unclear(f"{fact}; name the host's management port, or another address on its physical network")
+
+
+def check_compiled(network: ReadNetwork, ends: Iterable[End]) -> None:
+    """Raise `Unclear` if the southbound database is empty although the northbound one is not. An endpoint with a port disproves that."""
+    if not any(end.port for end in ends) and not network.switches() and network.northbound.where(nb.LogicalSwitch, columns=""):
+        raise Unclear("the southbound database has no switches; is ovn-northd running?")
+
+
+def is_shared_with_host(network: ReadNetwork, address: str) -> bool:
+    """Whether a gateway router has this address on a physical network, and uses its host's conntrack zone. It needs that zone to share
+    the address with the host, as in ovn-kubernetes.
+    """
+    return any(_uses_zone_of_host(network, port) for port in _gateway_router_ports(network, address))
+
+
+def _gateway_router_ports(network: ReadNetwork, address: str) -> list[LogicalPort]:
+    """The ports of gateway routers that have an address on a physical network."""
+    sides = ((port, network.peer(port)) for port in _holders(network, address) if port.kind == "l3gateway")
+    return [port for port, side in sides if side and network.localnets(side.datapath)]
+
+
+def _uses_zone_of_host(network: ReadNetwork, port: LogicalPort) -> bool:
+    row = network.southbound.row(sb.DatapathBinding, port.datapath)
+    return row is not None and DatapathIds.snat_ct_zone(row.external_ids) == 0
+
+
+@remembered
+def gateways_of_one_host(network: ReadNetwork, address: str) -> list[LogicalPort]:
+    """The ports of the gateway routers that have this address, if all have the same host and MAC address; otherwise empty.
+
+    A node of ovn-kubernetes has one for each user-defined network, and its provider bridge decides which gets a packet. The router that
+    shares the address with the host comes first.
+    """
+    ports = _gateway_router_ports(network, address)
+    if len({(PortOptions.l3gateway_chassis(port.options), mac_in(port.addresses)) for port in ports}) > 1:
+        return []
+    return sorted(ports, key=lambda port: not _uses_zone_of_host(network, port))
+
+
+def ips_of(port: LogicalPort) -> tuple[str, ...]:
+    return tuple(map(str, addresses_in(port.addresses)))
+
+
+def free_address(network: ReadNetwork, port: LogicalPort) -> str:
+    """An address to assume for a port that has none. It comes from the top of the router's subnet, and differs for each port."""
+    routers, ports = [address for _, address in network.routers(port.datapath)], network.ports(port.datapath)
+    subnet = next(iter(routers), LINK_LOCAL)
+    taken = {address.ip for each in ports for address in addresses_in(each.addresses)} | {address.ip for address in routers}
+    ip = subnet.ip | (subnet.mask & -subnet.mask or 1 << 32) - 1
+    for _ in range(sum(each.kind in MACHINES and each.key <= port.key and not addresses_in(each.addresses) for each in ports) or 1):
+        ip = next((free for free in range(ip - 1, 0, -1) if free not in taken), ip)
+    return text_of(ip, ipv6=subnet.ipv6)
+
+
+def plain_address(text: str) -> str:
+    """An IP address in canonical form. Empty if the text is not an address."""
+    return "" if "/" in text else str(parse_address(text) or "")
+
+
+def sending_port(network: ReadNetwork, port: LogicalPort) -> LogicalPort:
+    """The port by which the packets of a port's machine enter OVN. The machine of an `external` port is on the physical network."""
+    return next(iter(network.localnets(port.datapath)), port) if port.kind == "external" else port
+
+
+def owners(network: ReadNetwork, address: str) -> list[LogicalPort]:
+    """The VM ports that have an IP address."""
+    return [port for port in _holders(network, address) if port.kind in MACHINES]
+
+
+def _holders(network: ReadNetwork, address: str) -> list[LogicalPort]:
+    """The ports of any type that have an IP address."""
+    rows, texts = _address_texts(network)
+    # Filter cheaply by the last hexadecimal group first: an IPv6 address has several spellings, but all of them contain that group.
+    digits = address.rpartition(":")[2]
+    near = [row for row, text in zip(rows, texts) if digits in text]
+    names = {row.logical_port for row in near if address in map(str, addresses_in(row.mac))}
+    if "dynamic" in "".join(texts):
+        assigned = network.northbound.where(nb.LogicalSwitchPort, columns="name dynamic_addresses")
+        names |= {row.name for row in assigned if address in (row.dynamic_addresses or "").split()}
+    return [port for name in sorted(names) if (port := network.port(name))]
+
+
+@remembered
+def _address_texts(network: ReadNetwork) -> tuple[list[sb.PortBinding], list[str]]:
+    """All port bindings, and the addresses of each as one string in lower case."""
+    rows = network.southbound.where(sb.PortBinding, columns="logical_port mac")
+    return rows, ["".join(row.mac).lower() for row in rows]
+
+
+def ports_called(network: ReadNetwork, text: str) -> list[LogicalPort]:
+    """The ports whose VM has this name, or that have the address of this name in the `DNS` table."""
+    found = list(filter(None, map(network.port, _machine_names(network).get(text, ()))))
+    records = (row.records.get(text.lower(), "") for row in ([] if found else network.northbound.where(nb.DNS)))
+    addresses = filter(None, (plain_address(word) for record in records for word in record.replace(",", " ").split()))
+    return sorted({*found, *(port for address in addresses for port in owners(network, address))}, key=lambda port: port.name)
+
+
+@remembered
+def _machine_names(network: ReadNetwork) -> dict[str, list[str]]:
+    found: dict[str, list[str]] = {}
+    for row in network.northbound.where(nb.LogicalSwitchPort, columns="name options external_ids"):
+        for name in machine_names(row.name, row.external_ids, row.options) if row.options or row.external_ids else ():
+            found.setdefault(name, []).append(row.name)
+    return found
+
+
+def unknown_name(network: ReadNetwork, text: str) -> Unclear:
+    """The error for a name that matches nothing, with suggestions."""
+    rows = [row for row in network.northbound.where(nb.LogicalSwitchPort, columns="name type") if row.type != "router"]
+    if any(row.name == text for row in rows):
+        return Unclear(
+            f"{text} is not in the southbound database; is ovn-northd running? `pyovn problems` shows whether it skipped the port"
+        )
+    if router := network.northbound.named(nb.LogicalRouter, text):
+        ports = network.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)
+        return Unclear(f"{text} is a router; name one of its ports: {some_of(sorted(row.name for row in ports))}")
+    groups = [row.name for row in network.northbound.where(nb.PortGroup, columns="name")]
+    switches = [called(each) for each in network.switches()]
+    if text in (*groups, *switches):
+        kind = "port group" if text in groups else "switch"
+        return Unclear(f"{text} is a {kind}; name one of its VMs, or ask about all of them with `pyovn why --from` and `--to`")
+    near = nearest(text, {*(row.name for row in rows), *_machine_names(network), *groups, *switches, INTERNET.key}, 0.6)
+    advice = f"did you mean {' or '.join(near)}?" if near else "`ovn-nbctl show` lists the ports"
+    return Unclear(f"there is no port, VM or address {text}; {advice}")

@@ -1,0 +1,130 @@
+"""Reads selected columns of rows as instances of the schema classes, from a server or from a database in this process."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from itertools import chain, islice, repeat
+from typing import Any, NoReturn, Protocol, TypeAlias, TypeVar
+
+from pyovn.diagnostics.network.memory import RowListCache
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.data.plain import plain
+from pyovn.ovsdb.row import Table, defaults_of, make
+from pyovn.ovsdb.store import Store
+
+T = TypeVar("T", bound=Table)
+V = TypeVar("V")
+PlainFetch: TypeAlias = Callable[[str, Sequence[list[Any]], Sequence[str]], list[list[dict[str, Any]]]]
+"""Like `Fetch`, with the table's name, and with each row as a dict of its columns."""
+MANY_CONDITIONS = 50
+"""The results of a request with more conditions than this are cached as one entry, because each condition selects only a few rows."""
+
+
+class Fetch(Protocol):
+    def __call__(self, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str], /) -> list[list[T]]:
+        """For each `[column, function, value]`, the rows that meet it; for `[]`, all rows. Only `columns` may be read from them."""
+
+
+class _NotFetched:
+    """The value of a column that was not requested. Any use raises an error, because a default value would give a wrong answer."""
+
+    def _refuse(self, *arguments: object) -> NoReturn:
+        raise TypeError("this column was not fetched")
+
+    __bool__ = __eq__ = __hash__ = __str__ = _refuse
+
+
+def typed_rows(table: type[T], rows: Sequence[Mapping[str, Any]]) -> list[T]:
+    """Convert rows that have the same columns, with sets as lists or as their only element."""
+    if not rows:
+        return []
+    columns: list[Iterable[object]] = []
+    for name, default in defaults_of(table).items():
+        if name not in rows[0]:
+            columns.append(repeat(_NotFetched()))
+            continue
+        values = [row[name] for row in rows]
+        if isinstance(default, tuple):
+            values = [tuple(value) if type(value) is list else (value,) for value in values]
+        elif default is None or values[0] == []:
+            # A column that an older server lacks is empty too.
+            values = [value if type(value) is not list else value[0] if value else default for value in values]
+        columns.append(values)
+    return [make(table, row.get("_uuid", ""), values) for row, values in zip(rows, zip(*columns))]
+
+
+def typed(plain_fetch: PlainFetch) -> Fetch:
+    def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+        groups = plain_fetch(table.__table__, conditions, columns)
+        rows = iter(typed_rows(table, list(chain.from_iterable(groups))))
+        return [list(islice(rows, len(group))) for group in groups]
+
+    return fetch
+
+
+def fetch_in(store: Store, kept_rows: int = 0) -> Fetch:
+    """Fetch rows from a store. The results of searches are cached, up to `kept_rows` rows."""
+    kept = RowListCache(kept_rows)
+
+    def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+        if len(conditions) > MANY_CONDITIONS or not kept_rows:
+            return select(table, conditions)
+        return [select(table, [condition])[0] for condition in conditions]
+
+    def select(table: type[T], conditions: Sequence[list[Any]]) -> list[list[T]]:
+        key, version = (table, str(conditions)), store.version(table)
+        results: list[list[T]] | None = kept.at_version(key, version)
+        if results is None:
+            found = [_search(store, table, condition) for condition in conditions]
+            results = kept.get(key, list(chain.from_iterable(found)), lambda: found, version)
+        return results
+
+    return fetch
+
+
+def _search(store: Store, table: type[T], condition: list[Any]) -> list[T]:
+    rows = store.rows(table)
+    if not condition:
+        return list(rows.values())
+    column, function, value = condition[0], condition[1], plain(condition[2])
+    if column == "_uuid":
+        return [rows[value]] if value in rows else []
+    if function == "includes":
+        return [row for row in rows.values() if value in getattr(row, column)]
+    return list(store.find(table, column, value))
+
+
+def elements(row: Table, column: str) -> tuple[Any, ...]:
+    """The elements of a set, or the value of any other column if it has one."""
+    value = getattr(row, "uuid" if column == "_uuid" else column)
+    return value if type(value) is tuple else present(value)
+
+
+def present(value: V | None) -> tuple[V, ...]:
+    """The value of an optional column, as a set."""
+    return () if value is None else (value,)
+
+
+def hiding(fetch: Fetch, uuids: Collection[str]) -> Fetch:
+    """The database without these rows."""
+
+    def fetch_others(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+        return [[row for row in rows if row.uuid not in uuids] for rows in fetch(table, conditions, columns)]
+
+    return fetch_others if uuids else fetch
+
+
+def undone(fetch: Fetch, changes: Iterable[Change]) -> Fetch:
+    """The database as it was before these changes."""
+    changed: dict[type[Table], dict[str, Any]] = {}
+    for change in changes:
+        changed.setdefault(change.table, {})[change.uuid] = change.old
+
+    def fetch_old(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+        old, results = changed.get(table, {}), []
+        for condition, rows in zip(conditions, fetch(table, conditions, columns)):
+            earlier = [row for row in old.values() if row and (not condition or plain(condition[2]) in elements(row, condition[0]))]
+            results.append([row for row in rows if row.uuid not in old] + earlier)
+        return results
+
+    return fetch_old

@@ -1,0 +1,152 @@
+"""Groups of endpoints: `any`, a switch, a port group, a subnet, or a list of these."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TypeAlias
+
+from pyovn.diagnostics.network.addresses import is_within, parse_address
+from pyovn.diagnostics.network.endpoints import (
+    INTERNET,
+    NEIGHBOR,
+    End,
+    check_compiled,
+    end_of,
+    find_end,
+    plain_address,
+    ports_called,
+    unknown_name,
+)
+from pyovn.diagnostics.network.errors import Ambiguous, Unclear
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.translations import as_target, balanced, external_addresses, meanings
+from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
+from pyovn.diagnostics.network.words import some_of
+from pyovn.schemas import nb, sb
+
+EndSet: TypeAlias = frozenset[End]
+EndGroup: TypeAlias = dict[str, EndSet]
+"""Endpoints grouped by the datapath of their ports. Endpoints without a port have the key `OUTSIDE`."""
+OUTSIDE = ""
+
+
+def grouped(ends: Iterable[End]) -> EndGroup:
+    """Group endpoints by datapath. Several entries for one VM are merged."""
+    by_datapath: dict[str, dict[str, End]] = {}
+    for end in ends:
+        beside = by_datapath.setdefault(end.port.datapath if end.port else OUTSIDE, {})
+        known = beside.setdefault(end.key, end)
+        if known is not end:
+            beside[end.key] = known._replace(addresses=tuple(dict.fromkeys(known.addresses + end.addresses)))
+    return {datapath: frozenset(some.values()) for datapath, some in by_datapath.items()}
+
+
+def ends_in(group: EndGroup) -> EndSet:
+    return frozenset().union(*group.values())
+
+
+@remembered
+def machines_on(network: ReadNetwork, switch: str) -> EndSet:
+    """The endpoints of a switch's VMs."""
+    return frozenset(end_of(network, port) for port in network.ports(switch) if port.kind in MACHINES)
+
+
+@remembered
+def everybody(network: ReadNetwork) -> EndGroup:
+    """All VMs, and the internet."""
+    network.southbound.prefetch(sb.PortBinding, "datapath", [each.uuid for each in network.switches()])
+    found = {each.uuid: ends for each in network.switches() if (ends := machines_on(network, each.uuid))}
+    return found | {OUTSIDE: frozenset([INTERNET])}
+
+
+def single_end(network: ReadNetwork, text: str, sender: End | None = None) -> End | None:
+    """The endpoint that `text` names, or None if it names a group. With a `sender`, the name is its destination.
+
+    A port's own name takes precedence. Tenants choose the other names, so a name that matches both a VM and a group raises `Unclear`.
+    """
+    if text == "any" or text.startswith(("@", "switch:")):
+        return None
+    is_plain = network.port(text) or text == INTERNET.key or plain_address(text.rpartition("@")[2])
+    if is_plain or not (groups := _groups_called(network, text)):
+        end = find_end(network, text, sender)
+        return as_target(network, text, end, [sender]) if end and sender else end
+    if machines := ports_called(network, text):
+        raise Ambiguous(f"{text} is ambiguous; name one of these: {some_of([*(port.name for port in machines), *groups])}")
+    return None
+
+
+def _groups_called(network: ReadNetwork, name: str) -> list[str]:
+    """The unambiguous names, `switch:NAME` and `@NAME`, of the switches and the port group that are called `name`."""
+    switches = _switches(network, name)
+    words = [f"switch:{name if len(switches) == 1 else network.datapath(each).northbound}" for each in switches]
+    return words if _port_group(network, name) is None else [*words, f"@{name}"]
+
+
+@remembered
+def find_groups(network: ReadNetwork, source: str, destination: str, wide: bool = False) -> tuple[EndGroup, EndGroup]:
+    """Resolve the senders and their targets. Raises `Unclear`."""
+    senders = find_group(network, source, wide)
+    targets = find_group(network, destination, wide, ends_in(senders))
+    check_compiled(network, (end for group in (senders, targets) for ends in group.values() for end in ends))
+    if len({end.key for group in (senders, targets) for ends in group.values() for end in ends}) == 1:
+        raise Unclear("the source and the destination are the same")
+    return senders, targets
+
+
+def find_group(network: ReadNetwork, text: str, wide: bool = False, senders: EndSet = frozenset()) -> EndGroup:
+    """Resolve a comma-separated list of names. A name that begins with `-` is excluded. Raises `Unclear`.
+
+    With `wide`, an endpoint may be a range of external addresses, and a destination address stands for all of its `meanings`, and a
+    destination subnet includes its NAT addresses and VIPs. With `senders`, the names are their destinations.
+    """
+    words = [text] if network.port(text) else text.split(",")
+    group: EndGroup = {}
+    for word in words:
+        if word.startswith("-") and len(words) > 1:
+            for datapath, ends in _named(network, word[1:], wide=wide, senders=senders if wide else frozenset()).items():
+                keys = {end.key for end in ends} | ({NEIGHBOR.key} if INTERNET in ends else set())
+                group[datapath] = frozenset(end for end in group.get(datapath, ()) if end.key not in keys)
+        else:
+            for datapath, ends in _named(network, word, wide=wide, senders=senders).items():
+                group[datapath] = grouped([*group[datapath], *ends])[datapath] if datapath in group else ends
+    if not any(group.values()):
+        raise Unclear(f"there is no VM in {text}")
+    return {datapath: ends for datapath, ends in group.items() if ends}
+
+
+def _named(network: ReadNetwork, word: str, *, wide: bool, senders: EndSet = frozenset()) -> EndGroup:
+    if word == "any":
+        return everybody(network) | ({OUTSIDE: frozenset([INTERNET, NEIGHBOR])} if wide else {})
+    if wide and word == NEIGHBOR.key and not network.port(word) and not _switches(network, word) and _port_group(network, word) is None:
+        return grouped([NEIGHBOR])
+    if "/" in word and parse_address(word):
+        within = ((end, tuple(each for each in end.addresses if is_within(each, word))) for end in ends_in(everybody(network)))
+        found = [end._replace(addresses=addresses) for end, addresses in within if addresses and (end.port or not wide)]
+        translated = (*external_addresses(network), *balanced(network)) if wide and senders else ()
+        virtual = [End(address, address, None, (address,)) for address in translated if is_within(address, word)]
+        return grouped([*(found or ([End(word, word, None, ())] if wide else [])), *virtual])
+    end = single_end(network, word)
+    if end is not None and senders:
+        return grouped(meanings(network, word, end) if wide else [as_target(network, word, end, senders)])
+    if end is not None:
+        return grouped([end])
+    switches, members = _switches(network, word.removeprefix("switch:")), _port_group(network, word.removeprefix("@"))
+    if len(switches) + (members is not None) > 1:
+        raise Ambiguous(f"{word} is ambiguous; name one of these: {some_of(_groups_called(network, word.removeprefix('switch:')))}")
+    if not switches and members is None:
+        raise unknown_name(network, word)
+    return grouped(machines_on(network, switches[0]) if members is None else members)
+
+
+def _switches(network: ReadNetwork, name: str) -> list[str]:
+    return [each.uuid for each in network.switches() if name and name in (each.name, each.friendly, each.northbound)]
+
+
+@remembered
+def _port_group(network: ReadNetwork, name: str) -> list[End] | None:
+    row = network.northbound.named(nb.PortGroup, name)
+    if row is None:
+        return None
+    names = [each.name for each in network.northbound.among(nb.LogicalSwitchPort, "_uuid", row.ports, columns="name")]
+    network.southbound.prefetch(sb.PortBinding, "logical_port", names)
+    return [end_of(network, port) for port in map(network.port, names) if port and port.kind in MACHINES]

@@ -1,0 +1,82 @@
+"""Connectivity that the logical flows do not describe: between hosts, and from a host to a physical network."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, ReadNetwork, bridge_mappings
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.schemas import nb, sb
+from pyovn.schemas.sb_settings import ChassisReports, PortOptions
+
+_TUNNELS_DOWN = ChassisReports.ovn_tunnels_down
+
+
+def _private(network: ReadNetwork, chassis: sb.Chassis) -> sb.ChassisPrivate:
+    """The `Chassis_Private` row of a chassis, without `nb_cfg`, which changes often."""
+    return next(iter(network.southbound.where(sb.ChassisPrivate, "name", chassis.name, columns="external_ids")), sb.ChassisPrivate())
+
+
+def reported(private: sb.ChassisPrivate) -> list[str]:
+    """The problems that pyovn's ovn-controller reports in its `Chassis_Private` row."""
+    return ChassisReports.ovn_problems(private.external_ids).splitlines()
+
+
+@remembered
+def is_mapped(network: ReadNetwork, host: int, localnet: LogicalPort) -> bool:
+    """Whether a host has a bridge for a port's physical network."""
+    chassis, name = network.chassis(host), PortOptions.network_name(localnet.options)
+    if chassis is None or name not in bridge_mappings(chassis):
+        return host == ANY_HOST
+    return not any(line.endswith(f"not found for network '{name}'") for line in reported(_private(network, chassis)))
+
+
+@remembered
+def behind(network: ReadNetwork) -> frozenset[int]:
+    """The hosts whose `nb_cfg` is behind. They are down, or still use older flows."""
+    wanted = max((row.sb_cfg for row in network.northbound.where(nb.NBGlobal)), default=0)
+    late = [row.name for row in network.southbound.where(sb.ChassisPrivate, columns="name nb_cfg") if row.nb_cfg < wanted]
+    return frozenset(network.host_number(row.uuid) for row in network.southbound.among(sb.Chassis, "name", late))
+
+
+def is_compiled(network: ReadNetwork) -> bool:
+    """Whether `sb_cfg` has caught up with `nb_cfg`."""
+    return all(row.sb_cfg >= row.nb_cfg for row in network.northbound.where(nb.NBGlobal))
+
+
+def share_zone(near: Collection[str], far: Collection[str]) -> bool:
+    """Whether two chassis with these transport zones have one in common, or both have none."""
+    return set(near) == set(far) or not set(near).isdisjoint(far)
+
+
+def share_family(near: Iterable[str], far: Iterable[str]) -> bool:
+    """Whether the tunnel endpoints of two chassis have an address family in common."""
+    return not {":" in ip for ip in near}.isdisjoint(":" in ip for ip in far)
+
+
+def is_bfd_down(network: ReadNetwork, near: sb.Chassis, far: sb.Chassis) -> bool:
+    """Whether either chassis reports that BFD is down on the tunnel between them."""
+    both = (near, far), (far, near)
+    return any(other.name in _TUNNELS_DOWN(_private(network, one).external_ids).split(",") for one, other in both)
+
+
+def is_linked(network: ReadNetwork, datapath: str, near: int, far: int) -> bool:
+    """Whether packets on host `near` can get to host `far`: through a tunnel or, if `near` is `ANY_HOST`, from the physical network of
+    the logical switch `datapath`.
+    """
+    if near == far or far in (ANY_HOST, NO_HOST):
+        return far != NO_HOST
+    if near == ANY_HOST and not network.datapath(datapath).is_router and (localnets := network.localnets(datapath)):
+        return any(is_mapped(network, far, port) for port in localnets)
+    return _has_tunnel(network, near, far)
+
+
+@remembered
+def _has_tunnel(network: ReadNetwork, near: int, far: int) -> bool:
+    one, other = network.chassis(near), network.chassis(far)
+    if one is None or other is None:
+        return True
+    has_type = not network.tunnel_types(one).isdisjoint(network.tunnel_types(other))
+    has_family = share_family(*([row.ip for row in network.encapsulations(each)] for each in (one, other)))
+    return share_zone(one.transport_zones, other.transport_zones) and has_type and has_family and not is_bfd_down(network, one, other)

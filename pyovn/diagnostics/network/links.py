@@ -1,0 +1,53 @@
+"""The graph of links between switches and routers."""
+
+from __future__ import annotations
+
+from pyovn.diagnostics.network.addresses import addresses_in
+from pyovn.diagnostics.network.fetch import present
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.view import PAIRED, ReadNetwork
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.schemas import nb, sb
+from pyovn.schemas.sb_settings import PortOptions
+
+
+@remembered
+def links(network: ReadNetwork) -> dict[str, set[str]]:
+    """Maps each datapath to its directly linked datapaths."""
+    rows = network.southbound.among(sb.PortBinding, "type", ("patch", "l3gateway"), columns="logical_port datapath options")
+    datapath_of = {row.logical_port: row.datapath for row in rows}
+    linked: dict[str, set[str]] = {}
+    for row in (row for row in rows if PortOptions.peer(row.options) in datapath_of):
+        linked.setdefault(row.datapath, set()).add(datapath_of[PortOptions.peer(row.options)])
+    return linked
+
+
+def distances(network: ReadNetwork, datapath: str) -> dict[str, int]:
+    """The number of links from a datapath to each datapath that it is connected to."""
+    distance, queue, linked = {datapath: 0}, [datapath], links(network)
+    for current in queue:
+        new = [other for other in linked.get(current, ()) if other not in distance]
+        distance |= dict.fromkeys(new, distance[current] + 1)
+        queue += new
+    return distance
+
+
+def own_addresses(network: ReadNetwork, switch: str) -> set[int]:
+    """The IP addresses of a switch's ports and routers."""
+    routers = {own.ip for _, own in network.routers(switch)}
+    return routers | {own.ip for port in network.ports(switch) for own in addresses_in(port.addresses)}
+
+
+def has_gateway(port: LogicalPort) -> bool:
+    """Whether a router port belongs to a gateway router, or is a distributed gateway port."""
+    return port.kind == "l3gateway" or PortOptions.chassis_redirect_port in port.options
+
+
+@remembered
+def has_disabled_gateway(network: ReadNetwork, switch: str) -> bool:
+    """Whether the default gateway of a logical switch's VMs is a disabled router. A router whose gateway port is on this switch is not
+    their default gateway.
+    """
+    names = [PortOptions.peer(port.options) for port in network.ports(switch) if port.kind in PAIRED and network.peer(port) is None]
+    rows = network.northbound.among(nb.LogicalRouterPort, "name", names)
+    return any(not row.gateway_chassis and not present(row.ha_chassis_group) for row in rows)

@@ -1,0 +1,111 @@
+"""Finds the ports by which the packets of a machine outside enter the logical network."""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import chain
+
+from pyovn.diagnostics.network.addresses import parse_address
+from pyovn.diagnostics.network.endpoints import End, gateways_of_one_host, ips_of
+from pyovn.diagnostics.network.links import distances, links
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.routes import ports_toward_zone, router_addresses
+from pyovn.diagnostics.network.translations import (
+    balanced,
+    distributed_addresses,
+    external_addresses,
+    router_port_for,
+    seen_from_outside,
+    translating,
+)
+from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
+from pyovn.diagnostics.outside.inner_networks import inner_entries
+from pyovn.diagnostics.outside.routers import is_provider_network, is_routed_only_by_ovn, physical_routers
+from pyovn.diagnostics.outside.segments import physical_ports, segment_at, segments_of, toward_outside
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.schemas.sb_settings import PortOptions
+
+
+def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool = True) -> tuple[list[LogicalPort], End]:
+    """The ports by which the packets of a sender without a port may enter, and the goal with the addresses that this sender uses. These
+    are its external addresses if `is_translated`, unless the sender is in another availability zone or on an inner physical network.
+    """
+    ports = ports_toward_zone(network, sender) or inner_entries(network, sender, goal)
+    if ports and (home := goal.port.datapath if goal.port else next(iter(translating(network, goal.key)), "")):
+        far = distances(network, home)
+        ports = sorted((port for port in ports if port.datapath in far), key=lambda port: far[port.datapath])
+    if ports:
+        return ports[:1], goal
+    goal = seen_from_outside(network, goal) if is_translated else goal
+    entries = _entries_of_one_host(network, goal) or filter(None, [_entry_of(network, goal)])
+    return [each for entry in entries for each in _segments_for(network, entry, goal)], goal
+
+
+def _segments_for(network: ReadNetwork, entry: LogicalPort, goal: End) -> list[LogicalPort]:
+    """The port itself, or, of several localnet ports of its switch, those that the host of the goal's address may use."""
+    if not segment_at(network, network.port_number(entry.name)):
+        return [entry]
+    hosts = {network.host_of(port) for port in _announcing(network, entry.datapath, goal) if port} or {ANY_HOST}
+    return [port for port in network.localnets(entry.datapath) if any(port in segments_of(network, port.datapath, each) for each in hosts)]
+
+
+def _announcing(network: ReadNetwork, switch: str, goal: End) -> list[LogicalPort | None]:
+    """The ports whose hosts take the packets for an endpoint from a switch's physical network."""
+    address, sides = next(iter(goal.addresses), ""), network.routers(switch)
+    routers = {*translating(network, address), *(port.datapath for port, own in sides if str(own) == address)}
+    if goal.port and not routers:
+        if goal.port.datapath == switch:
+            return [goal.port]
+        routers = toward_outside(network, goal.port.datapath)[0]
+    machines = [each.port for router in routers for each in distributed_addresses(network, router) if str(each.outer) == address]
+    gateways = [PortOptions.chassis_redirect_port(port.options) or port.name for port, _ in sides if port.datapath in routers]
+    return list(map(network.port, machines or gateways))
+
+
+def _entries_of_one_host(network: ReadNetwork, goal: End) -> list[LogicalPort]:
+    """The localnet ports for an address that several gateway routers of one host have: that of the first router, and those of the
+    routers that translate the address. Empty for any other address.
+    """
+    asked = parse_address(goal.addresses[0]) if goal.addresses else None
+    if asked is None or (goal.port and str(asked) in ips_of(goal.port)) or _owner_counts(network)[asked.ip] < 2:
+        return []
+    gateways = gateways_of_one_host(network, str(asked))
+    serving = (*gateways[:1], *(port for port in gateways[1:] if port.datapath in translating(network, str(asked))))
+    return [network.localnets(side.datapath)[0] for side in map(network.peer, serving) if side]
+
+
+@remembered
+def _owner_counts(network: ReadNetwork) -> Counter[int]:
+    """The number of router ports that have each address."""
+    return Counter(own.ip for _, own in router_addresses(network))
+
+
+def _entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
+    """The port by which packets from a physical network enter for an endpoint."""
+    asked = parse_address(goal.addresses[0]) if goal.addresses else None
+    near = list(external_addresses(network).get(str(asked), ()))
+    # Packets for a VIP enter at the router that has it, even if the backend's own switch has a physical network.
+    if asked is not None and not near and (goal.port is None or (str(asked) not in ips_of(goal.port) and str(asked) in balanced(network))):
+        near = [port.datapath for name in router_port_for(network, asked) if (port := network.port(name))]
+        near = near or [each for each in translating(network, str(asked)) if network.datapath(each).is_router]
+    near += [goal.port.datapath] if goal.port else []
+    if asked is not None and not near and str(asked) in balanced(network):
+        near = [*translating(network, str(asked)), *physical_ports(network)]
+    found = next(filter(None, (_nearest_outside(network, datapath) for datapath in near)), [])
+    on_link = [port for port in found for _, own in network.routers(port.datapath) if asked and own.covers(asked)]
+    # A tenant's VLAN can be as near to a router as its provider network.
+    providers = (port for port in found if len(found) == 1 or is_provider_network(network, port.datapath))
+    shared = (port for port in on_link if not is_routed_only_by_ovn(network, port.datapath))
+    return next(chain(shared, providers, on_link, found), None)
+
+
+@remembered
+def _nearest_outside(network: ReadNetwork, datapath: str) -> list[LogicalPort]:
+    """The ports to physical networks that are the fewest links away from a datapath. A tenant's VLAN does not count, because the
+    internet is behind its router.
+    """
+    physical, uplinks = physical_ports(network), list[str]()
+    if datapath in physical and is_routed_only_by_ovn(network, datapath):
+        beyond = {each for port, _ in network.routers(datapath) for each in links(network).get(port.datapath, ())}
+        uplinks = [each for each in physical if each in beyond and physical_routers(network, each)]
+    return [port for each in uplinks or toward_outside(network, datapath)[1] for port in physical[each]]

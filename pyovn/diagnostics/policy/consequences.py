@@ -1,0 +1,74 @@
+"""The effects of a change that has been applied to copies of the databases."""
+
+from __future__ import annotations
+
+from pyovn.core.value import Value
+from pyovn.diagnostics.network.words import in_order, place
+from pyovn.diagnostics.policy.dependencies import Dependency
+from pyovn.diagnostics.policy.difference import Comparison, FlowText, TrafficChange, flow_difference
+from pyovn.diagnostics.policy.preview import Preview
+from pyovn.northd.flow import Problem
+
+CHANGED, UNCHANGED, UNKNOWN = "changed", "unchanged", "unknown"
+NOT_EXAMINED = (
+    "existing connections; frames that are not IP; packets that VMs forward on their own",
+    "replies to unusual packets; replies from external addresses other than the two that stand for `internet`",
+    "whether hosts and tunnels work; VM addresses that are in no database",
+)
+"""Descriptions of the traffic and conditions that a preview of a change never examines."""
+
+
+class FlowChange(Value, frozen=True):
+    """A logical flow that some datapaths gain or lose."""
+
+    change: str
+    datapaths: tuple[str, ...]
+    stage: str
+    priority: int
+    match: str
+    actions: str
+
+
+class NewProblem(Value, frozen=True):
+    """A new finding of `ovn-nbctl problems`."""
+
+    text: str
+    remedy: str
+
+
+class Consequences(Value, frozen=True):
+    """The result of previewing a northbound change: its effects on logical flows, configuration problems and reachability."""
+
+    verdict: str
+    """`changed`, `unknown` or `unchanged`. It is `unchanged` only if all pairs of endpoints were compared and `dependencies` is empty."""
+    flows: tuple[FlowChange, ...]
+    problems: tuple[NewProblem, ...]
+    reachability: tuple[TrafficChange, ...]
+    behind: tuple[TrafficChange, ...]
+    """Changes in which VMs receive the traffic for VIPs, NAT addresses and external addresses."""
+    dependencies: tuple[Dependency, ...]
+    left_out: tuple[str, ...]
+    """Descriptions of the traffic that this run skipped."""
+    not_examined: tuple[str, ...] = NOT_EXAMINED
+    """Descriptions of the traffic that no preview covers."""
+
+
+def consequences(preview: Preview, known: set[Problem] | None, max_steps: int | None, *, unusual: bool = True) -> Consequences:
+    """Compare the networks before and after the change. `known` are the problems before it; with None, problems are not compared."""
+    networks = preview.networks()
+    flows = flow_difference(networks, preview.southbound)
+    comparison = Comparison(networks, preview.southbound, flows)
+    comparison.follow(max_steps, unusual=unusual)
+    listed = (
+        FlowChange(change, tuple(in_order(place(network.datapath(each)) for each in some[flow])), *_flow_columns(flow))
+        for change, network, some in zip(("lost", "gained"), networks, flows)
+        for flow in sorted(some, key=lambda flow: (not flow.is_for_row, flow))
+    )
+    problems = tuple(NewProblem(each.text, each.remedy) for each in sorted(preview.problems() - known)) if known is not None else ()
+    (traffic, behind), needs = comparison.differences(), tuple(preview.dependencies())
+    verdict = CHANGED if traffic or behind else UNKNOWN if needs or comparison.left_out or not unusual else UNCHANGED
+    return Consequences(verdict, tuple(listed), problems, traffic, behind, needs, tuple(comparison.left_out))
+
+
+def _flow_columns(flow: FlowText) -> tuple[str, int, str, str]:
+    return flow.stage, flow.priority, flow.match, flow.actions

@@ -1,0 +1,300 @@
+"""Compares the logical flows and the reachability before and after a change."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple, TypeAlias
+
+from pyovn.core.value import Value
+from pyovn.diagnostics.explain.listing import TrafficLine, lines
+from pyovn.diagnostics.explain.survey import Landing, Reachability, SurveyTerms
+from pyovn.diagnostics.network.addresses import PROTOCOLS
+from pyovn.diagnostics.network.endpoints import INTERNET, NEIGHBOR, End, plain_address
+from pyovn.diagnostics.network.fetch import present
+from pyovn.diagnostics.network.groups import OUTSIDE, EndGroup, EndSet, ends_in, everybody
+from pyovn.diagnostics.network.links import links
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.ranges import Undecidable
+from pyovn.diagnostics.network.translations import balanced, external_addresses
+from pyovn.diagnostics.network.view import PHYSICAL, TRANSLATED, ReadNetwork
+from pyovn.diagnostics.outside.segments import physical_ports
+from pyovn.diagnostics.policy.exposure import Arrival, ExposureTerms, arrivals
+from pyovn.diagnostics.policy.unusual import only_in
+from pyovn.diagnostics.policy.witness import Exposed
+from pyovn.diagnostics.reach import forging
+from pyovn.diagnostics.reach.conjuncts import conjuncts
+from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, Box, subtract, tidy
+from pyovn.diagnostics.reach.traffic import ALL, with_ports
+from pyovn.ovsdb.change import Change
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import FlowIds
+
+AT_ONCE = 10
+"""The number of target switches or addresses that are analyzed together in one batch."""
+BEYOND = frozenset([INTERNET, NEIGHBOR])
+_ADDRESS = re.compile(r"[0-9a-f]*[.:][0-9a-f.:]+")
+_OF_PROTOCOL = re.compile(r"\(*(tcp|udp|sctp)(?:\.(?:src|dst) *[=<>]=? *[\w{}, ]+)?\)*")
+
+Task: TypeAlias = tuple[list[EndSet], list[EndSet]]
+"""One batch of the comparison: the senders on one logical switch, and some targets. Each is a list of two sets, for before and after
+the change.
+"""
+Pair: TypeAlias = tuple[Reachability, Reachability]
+
+
+class FlowText(NamedTuple):
+    """A logical flow without its datapaths."""
+
+    is_egress: bool
+    table: int
+    priority: int
+    stage: str
+    match: str
+    actions: str
+    is_for_row: bool
+    """Whether the flow comes from a northbound row, rather than being a default flow."""
+
+
+class TrafficChange(Value, frozen=True):
+    """Traffic whose outcome has changed."""
+
+    change: str
+    ipv6: bool
+    line: TrafficLine
+    receiver: str = ""
+    """The VM that gains or loses the traffic, if that is addressed to a VIP or NAT address."""
+
+
+def flow_difference(networks: tuple[ReadNetwork, ReadNetwork], changes: list[Change]) -> list[dict[FlowText, set[str]]]:
+    """The lost and the gained flows, each with its datapaths."""
+    asked = [["_uuid", "==", ["uuid", change.uuid]] for change in changes if change.table is sb.LogicalFlow]
+    asked += [["logical_dp_group", "==", ["uuid", change.uuid]] for change in changes if change.table is sb.LogicalDPGroup]
+    columns = "_uuid", "logical_datapath", "logical_dp_group", "pipeline", "table_id", "priority", "match", "actions", "external_ids"
+    before, after = sides = [dict[FlowText, set[str]]() for _ in networks]
+    for network, by_flow in zip(networks, sides):
+        for row in (row for rows in network.southbound.fetch(sb.LogicalFlow, asked, columns) for row in rows):
+            ids, place = row.external_ids, (row.pipeline == "egress", row.table_id, row.priority)
+            flow = FlowText(*place, FlowIds.stage_name(ids), row.match, row.actions, FlowIds.stage_hint in ids)
+            groups = network.southbound.among(sb.LogicalDPGroup, "_uuid", present(row.logical_dp_group))
+            by_flow.setdefault(flow, set()).update(present(row.logical_datapath), *(group.datapaths for group in groups))
+    both = (before, after), (after, before)
+    return [{flow: only for flow, datapaths in one.items() if (only := datapaths - other.get(flow, set()))} for one, other in both]
+
+
+class Comparison:
+    """Compares all traffic that a change can affect, beginning with the endpoints nearest to the change."""
+
+    def __init__(self, networks: tuple[ReadNetwork, ReadNetwork], changes: list[Change], flows: list[dict[FlowText, set[str]]]) -> None:
+        self._networks = networks
+        self._touched = {datapath for side in flows for datapaths in side.values() for datapath in datapaths}
+        self._named = {plain_address(word) for side in flows for flow in side for word in _ADDRESS.findall(flow.match)}
+        """The addresses that appear in changed flows and address sets."""
+        self._is_anywhere = False
+        for change in changes:
+            self._note(change)
+        self._traffic = _affected_traffic(changes, flows) if not self._is_anywhere and len({*map(_virtual_ends, networks)}) == 1 else ALL
+        self._parts: list[tuple[bool, Reachability, Reachability]] = []
+        self._arrivals: list[list[Arrival]] = [[], []]
+        self.left_out: list[str] = []
+        """Descriptions of the traffic that the change may affect but that was not compared."""
+
+    def _note(self, change: Change) -> None:
+        for row in (change.old, change.new):
+            if isinstance(row, sb.PortBinding | sb.MulticastGroup | sb.MACBinding | sb.StaticMACBinding):
+                self._touched.add(row.datapath)
+            elif isinstance(row, sb.PortGroup):
+                self._touched |= {each.uuid for each in self._networks[1].switches() if row.name.startswith(f"{each.key}_")}
+            elif isinstance(row, sb.LogicalFlow) and TRANSLATED in row.tags:
+                # Compare the whole network: this flow matches L4 ports from conntrack, so an unchanged match can select other packets
+                # after this change.
+                self._is_anywhere = True
+        self._is_anywhere |= change.table in (sb.AddressSet, sb.ChassisTemplateVar, sb.FDB)
+        old, new = (set(row.addresses if isinstance(row, sb.AddressSet) else ()) for row in (change.old, change.new))
+        self._named |= set(map(plain_address, old ^ new))
+
+    def follow(self, max_steps: int | None, *, unusual: bool) -> None:
+        """Compare the traffic between pairs of endpoints until `max_steps` is used up: first ordinary traffic, and then, with
+        `unusual`, spoofed packets.
+        """
+        tasks, pairs, followed = list(self._tasks()) if self._touched or self._is_anywhere else [], 0, 0
+        # Without pings, each pair takes less than half the steps, so half of them cover as many pairs.
+        reserve = max_steps // 2 if max_steps and self._traffic != ALL else 0
+        for senders, targets in tasks:
+            count = max(len(some) * len(others) - len(some & others) for some, others in zip(senders, targets))
+            pairs += count
+            if count and self._steps_left(max_steps) > reserve:
+                followed += count
+                for ipv6 in (False, True):
+                    terms = SurveyTerms(self._traffic, on_hosts=False, families=(ipv6,))
+                    before, after = (Reachability(*side, terms) for side in zip(self._networks, senders, targets))
+                    self._parts.append((ipv6, before, after))
+        if followed != pairs:
+            self.left_out.append(f"of {pairs:,} pairs, only the {followed:,} nearest to the change were checked, with ordinary packets")
+        if followed != pairs or not unusual:
+            return
+        try:
+            self._arrivals = [self._arriving(at, tasks, self._steps_left(max_steps)) for at in range(2)]
+        except Undecidable as error:
+            reason = str(error) if self._steps_left(max_steps) > 0 else "there are too many"
+            self.left_out.append(f"unusual packets were not checked: {reason}")
+
+    def _steps_left(self, max_steps: int | None) -> int:
+        return forging.MAX_STEPS if max_steps is None else max_steps - sum(network.steps for network in self._networks)
+
+    def _arriving(self, side: int, tasks: list[Task], max_steps: int) -> list[Arrival]:
+        """All packets, including spoofed ones, that the senders in `tasks` can deliver to the targets in `tasks`. `side` is 0 for
+        before the change and 1 for after.
+        """
+        both = [frozenset().union(*(task[at][side] for task in tasks)) for at in range(2)]
+        senders, targets = (frozenset(end for end in ends if end.port) | (BEYOND if INTERNET in ends else frozenset()) for ends in both)
+        # A path through an external router consists of a path to the outside and one from there. If both are compared, skip the whole.
+        terms = ExposureTerms(self._traffic, max_steps=max_steps, through_external_routers=not senders & targets >= BEYOND)
+        return list(arrivals(self._networks[side], senders, targets, terms)) if all(both) else []
+
+    def _tasks(self) -> Iterator[Task]:
+        """The pairs of endpoints that the change may affect, in batches, in the order of their likely importance.
+
+        A switch is *near* if its flows have changed, or if a changed flow or address set names one of its addresses. The order is: near to
+        near, far to near, near to far, then all to VIPs and NAT addresses. Far to far comes last, and is skipped if the change is confined
+        to switches that carry no transit traffic. A caller that runs out of steps thus misses the least likely pairs.
+        """
+        linked = self._linked()
+        groups = [
+            {switch: ends for switch, ends in everybody(each).items() if self._is_anywhere or switch in linked} for each in self._networks
+        ]
+        named = {
+            switch for group in groups for switch, ends in group.items() if any(self._named.intersection(end.addresses) for end in ends)
+        }
+        near, ordered = named | self._touched, sorted(groups[0] | groups[1], key=lambda switch: (switch != OUTSIDE, switch not in named))
+        virtual = list(map(_virtual_ends, self._networks))
+        first = [{end for end in some if end.key in self._named} for some in virtual]
+        switches = [switch for switch in ordered if switch != OUTSIDE]
+        close, far = (_portions(groups, [switch for switch in switches if (switch in near) == is_near]) for is_near in (True, False))
+        close.append([group[OUTSIDE] | some for group, some in zip(groups, first)])
+        others = [{end.key: frozenset([end]) for end in ends - some} for ends, some in zip(virtual, first)]
+        addresses = _portions(others, sorted(others[0] | others[1]))
+        order = [(True, close), (False, close), (True, far), (True, addresses), (False, addresses)]
+        for is_near, portions in order if self._is_confined() else (*order, (False, far)):
+            for switch in (switch for switch in ordered if (switch in near) == is_near):
+                yield from (([group.get(switch, frozenset()) for group in groups], targets) for targets in portions)
+
+    def _linked(self) -> set[str]:
+        """The datapaths from which packets can reach the changed ones."""
+        reached, frontier, physical = {OUTSIDE}, self._touched, {each for network in self._networks for each in physical_ports(network)}
+        while frontier:
+            reached |= frontier
+            frontier = {other for network in self._networks for each in frontier for other in links(network).get(each, ())} - reached
+            # Add all switches with a physical network once one of them is reached, because they can reach each other without a logical
+            # link.
+            frontier |= (physical if physical & reached else set()) - reached
+        return reached
+
+    def _is_confined(self) -> bool:
+        """Whether the change affects only logical switches that carry no transit traffic: no routers, and no switches with several
+        links or a physical network.
+        """
+        changed = [(network, datapath) for network in self._networks for datapath in self._touched]
+        return not self._is_anywhere and not any(
+            network.datapath(datapath).is_router or len(network.peers(datapath)) > 1
+            or any(port.kind in PHYSICAL for port in network.ports(datapath))
+            for network, datapath in changed
+        )  # fmt: skip
+
+    def differences(self) -> tuple[tuple[TrafficChange, ...], tuple[TrafficChange, ...]]:
+        """The changed traffic, and the changes in which VMs receive the traffic for VIPs and NAT addresses."""
+        traffic: list[TrafficChange] = []
+        behind: list[TrafficChange] = []
+        reported: dict[bool, list[Box]] = {False: [], True: []}
+        for ipv6 in (False, True):
+            parts = [(before, after) for family, before, after in self._parts if family == ipv6]
+            for kind, by_part in _ordinary(parts).items():
+                is_loss = kind.startswith("lost")
+                traffic += (
+                    TrafficChange(kind, ipv6, line) for line in lines(self._networks[not is_loss], list(by_part), by_part.__getitem__)
+                )
+                reported[is_loss] += [box for boxes in by_part.values() for box in boxes]
+            for (is_loss, landing), by_part in sorted(_moved(parts).items(), key=lambda each: (not each[0][0], each[0][1])):
+                network, kind = self._networks[not is_loss], "lost" if is_loss else "gained"
+                listed = lines(network, list(by_part), by_part.__getitem__)
+                behind += (TrafficChange(kind, ipv6, line, _receiver(network, landing)) for line in listed)
+                receiver = 1 << network.end_number(landing.name)
+                reported[is_loss] += ((box[SENDER], receiver, *box[PROTOCOL:]) for boxes in by_part.values() for box in boxes)
+        return (*traffic, *self._unusual(reported)), tuple(behind)
+
+    def _unusual(self, reported: dict[bool, list[Box]]) -> Iterator[TrafficChange]:
+        for is_loss, kind in ((True, "lost unusual"), (False, "gained unusual")):
+            network = self._networks[not is_loss]
+            found = list(only_in(self._arrivals[not is_loss], self._arrivals[is_loss], reported[is_loss], is_loss=is_loss))
+            for ipv6 in (False, True):
+                exposed = Exposed(network, [each for each in found if each.packets.ipv6 == ipv6])
+                yield from (TrafficChange(kind, ipv6, line) for line in lines(network, [exposed], lambda part: part.boxes))
+
+
+@remembered
+def _virtual_ends(network: ReadNetwork) -> EndSet:
+    """The VIPs and NAT addresses."""
+    return frozenset(End(each, each, None, (each,)) for each in (*balanced(network), *external_addresses(network)))
+
+
+def _affected_traffic(changes: list[Change], flows: list[dict[FlowText, set[str]]]) -> tuple[Box, ...]:
+    """The protocols that a change can affect. If only flows have changed, and each of them requires TCP, UDP or SCTP, these are the
+    protocols that they require. Otherwise all, and also if DHCP replies have changed, because they have the VMs' routes.
+    """
+    required = {None if "put_dhcp_opts" in flow.actions else _protocol_of(flow.match) for side in flows for flow in side}
+    if not required or None in required or any(change.table not in (sb.LogicalFlow, sb.LogicalDPGroup) for change in changes):
+        return ALL
+    return tuple(with_ports(number) for name, number in PROTOCOLS.items() if name in required)
+
+
+def _protocol_of(match: str) -> str | None:
+    return next((found[1] for found in map(_OF_PROTOCOL.fullmatch, conjuncts(match)) if found), None)
+
+
+def _ordinary(parts: list[Pair]) -> dict[str, dict[Reachability, list[Box]]]:
+    lost = {before: _less(before.answered, after.answered) for before, after in parts}
+    gained = {after: _less(after.answered, before.answered) for before, after in parts}
+    # A VM that moves to another logical switch is analyzed in two batches, so cancel losses against the gains of all batches.
+    all_lost, all_gained = ([box for boxes in side.values() for box in boxes] for side in (lost, gained))
+    return {
+        "lost": {part: subtract(boxes, all_gained) if boxes else [] for part, boxes in lost.items()},
+        "gained": {part: subtract(boxes, all_lost + part.at_risk) if boxes else [] for part, boxes in gained.items()},
+        "only sometimes": {after: _less(_less(after.answered, after.reliable), before.at_risk) for before, after in parts},
+        "now always": {after: _less(_less(after.reliable, before.reliable), gained[after]) for before, after in parts},
+        "gained one way": {after: _less(after.one_way, before.arrives) for before, after in parts},
+        "lost one way": {before: _less(before.one_way, after.arrives) for before, after in parts},
+    }
+
+
+def _moved(parts: list[Pair]) -> dict[tuple[bool, Landing], dict[Reachability, list[Box]]]:
+    """The traffic to VIPs and NAT addresses that a receiver gets only before the change, or only after it. The key is (whether it is a
+    loss, receiver).
+    """
+    sides: list[dict[Landing, dict[Reachability, list[Box]]]] = [{}, {}]
+    for side, part in (each for pair in parts for each in zip(sides, pair)):
+        for landing, boxes in part.landings():
+            side.setdefault(landing, {}).setdefault(part, []).extend(boxes)
+    moved = {}
+    for is_loss, (own, other) in ((True, sides), (False, sides[::-1])):
+        for landing, by_part in own.items():
+            known = [box for boxes in other.get(landing, {}).values() for box in boxes]
+            moved[is_loss, landing] = {part: rest for part, boxes in by_part.items() if (rest := tidy(_less(boxes, known)))}
+    return moved
+
+
+def _receiver(network: ReadNetwork, landing: Landing) -> str:
+    """Format a receiver, such as `db1 at 10.0.2.2:5432`."""
+    port, address = network.port(landing.name), f"[{landing.address}]" if ":" in landing.address and landing.port else landing.address
+    return f"{(port and port.friendly) or landing.name}{f' at {address}' if address else ''}{f':{landing.port}' if landing.port else ''}"
+
+
+def _portions(groups: list[EndGroup], keys: list[str]) -> list[list[EndSet]]:
+    """Split the keys into batches. Each batch is a pair of endpoint sets, for before and after."""
+    some = (keys[at : at + AT_ONCE] for at in range(0, len(keys), AT_ONCE))
+    return [[ends_in({key: group[key] for key in few if key in group}) for group in groups] for few in some]
+
+
+def _less(boxes: list[Box], others: list[Box]) -> list[Box]:
+    """`subtract` for sets that have most of their `Box` values in common."""
+    common = set(others)
+    return subtract([box for box in boxes if box not in common], others)

@@ -1,0 +1,252 @@
+"""Parses and checks expectations, the `must` and `never` lines of `pyovn check`."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.core.value import Value, replace
+from pyovn.diagnostics.explain.absent_hosts import old_flows
+from pyovn.diagnostics.explain.answer import traffic_of
+from pyovn.diagnostics.explain.behind_vms import further_addresses, held_by, pairs_behind
+from pyovn.diagnostics.explain.listing import TrafficLine, explained, lines, single_families
+from pyovn.diagnostics.explain.notes import outdated, used_by
+from pyovn.diagnostics.explain.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer
+from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
+from pyovn.diagnostics.explain.unknown import is_stranger, may_be_outside, undecided, unexamined
+from pyovn.diagnostics.network.addresses import PortAddress, parse_address
+from pyovn.diagnostics.network.endpoints import INTERNET, NEIGHBOR, End, end_of, is_shared_with_host
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.groups import OUTSIDE, EndGroup, ends_in, find_groups, grouped
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.ranges import Undecidable
+from pyovn.diagnostics.network.routes import all_remote_ports, vms_on_routes
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.outside.segments import physical_ports
+from pyovn.diagnostics.policy.exposure import ExposureTerms, arrivals
+from pyovn.diagnostics.policy.witness import Exposed, best_witness
+from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER
+from pyovn.diagnostics.reach.space import Box, subtract, to_others
+
+OK, FAILED, UNCLEAR = "ok", "failed", "unclear"
+NOT_EXAMINED = (
+    "ARP, IPv6 neighbor discovery, MLD and other frames that are not IP",
+    "packets of existing connections, and OVN's own replies to forged addresses",
+    "packets that VMs forward on their own, and VM addresses that are in no database",
+)
+"""The traffic that no `never` line covers."""
+TRUSTED = (
+    "senders that forge addresses or headers, or send to broadcast or link-local addresses; "
+    "machines on physical networks or in other availability zones (--well-behaved)"
+)
+SAMPLED = f"for `must`, internet addresses other than {' and '.join(INTERNET.addresses)}"
+NODE_PORTS = "for `must`, connections from source ports that are also the ports of VIPs on a router's addresses, such as NodePorts"
+OTHER_ZONES = "for `must`, the part of a path that is in another availability zone"
+FORWARDED = "packets that another availability zone translates, or forwards from the internet"
+_COMMENT = re.compile(r"""('[^']*'|"(?:\\.|[^"\\])*"|\\.)|(?<!\S)#.*""")
+"""Matches quoted text or a comment. `shlex` would also start a comment in the middle of a word."""
+
+
+class Expectation(NamedTuple):
+    """One `must` or `never` line of an expectations file."""
+
+    line: int
+    text: str
+    must: bool
+    source: str
+    destination: str
+    traffic: tuple[Box, ...]
+    left_out: tuple[frozenset[str], ...] = ()
+    """The keys of some senders, and of some targets, that the line names but that are not checked."""
+
+
+class CheckResult(Value, frozen=True):
+    """The result of checking one expectation: `ok`, `failed` or `unclear`."""
+
+    line: int
+    expectation: str
+    result: str
+    error: str = ""
+    """The reason if the result is unclear."""
+    against: tuple[TrafficLine, ...] = ()
+    """The traffic that violates the expectation."""
+    example: Answer | None = None
+    """The explanation for one packet that violates the expectation."""
+    unknown: tuple[TrafficLine, ...] = ()
+    """Traffic that may pass over a path outside OVN."""
+    not_examined: tuple[str, ...] = ()
+    """For a result that is `ok`, the traffic that the check did not cover."""
+    only_ipv4: tuple[TrafficLine, ...] = ()
+    only_ipv6: tuple[TrafficLine, ...] = ()
+    """For `must`: traffic that passes in only one address family, although both endpoints have both."""
+
+
+def parse_expectations(name: str, text: str) -> list[Expectation]:
+    """Parse lines of the form `must|never SRC DST [TRAFFIC…]`, with a shell's quotes and comments. Raises `Unclear` for the first invalid
+    one."""
+    expectations = []
+    for number, line in enumerate(re.split("\r\n?|\n", text.removeprefix("\ufeff").replace("\xa0", " ")), 1):
+        try:
+            words = shlex.split(_COMMENT.sub(r"\1", line))
+            expectations += [_expectation(number, words)] if words else []
+        except (Unclear, ValueError) as error:
+            raise Unclear(f"{name}:{number}: {error}") from None
+    if not expectations:
+        raise Unclear(f"{name} contains no expectations; write lines such as: must web db tcp/5432")
+    return expectations
+
+
+def _expectation(number: int, words: list[str]) -> Expectation:
+    if len(words) < 3 or words[0] not in ("must", "never"):
+        raise Unclear("a line is `must SRC DST [TRAFFIC...]` or `never SRC DST [TRAFFIC...]`")
+    must = words[0] == "must"
+    return Expectation(number, shlex.join(words), must, words[1], words[2], traffic_of(words[3:] or ["icmp" if must else "all"]))
+
+
+def check(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_behaved: bool = False) -> CheckResult:
+    """Check one expectation. A `never` line is not satisfied merely because a host is down or replies are lost."""
+    found = _by_flows(network, expected, on_hosts, well_behaved)
+    doubt = _outdated(network, expected) if found.result == OK and on_hosts else ""
+    return CheckResult(expected.line, expected.text, UNCLEAR, doubt) if doubt else found
+
+
+def groups_of(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
+    """The senders and the targets of an expectation. Raises `Unclear`."""
+    groups = list(find_groups(network, expected.source, expected.destination, not expected.must))
+    return [grouped(end for end in ends_in(group) if end.key not in keys) for group, keys in zip(groups, expected.left_out)] or groups
+
+
+@remembered
+def _by_flows(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_behaved: bool) -> CheckResult:
+    try:
+        groups = groups_of(network, expected)
+        if expected.must:
+            return _must(network, expected, groups, on_hosts)
+        found = _never(network, expected, groups, well_behaved)
+        doubt = next(_address_pairs(network, expected, groups, well_behaved), "") if found.result == OK else ""
+        return CheckResult(expected.line, expected.text, UNCLEAR, doubt) if doubt else found
+    except (Unclear, Undecidable) as error:
+        return CheckResult(expected.line, expected.text, UNCLEAR, str(error))
+
+
+def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], on_hosts: bool) -> CheckResult:
+    parts = survey(network, groups[0], groups[1], SurveyTerms(expected.traffic, on_hosts))
+    found = _judged(network, expected, parts, on_hosts=on_hosts)
+    if found.result != OK:
+        return found
+    only_ipv4, only_ipv6 = single_families(network, parts)
+    limits = (SAMPLED,) if any(INTERNET in group.get(OUTSIDE, ()) for group in groups) else ()
+    skipped = (NODE_PORTS,) if any(part.fails_from_node_ports for part in parts) else ()
+    zones = (OTHER_ZONES,) if any(part.crosses_zones() for part in parts) else ()
+    return replace(found, not_examined=(*limits, *skipped, *zones), only_ipv4=only_ipv4, only_ipv6=only_ipv6)
+
+
+def _address_pairs(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> Iterator[str]:
+    """The doubts if a target of a `never` line leads to an address that a VM may use, and the line does not hold for that VM."""
+    named = sorted(text for end in groups[1].get(OUTSIDE, ()) if end != INTERNET for text in end.addresses)
+    for target in filter(None, map(parse_address, named)):
+        for address, port in pairs_behind(network, target):
+            if _never(network, expected, [groups[0], grouped([end_of(network, port)])], well_behaved).result != OK:
+                yield f"{target} leads to {address}, and {held_by(str(address), port)}"
+
+
+def _neighbor_to_host(network: ReadNetwork, expected: Expectation, groups: list[EndGroup]) -> str:
+    """The doubt if `physical` sends to an address that a host shares with its router. A neighbor has no address, so `internet` stands
+    in for it.
+    """
+    shared = [end for end in groups[1].get(OUTSIDE, ()) if any(is_shared_with_host(network, each) for each in end.addresses)]
+    if NEIGHBOR not in groups[0].get(OUTSIDE, ()) or not shared:
+        return ""
+    parts = survey(network, grouped([INTERNET]), grouped(shared), SurveyTerms(expected.traffic, False, by_aliases=True))
+    return next((answer.sentence for part in parts for _, answer in undecided(network, part, needs_reply=False)), "")
+
+
+def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> CheckResult:
+    """Check a `never` line. Try ordinary packets between known addresses first, because they are few and easiest to explain, and then
+    spoofed packets.
+    """
+    limits = list(_strangers(network, {end for group in groups for end in group.get(OUTSIDE, ())}))
+    limits += [FORWARDED] if OUTSIDE in groups[0] | groups[1] and all_remote_ports(network) else []
+    external = sorted(end.port.name for end in ends_in(groups[1]) if end.port and end.port.kind == "external")
+    limits += [f"forged packets for the external port {name}" for name in dict.fromkeys(external)]
+    known = [grouped(end for end in ends_in(group) if end.addresses) for group in groups]
+    parts = survey(network, known[0], known[1], SurveyTerms(expected.traffic, False, by_aliases=True)) if all(known) else []
+    plain = _judged(network, expected, parts, on_hosts=False)
+    if plain.result == FAILED:
+        return plain
+    if plain.result == OK and (doubt := _neighbor_to_host(network, expected, groups)):
+        plain = CheckResult(expected.line, expected.text, UNCLEAR, doubt)
+    arrived = list(arrivals(network, ends_in(groups[0]), ends_in(groups[1]), ExposureTerms(expected.traffic, well_behaved)))
+    sure = [each for each in arrived if not each.doubt]
+    # For a path through an external router, prefer the example of `arrived`, which has a packet and continues to the receiver.
+    is_routed_back = any(each.doubt == OUTSIDE_ROUTER for each in arrived)
+    if not sure and not is_routed_back and (plain.result != OK or not arrived):
+        return replace(plain, not_examined=(*limits, *[TRUSTED] * well_behaved, *NOT_EXAMINED)) if plain.result == OK else plain
+    example, listed = best_witness(sure or arrived).answer(), lines(network, [Exposed(network, sure or arrived)], lambda part: part.boxes)
+    if sure:
+        return CheckResult(expected.line, expected.text, FAILED, against=listed, example=example)
+    return CheckResult(expected.line, expected.text, UNCLEAR, example.sentence, example=example, unknown=listed)
+
+
+@remembered
+def _outdated(network: ReadNetwork, expected: Expectation) -> str:
+    """A warning if ovn-northd is behind, or if the expectation depends on hosts that are behind, down or absent. Otherwise empty."""
+    senders, targets = groups_of(network, expected)
+
+    def relevant(late: frozenset[int]) -> frozenset[int]:
+        if not expected.must:
+            return used_by(network, ends_in(senders) | ends_in(targets), late)
+        parts = survey(network, senders, targets, SurveyTerms(expected.traffic, absent=late))
+        return late if any(part.missing for part in parts) else frozenset()
+
+    warning = next(outdated(network, relevant), "")
+    return warning if warning or expected.must else old_flows(network, ends_in(senders), ends_in(targets))
+
+
+def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachability], *, on_hosts: bool) -> CheckResult:
+    """Turn the reachability results for an expectation into a `CheckResult`.
+
+    The expectation fails only if a violation is certain. Otherwise it is unclear if the outcome of any packet is unknown.
+    """
+    doubts = {part: unexamined(network, part) if expected.must else [] for part in parts}
+    doubts = {part: found + undecided(network, part, needs_reply=expected.must) for part, found in doubts.items()}
+    unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
+    wrong = {part: to_others(subtract(part.missing, unknown[part]) if expected.must else part.arrives) for part in parts}
+    failing = [part for part in parts if wrong[part]]
+    if failing:
+        example = explained(network, failing[0], min(wrong[failing[0]]), on_hosts=on_hosts)
+    elif any(doubts.values()):
+        example = next(answer for part in parts for _, answer in doubts[part])
+    else:
+        return CheckResult(expected.line, expected.text, OK)
+    result, error = (FAILED, "") if _is_certain_failure(example) or (failing and not expected.must) else (UNCLEAR, example.sentence)
+    against, undetermined = lines(network, failing, wrong.__getitem__), lines(network, parts, unknown.__getitem__)
+    return CheckResult(expected.line, expected.text, result, error, against, example, undetermined)
+
+
+def _is_certain_failure(example: Answer) -> bool:
+    """False for an *unknown*, and for a *yes* whose other backends or routes are only unknown."""
+    has_failing, has_unknown = (any(note.startswith(start) for note in example.notes) for start in (NOT_ALWAYS, PERHAPS_NOT_ALWAYS))
+    return example.certain and not (example.reached and has_unknown and not has_failing)
+
+
+def _strangers(network: ReadNetwork, portless: set[End]) -> Iterator[str]:
+    """Notes on the addresses in an expectation that were treated as external. Raises `Unclear` for an address that cannot be external,
+    which is probably a typo, and for one that a VM may have, by a route or by its port security.
+    """
+    for text in sorted(end.key for end in portless if end != NEIGHBOR and is_stranger(network, end)):
+        if not may_be_outside(network, text):
+            raise Unclear(f"there is no VM in {text}" if "/" in text else f"no port has the address {text}")
+        if (prefix := parse_address(text)) and (vms := vms_on_routes(network, prefix)):
+            raise Unclear(f"a route sends packets for {text} to {vms[0].name}; name the VM with an address, as in {vms[0].name}@ADDRESS")
+        if prefix and (held := next(_on_provider_vms(network, prefix), "")):
+            raise Unclear(held)
+        yield f"whether a machine has {'an address in' if '/' in text else 'the address'} {text}; it was treated as external"
+
+
+def _on_provider_vms(network: ReadNetwork, prefix: PortAddress) -> Iterator[str]:
+    """A sentence for each address in a prefix that only the port security of a VM on a physical network has."""
+    further = (each for switch in sorted(physical_ports(network)) for each in further_addresses(network, switch).items())
+    return (held_by(str(address), ports[0]) for address, ports in further if prefix.covers(address))

@@ -1,0 +1,141 @@
+"""Tries a transaction on copies of both databases, with an ovn-northd between them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+from pyovn.diagnostics.network.addresses import addresses_in
+from pyovn.diagnostics.network.endpoints import plain_address
+from pyovn.diagnostics.network.fetch import Fetch, fetch_in, hiding, undone
+from pyovn.diagnostics.network.memory import KEPT_ROWS, RowListCache
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.policy.dependencies import Dependency, dependencies
+from pyovn.diagnostics.policy.upstream import misread, own_flows
+from pyovn.logical.version import INTERNAL_VERSION
+from pyovn.northd.flow import Problem
+from pyovn.northd.northd import Northd
+from pyovn.northd.problems.contents import SHOWN
+from pyovn.northd.vip_sets import VIP_SETS
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.protocol.wire import transact_json
+from pyovn.ovsdb.row import Table
+from pyovn.schemas import nb, sb
+from pyovn.schemas.nb_settings import GlobalOptions
+
+_TARGETS = re.compile(r"(?:arp\.tpa|nd\.target) == (\{[^}]*\}|[^\s)]+)")
+_ONLY_PYOVN = "only pyovn's ovn-northd makes some of the changed flows; with upstream's, the effect may differ"
+
+
+class Preview:
+    """Two in-process databases and an ovn-northd that compiles each transaction immediately."""
+
+    def __init__(self, northbound: Local, southbound: Local, compiler: Northd | None = None) -> None:
+        """If given, `compiler` is an existing ovn-northd that has already compiled this southbound database. It is reconnected to the
+        given stores.
+        """
+        versions = {GlobalOptions.northd_internal_version(row.options) for row in northbound.rows(nb.NBGlobal).values()} - {""}
+        self._may_be_upstream = compiler is None and bool(versions)
+        """Whether the network may run upstream's ovn-northd. One of its releases writes the same version as pyovn's."""
+        self._is_upstream = self._may_be_upstream and INTERNAL_VERSION not in versions
+        if compiler is not None:
+            compiler.move_to(northbound, southbound)
+        self.compiler = compiler or Northd(northbound, southbound)
+        self.compiler.tick(0.0)
+        self.stores = northbound, southbound
+        """The northbound and southbound copies. Callers may only read them, and only ovn-northd may call their `take_changes()`."""
+        self._compiled = fetch_in(northbound), fetch_in(southbound, KEPT_ROWS)
+        self.rows: list[Change] = []
+        """The northbound changes that the transactions have made, without those that ovn-northd has made in response."""
+        self.northbound: list[Change] = []
+        self.southbound: list[Change] = []
+        """Unlike `rows`, `northbound` and `southbound` also include the changes made by ovn-northd."""
+        self._own_before = self._own_after = self._own_flows()
+        """The UUIDs of the flows that the network's ovn-northd may lack, before and after the transactions."""
+        northbound.database.listeners.append(lambda committed: self.northbound.extend(committed.changes))
+        southbound.database.listeners.append(lambda committed: self.southbound.extend(committed.changes))
+
+    def _own_flows(self) -> set[str]:
+        northbound, southbound = self.stores
+        return own_flows(southbound.rows(sb.LogicalFlow).values(), northbound.rows(nb.ACL).values()) if self._may_be_upstream else set()
+
+    @property
+    def fetches(self) -> tuple[Fetch, Fetch]:
+        """Read the northbound and the southbound database as they will be after the transactions."""
+        return self._fetches(as_upstream=self._is_upstream)
+
+    def _fetches(self, *, as_upstream: bool) -> tuple[Fetch, Fetch]:
+        hidden = {*self._overwritten_bindings(), *(self._own_after if as_upstream else ())}
+        return self._compiled[0], hiding(self._compiled[1], hidden)
+
+    def _overwritten_bindings(self) -> Iterator[str]:
+        """The MAC bindings for addresses that OVN starts to answer for, or announces with another MAC address. Routers will learn the
+        new one instead.
+        """
+        claimed = {address for change in self.southbound for address in _answered(change.new)}
+        claimed -= {address for change in self.southbound for address in _answered(change.old)}
+        claimed |= {address for change in self.southbound for _, address in _announced(change.new) - _announced(change.old)}
+        bindings = self.stores[1].rows(sb.MACBinding).values() if claimed else ()
+        return (row.uuid for row in bindings if plain_address(row.ip) in claimed)
+
+    def transact(self, operations: Sequence[Any]) -> Any:
+        """Commit operations to the northbound copy, and compile them. Returns the error that a server would reply with, or None."""
+        before = len(self.northbound)
+        results = transact_json(self.stores[0].database, operations) or []
+        self.rows = _net([*self.rows, *self.northbound[before:]])
+        self.compiler.tick(0.0)
+        self.northbound, self.southbound = _net(self.northbound), _net(self.southbound)
+        self._own_after = self._own_flows()
+        return next((result for result in results if result and "error" in result), None)
+
+    def problems(self) -> set[Problem]:
+        """The findings of `ovn-nbctl problems`."""
+        return {*self.compiler.problems, *self.compiler.db.items(SHOWN)}
+
+    def dependencies(self) -> list[Dependency]:
+        """The requirements of the transactions that the logical flows do not show."""
+        found = dependencies(*self.stores, ReadNetwork(*self._compiled), self.northbound)
+        if self._may_be_upstream:
+            found += misread(*self.networks(), self.northbound)
+        if self._own_before != self._own_after and not self._is_upstream:
+            found.append(Dependency("Logical_Flow", "table", "", _ONLY_PYOVN))
+        return found
+
+    def networks(self) -> tuple[ReadNetwork, ReadNetwork]:
+        """The networks before and after the transactions. Both number the endpoints in the same way."""
+        return self._networks(as_upstream=self._is_upstream)
+
+    def upstream_networks(self) -> tuple[ReadNetwork, ReadNetwork] | None:
+        """Like `networks`, with upstream's flows. None unless they differ from pyovn's and either ovn-northd may be running."""
+        return self._networks(as_upstream=True) if (self._own_before or self._own_after) and not self._is_upstream else None
+
+    def _networks(self, *, as_upstream: bool) -> tuple[ReadNetwork, ReadNetwork]:
+        indexes, (northbound, southbound) = RowListCache(KEPT_ROWS), map(undone, self._compiled, (self.northbound, self.southbound))
+        before = ReadNetwork(northbound, hiding(southbound, self._own_before if as_upstream else ()), indexes=indexes)
+        after = ReadNetwork(*self._fetches(as_upstream=as_upstream), indexes=indexes)
+        after.end_number, after.spoofer_number = before.end_number, before.spoofer_number
+        return before, after
+
+
+def _answered(row: Table | None) -> set[str]:
+    """The addresses for which a southbound row makes OVN answer or divert ARP and ND requests."""
+    if isinstance(row, sb.LogicalFlow):
+        return {plain_address(word) for text in _TARGETS.findall(row.match) for word in re.split("[{}, ]+", text)}
+    return set(map(plain_address, row.addresses)) if isinstance(row, sb.AddressSet) and row.name.startswith(VIP_SETS) else set()
+
+
+def _announced(row: Table | None) -> set[tuple[int, str]]:
+    """The MAC and IPv4 addresses that a southbound row makes hosts announce with gratuitous ARP."""
+    entries = (entry.partition(" is_chassis_resident")[0] for entry in row.nat_addresses) if isinstance(row, sb.PortBinding) else ()
+    return {(each.mac, str(each)) for entry in entries for each in addresses_in((entry,)) if not each.ipv6}
+
+
+def _net(changes: Iterable[Change]) -> list[Change]:
+    """Combine the changes into one for each row."""
+    found: dict[tuple[type[Table], str], Change] = {}
+    for change in changes:
+        first = found.get((change.table, change.uuid), change)
+        found[change.table, change.uuid] = Change(change.table, change.uuid, first.old, change.new)
+    return [change for change in found.values() if change.old is not change.new]

@@ -1,0 +1,68 @@
+"""The cases in which upstream's ovn-northd compiles a network differently (docs/reference/differences.md).
+
+A preview is always compiled by pyovn's ovn-northd, so it needs these cases if the network runs upstream's.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
+
+from pyovn.diagnostics.network.endpoints import plain_address
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.policy.dependencies import PORT, Dependency
+from pyovn.northd.pipeline import Stage
+from pyovn.northd.router.bridged import BEFORE_NAT
+from pyovn.ovsdb.change import Change
+from pyovn.schemas import nb, sb
+from pyovn.schemas.sb_settings import FlowIds
+
+OWN_FLOWS = frozenset(
+    (stage.stage_name, priority)
+    for priority, stages in (
+        (BEFORE_NAT, (Stage.LR_IN_UNSNAT, Stage.LR_IN_DNAT, Stage.LR_IN_ARP_RESOLVE)),
+        (210, (Stage.LR_IN_GW_REDIRECT, Stage.LR_OUT_POST_UNDNAT, Stage.LR_IN_ARP_REQUEST)),
+        (119, (Stage.LR_OUT_UNDNAT,)),
+        (31, (Stage.LS_IN_ARP_RSP,)),
+    )
+    for stage in stages
+)
+"""The stage names and priorities of the flows that only pyovn's ovn-northd makes."""
+_PRIORITIES = frozenset(priority for _, priority in OWN_FLOWS)
+
+
+def own_flows(flows: Iterable[sb.LogicalFlow], acls: Iterable[nb.ACL]) -> set[str]:
+    """The UUIDs of the flows that upstream's ovn-northd does not make. It also ignores an ACL that refuses packets and names a network
+    function group.
+    """
+    ignored = {acl.uuid[:8] for acl in acls if acl.network_function_group and acl.action in ("drop", "reject")}
+    return {
+        flow.uuid
+        for flow in flows
+        if (flow.priority in _PRIORITIES and (FlowIds.stage_name(flow.external_ids), flow.priority) in OWN_FLOWS)
+        or (ignored and FlowIds.stage_hint(flow.external_ids) in ignored)
+    }
+
+
+def misread(before: ReadNetwork, after: ReadNetwork, changes: Sequence[Change]) -> Iterator[Dependency]:
+    """The new configuration for which upstream's ovn-northd makes other flows, rather than only fewer."""
+    for old, new in ((each.old, each.new) for each in changes if isinstance(each.new, nb.LogicalSwitchPort)):
+        if "," in "".join(set(new.addresses) - set(getattr(old, "addresses", ()))):
+            yield Dependency(PORT, new.name, "addresses", "upstream's ovn-northd ignores the addresses after a comma", (new.name,))
+    for name, address, ports in sorted(set(_vips_on_snat(after)) - set(_vips_on_snat(before))):
+        sentence = f"with upstream's ovn-northd, outgoing connections get no replies, because {address} is also a VIP without a port"
+        yield Dependency("Logical_Router", name, "load_balancer", sentence, ports)
+
+
+def _vips_on_snat(network: ReadNetwork) -> Iterator[tuple[str, str, tuple[str, ...]]]:
+    """The SNAT addresses that are also VIPs without an L4 port, each with the names of its router and of that router's ports."""
+    northbound = network.northbound
+    vips = {row.uuid: set(map(plain_address, row.vips)) - {""} for row in northbound.where(nb.LoadBalancer)}
+    columns = "name nat ports load_balancer load_balancer_group"
+    for router in northbound.where(nb.LogicalRouter, columns=columns) if any(vips.values()) else ():
+        groups = northbound.among(nb.LoadBalancerGroup, "_uuid", router.load_balancer_group)
+        attached = {vip for uuid in chain(router.load_balancer, *(group.load_balancer for group in groups)) for vip in vips.get(uuid, ())}
+        rules = northbound.among(nb.NAT, "_uuid", router.nat) if attached else []
+        for address in attached & {plain_address(rule.external_ip) for rule in rules if rule.type != "dnat"}:
+            ports = northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)
+            yield router.name, address, tuple(sorted(row.name for row in ports))
