@@ -236,7 +236,7 @@ def main() -> None:
         print(text, flush=True)
         if asked.write:
             replace_table(PAGE, name, text)
-    if all(name in results for _, name, _ in IN_README):
+    if not asked.small and all(name in results for _, name, _ in IN_README):
         text = readme_table(results, commit)
         print(text)
         if asked.write:
