@@ -19,7 +19,7 @@ from pyovn.ovsdb.operation import Comment, Commit, Operation, Wait, by_uuid
 from pyovn.ovsdb.protocol.wire import operations_to_json
 from pyovn.ovsdb.row import Table, replaced
 from pyovn.ovsdb.storage.log import Contents
-from pyovn.ovsdb.storage.undo import PastCommit, UndoConflict, guarded_operations, past_commits, reverted
+from pyovn.ovsdb.storage.undo import PastCommit, UndoConflict, configured_columns, guarded_operations, past_commits, reverted
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Client, Connect
@@ -90,8 +90,8 @@ def _without_counter(commit: PastCommit) -> Iterator[Change]:
 
 
 def _is_of_northd(commit: PastCommit) -> bool:
-    columns = ((name, STATUS_COLUMNS.get(change.table.__table__, ())) for change in commit.changes for name in changed_columns(change))
-    return commit.comment in ("", "ovn-northd") and all(name in status for name, status in columns)
+    configured = (configured_columns(change, STATUS_COLUMNS.get(change.table.__table__, ())) for change in commit.changes)
+    return commit.comment in ("", "ovn-northd") and not any(configured)
 
 
 def summary(commit: PastCommit) -> str:

@@ -10,10 +10,12 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from pyovn.core.number import whole_number
+from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY
 from pyovn.northd import allotted, ipam
 from pyovn.northd.allotted import DatapathKey, DynamicAddresses, LeftOut, Numbered, RetiredKeys
 from pyovn.northd.flow import Problem
-from pyovn.northd.keys import Keys
+from pyovn.northd.key_positions import DATAPATHS, Reached, bound_keys, former_key, had_vxlan, retired_key, stored_position
+from pyovn.northd.keys import MAX_DATAPATH_KEY, START, Keys, Position
 from pyovn.northd.router import route_tables, routing_numbers
 from pyovn.northd.southbound.acl_ids import ACL_IDS, MAX_ID
 from pyovn.northd.southbound.bfd import FIRST_PORT, LAST_PORT, SESSION_PORTS, session_of
@@ -26,7 +28,6 @@ from pyovn.northd.southbound.reconcile import Reconciler
 from pyovn.query import Each, Engine
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
-from pyovn.schemas.sb_settings import GlobalOptions
 
 
 class Fed(NamedTuple):
@@ -55,15 +56,22 @@ class Stored:
         self._reconciler = reconciler
         self._flows = flows
         self._in_flows: dict[object, Mapping[str, int]] = {}
+        self.bound: dict[str, set[int]] | None = None
+        """All tunnel keys in the database, during the first `allot` of a network with hosts."""
+
+    def _former_key(self, request: KeyRequest) -> int | None:
+        return None if self.bound is None else former_key(self._db, request, self.bound)
 
     def datapath_key(self, request: KeyRequest) -> int | None:
         row = self._reconciler.there(sb.DatapathBinding, request.owner)
-        return row.tunnel_key if row else None
+        return row.tunnel_key if row else self._former_key(request)
 
     def port_key(self, request: KeyRequest) -> int | None:
         """The tunnel key in Port_Binding, unless that row belongs to another port with the same name."""
         row = self._reconciler.there(sb.PortBinding, request.owner)
-        if row is None or self._reconciler.key_of(row.datapath) != request.scope:
+        if row is None:
+            return self._former_key(request)
+        if self._reconciler.key_of(row.datapath) != request.scope:
             return None
         return None if needs_release(port_kind(row.type, row.parent_port), request.kind) else row.tunnel_key
 
@@ -98,7 +106,7 @@ class Stored:
         """Drop the logical flows that were read at startup. After the first `allot`, the allocators hold all numbers that these
         flows use.
         """
-        self._flows = ()
+        self._flows, self.bound = (), None
         self._in_flows.clear()
 
 
@@ -129,7 +137,7 @@ class Allotments:
         self._db = db
         self._stored = Stored(db, reconciler, flows)
         self._kinds = _kinds(self._stored)
-        self._port_keys = next(kind.keys for kind in self._kinds if kind.row is allotted.PortKey)
+        self._datapath_keys, self._port_keys = (kind.keys for kind in self._kinds if kind.row in (DatapathKey, allotted.PortKey))
         self._gone_datapaths: set[str] = set()
         self._addresses = ipam.Allotter()
         self._is_new = True
@@ -141,10 +149,14 @@ class Allotments:
 
     def allot(self) -> None:
         """Assign values for the requests that have changed."""
+        if not self._datapath_keys.cycles and self._has_had_hosts():
+            self._begin_cycles()
+        is_narrow = had_vxlan(self._db)
+        self._datapath_keys.wrap_at = MAX_VXLAN_DATAPATH_KEY if is_narrow else MAX_DATAPATH_KEY
+        self._port_keys.wrap_at = MAX_VXLAN_PORT_KEY if is_narrow else MAX_DATAPATH_KEY
         for kind in self._kinds:
             self._allot_keys(kind)
-        while self._gone_datapaths:
-            self._port_keys.retired.pop(self._gone_datapaths.pop(), None)
+        self._store_positions()
         given = self._addresses.allot(self._db)
         self._feed(DynamicAddresses, {port: None if text is None else DynamicAddresses(port, text) for port, text in given.items()})
         if self._is_new:
@@ -158,33 +170,64 @@ class Allotments:
             return
         rows: dict[str, Numbered | None] = dict.fromkeys(request.owner for request in kind.keys.release(lost))
         gone = set(rows)
-        if kind.row in (DatapathKey, allotted.PortKey):
-            self._retire(kind, gained, highest)
         for request, key in kind.keys.allot(gained, highest):
             gone.discard(request.owner)
             rows[request.owner] = None if key is None else kind.row(request.owner, key, request.scope)
+        if kind.row is DatapathKey and kind.keys.cycles:
+            self._follow_datapaths(gained, gone)
         self._feed(kind.row, rows)
         if kind.row is DatapathKey:
             self._feed(LeftOut, {owner: None if row or owner in gone else LeftOut(owner) for owner, row in rows.items()})
-            self._feed(RetiredKeys, {"": RetiredKeys("", retired) if (retired := kind.keys.retired.get("")) else None})
-            self._gone_datapaths = gone
 
-    def _retire(self, kind: Kind, requests: Iterable[KeyRequest], highest: int) -> None:
-        """Reserve the tunnel keys of deleted datapaths and ports, because a host whose ovn-controller is down still forwards with them.
+    def _has_had_hosts(self) -> bool:
+        return bool(self._db.every(sb.Chassis) or stored_position(self._db, DATAPATHS) or retired_key(self._db))
 
-        A new ovn-northd finds the retired datapath keys in SB_Global, and in the bindings of datapaths that were deleted while no
-        instance was active.
-        """
-        db, keys = self._db, kind.keys
-        keys.retires = any(db.every(sb.Chassis))
-        if not (self._is_new and kind.row is DatapathKey):
-            return
-        tops = filter(None, (db.get(sb.SBGlobal, ref) for ref in db.every(sb.SBGlobal)))
-        retired = [GlobalOptions.retired_tunid(row.options) for row in tops]
-        if keys.retires:
-            there = {row.tunnel_key for ref in db.every(sb.DatapathBinding) if (row := db.get(sb.DatapathBinding, ref))}
-            retired += (key for key in there - {self._stored.datapath_key(request) for request in requests} if key <= highest)
-        keys.retired[""] = max(retired, default=0)
+    def _begin_cycles(self) -> None:
+        """Start to assign tunnel keys in a cycle, after the stored positions and the keys that are in use."""
+        db, bound = self._db, bound_keys(self._db)
+        self._stored.bound = bound if self._is_new else None
+        self._datapath_keys.cycles = self._port_keys.cycles = True
+        self._datapath_keys.positions[DATAPATHS] = max(stored_position(db, DATAPATHS) or START, Position(0, retired_key(db)))
+        self._datapath_keys.touched[DATAPATHS] = None
+        datapaths = db.items(DATAPATH_KEYS)
+        self._follow_datapaths(datapaths, set())
+        requested = {(request.scope, request.requested) for request in (*datapaths, *db.items(PORT_KEYS)) if request.requested}
+        for scope in (DATAPATHS, *(request.owner for request in datapaths)):
+            keys, highest = (self._datapath_keys, max_tunnel_id(db)) if scope == DATAPATHS else (self._port_keys, max_port_key(db))
+            for key in sorted(keys.taken(scope) | bound.get(scope, set())):
+                if key <= highest and (scope, key) not in requested:
+                    keys.pass_over(scope, key)
+
+    def _follow_datapaths(self, requests: Iterable[KeyRequest], gone: set[str]) -> None:
+        """Read the positions of new datapaths' ports, and record the highest key of a deleted datapath for SB_Global."""
+        db, ports = self._db, self._port_keys
+        for request in requests:
+            stored = stored_position(db, request.owner)
+            # A datapath with a requested key keeps it when the southbound database is lost, so its ports' position is always needed.
+            if stored or request.requested:
+                ports.positions[request.owner] = max(stored or START, ports.positions.get(request.owner, START))
+                ports.touched[request.owner] = None
+        self._gone_datapaths = gone
+        former = [db.get(RetiredKeys, ""), *(db.get(DatapathKey, owner) for owner in gone)]
+        reached = self._datapath_keys.positions[DATAPATHS]
+        if retired := max([retired_key(db), *(row.key for row in former if row and Position(0, row.key) <= reached)]):
+            self._feed(RetiredKeys, {"": RetiredKeys("", retired)})
+
+    def _store_positions(self) -> None:
+        """Feed the positions that have changed to the engine, from which they are written to the northbound database."""
+        for scope, bound in (self._stored.bound or {}).items():
+            # Ports were deleted while no ovn-northd was active, and their bindings are about to go.
+            if scope in self._port_keys.positions and not bound <= self._port_keys.taken(scope):
+                self._port_keys.touched[scope] = None
+        rows: dict[str, Reached | None] = {}
+        for keys in (self._datapath_keys, self._port_keys):
+            rows.update((scope, Reached(keys.positions.get(scope, START))) for scope in keys.touched)
+            keys.touched.clear()
+        while self._gone_datapaths:
+            scope = self._gone_datapaths.pop()
+            self._port_keys.positions.pop(scope, None)
+            rows[scope] = None
+        self._feed(Reached, rows)
 
     def _feed(self, table: type[Any], rows: Mapping[str, Any]) -> None:
         """Feed the changed rows to the engine; None deletes a row. The first call also deletes all other rows of the table."""

@@ -14,15 +14,19 @@ from pyovn.ovsdb.row import Table
 
 STATUS_COLUMNS = {
     "NB_Global": ("options", "external_ids", "sb_cfg", "hv_cfg", "nb_cfg_timestamp", "sb_cfg_timestamp", "hv_cfg_timestamp"),
+    "Logical_Switch": ("external_ids:ovn-last-tunnel-key",),
+    "Logical_Router": ("external_ids:ovn-last-tunnel-key",),
     "Logical_Switch_Port": ("up", "dynamic_addresses", "tag"),
     "Logical_Switch_Port_Health_Check": ("status",),
     "Logical_Router_Port": ("ipv6_prefix", "status"),
     "Network_Function_Group": ("network_function_active",),
     "BFD": ("status",),
 }
-"""The northbound columns that ovn-northd writes, by table."""
+"""The northbound columns and single keys (`COLUMN:KEY`) that ovn-northd writes, by table."""
 
 SHARED_COLUMNS = STATUS_COLUMNS | {
+    "Logical_Switch": ("external_ids",),
+    "Logical_Router": ("external_ids",),
     "Logical_Switch_Port": ("dynamic_addresses", "tag"),
     "Port_Binding": ("chassis", "options"),
     "Service_Monitor": ("status",),

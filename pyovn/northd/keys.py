@@ -4,12 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from itertools import chain
+from typing import NamedTuple
 
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.northd.southbound.datapaths import ROUTER, KeyRequest
 
 MAX_DATAPATH_KEY = (1 << 24) - 1
 """The highest datapath key that fits in a tunnel header."""
+
+
+class Position(NamedTuple):
+    """How far an allocator has come in one scope: how often it has wrapped around, and the last key. It only grows."""
+
+    laps: int
+    key: int
+
+
+START = Position(0, 0)
 
 
 class Scope:
@@ -31,9 +42,10 @@ class Keys:
     The *owner* of a key is the datapath, port or other object that it identifies. A *round* is one call of `allot`.
 
     - An owner keeps the key that it has in the database, even if that key is above the limit for new keys.
-    - A container gets the lowest free VLAN tag, and a new datapath the lowest free key above `retired`.
-    - A new port gets the first free key above the highest key that is in use or retired. A key freed in the same round is not reused,
+    - A container gets the lowest free VLAN tag, and a new datapath the lowest free key.
+    - A new port gets the first free key above the highest key that is in use. A key freed in the same round is not reused,
       because packets for the old port may still be in flight.
+    - With `cycles`, every new owner instead gets the first free key after its scope's position.
     - An owner with `requested-tnl-key` takes that key from a holder that did not request it. If the holder requested it too, the owner
       gets another key until the requested one is free.
     """
@@ -63,13 +75,13 @@ class Keys:
         """A key was freed since the last assignment."""
         self._freed: dict[str, dict[str, int]] = {}
         """Keys freed in a scope since the last assignment there, by owner."""
-        self.retires = False
-        """Whether freeing a key raises its scope's `retired` mark."""
-        self.retired: dict[str, int] = {}
-        """The highest retired key of each scope.
-
-        Keys up to it are reused only when no higher key is free, because a lagging chassis may still use them.
-        """
+        self.cycles = False
+        """Whether a key is reused only after the whole range, because a lagging chassis may still use it."""
+        self.wrap_at = MAX_DATAPATH_KEY
+        """The last key of the cycle, if that is lower than `highest`. The keys above it are used only when all others are taken."""
+        self.positions: dict[str, Position] = {}
+        self.touched: dict[str, None] = {}
+        """With `cycles`, the scopes in which a key was newly assigned or freed. The caller clears this."""
         self.highest = 0
         """The highest key that was allowed in the last call of `allot`."""
         self.problems: dict[tuple[str, str], Problem] = {}
@@ -104,10 +116,8 @@ class Keys:
                 self._reset(holder)
                 waiting.append(holder)
             yield request, self._give(request, key)
-        if self.retires:
-            self._retire()
         for request in sorted(waiting, key=_age):
-            free = self._next_free(request)
+            free = self._next_in_cycle(request) if self.cycles else self._next_free(request)
             if free is None:
                 fact = f"all {self._kind} exhausted: {highest} are taken"
                 self.problems[request.scope, request.owner] = Problem("Tunnel key", request.owner, fact)
@@ -116,11 +126,14 @@ class Keys:
         self._freed.clear()
         self._has_room = False
 
-    def _retire(self) -> None:
-        for name, freed in self._freed.items():
-            taken = self._scopes[name].taken if name in self._scopes else {}
-            if keys := [key for key in freed.values() if key <= self.highest and key not in taken]:
-                self.retired[name] = max(self.retired.get(name, 0), *keys)
+    def taken(self, scope: str) -> set[int]:
+        return set(self._scopes[scope].taken) if scope in self._scopes else set()
+
+    def pass_over(self, scope: str, key: int) -> None:
+        """Move a scope's position past a key that is or was in use. After the first lap, a higher key is usually an older one."""
+        laps, last = self.positions.get(scope, START)
+        if key == last + 1 or (key > last and not laps):
+            self.positions[scope] = Position(laps, key)
 
     def _one_for_each_owner(self, known: dict[KeyRequest, int]) -> Iterator[KeyRequest]:
         """Yield one request for each owner name, in order of precedence.
@@ -171,9 +184,16 @@ class Keys:
         scope.taken[key] = request
         if 0 < scope.last < key:
             scope.last = key
+        if self.cycles and key == request.requested and not self._lowest:
+            self._pass_over_requested(request)
         if request.requested not in (0, key):
             self._refuse(request)
         return key
+
+    def _pass_over_requested(self, request: KeyRequest) -> None:
+        """Continue after a requested key, unless that would skip most of the range and so bring the low keys back early."""
+        if 2 * request.requested <= self.highest:
+            self.pass_over(request.scope, request.requested)
 
     def _refuse(self, request: KeyRequest) -> None:
         self._refused[request.owner] = request
@@ -198,26 +218,37 @@ class Keys:
             scope.last = 0
         scope.gapless = min(key - 1, scope.gapless)
         self._has_room = True
+        if self.cycles:
+            self.touched[request.scope] = None
+            if key == request.requested:
+                self._pass_over_requested(request)
         if not request.fleeting:
             self._freed.setdefault(request.scope, {})[request.owner] = key
 
     def _next_free(self, request: KeyRequest) -> int | None:
-        scope, retired = self._scope(request), self.retired.get(request.scope, 0)
+        scope = self._scope(request)
         # A recently freed key may be reassigned only to its former owner.
         recent = self._freed.get(request.scope, {}) if self._patient or not self._lowest else {}
         freed = {key for owner, key in recent.items() if owner != request.owner}
         if self._lowest:
             while scope.gapless + 1 in scope.taken:
                 scope.gapless += 1
-            last = max(scope.gapless, retired)
+            last = scope.gapless
         else:
             scope.last = scope.last or max(scope.taken, default=0)
-            last = retired if retired and scope.last >= self.highest else max(scope.last, retired, *freed)
+            last = max([scope.last, *freed])
         candidates = chain(range(last + 1, self.highest + 1), range(1, min(last, self.highest) + 1))
-        free = next((key for key in candidates if key not in scope.taken and not (self._patient and key in freed)), None)
-        if free is not None and free <= retired:
-            self.retired[request.scope] = free - 1
-        return free
+        return next((key for key in candidates if key not in scope.taken and not (self._patient and key in freed)), None)
+
+    def _next_in_cycle(self, request: KeyRequest) -> int | None:
+        taken, (laps, last) = self._scope(request).taken, self.positions.get(request.scope, START)
+        end = min(self.wrap_at, self.highest)
+        self.touched[request.scope] = None
+        for key in chain(range(last + 1, end + 1), range(1, min(last, end) + 1)):
+            if key not in taken:
+                self.positions[request.scope] = Position(laps + (key <= last), key)
+                return key
+        return next((key for key in range(end + 1, self.highest + 1) if key not in taken), None)
 
 
 def _age(request: KeyRequest) -> tuple[bool, bool, str, int]:

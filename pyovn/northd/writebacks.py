@@ -16,6 +16,7 @@ from pyovn.northd.corrections import STATUS_COLUMNS, corrections
 from pyovn.northd.faults import Write, by_subject
 from pyovn.northd.function_health import active
 from pyovn.northd.ipam import is_dynamic
+from pyovn.northd.key_positions import DATAPATHS, Reached, holder_of, position_ids
 from pyovn.northd.problems.hosts import REPORTED
 from pyovn.northd.router.advertisements import leased_prefixes
 from pyovn.northd.southbound.bfd import northbound_state
@@ -161,7 +162,7 @@ _TROUBLES = index((sb.ChassisPrivate, _by_problem))
 
 
 def troubles(db: Engine, ref: str) -> Iterator[WriteBack]:
-    """The write-back to `NB_Global.external_ids`: the hosts' problems, the number of northbound mistakes, and the refused rows."""
+    """The write-back to `NB_Global.external_ids`: the problems, the refused rows, and the last tunnel key of a datapath."""
     row, report = db.get(nb.NBGlobal, ref), db.get(Report, ALL) or Report()
     if row is not None:
         count = report.mistakes + len(report.left_out)
@@ -169,9 +170,17 @@ def troubles(db: Engine, ref: str) -> Iterator[WriteBack]:
             REPORTED: "\n".join(_TROUBLES(db, ALL)),
             COUNT: str(count or ""),
             LEFT_OUT: "\n".join(report.left_out[:MAX_REPORTED]),
+            **position_ids(db, DATAPATHS),
         }
         ids = {key: value for key, value in (row.external_ids | reported).items() if value or key not in reported}
         yield from _differing(row, external_ids=ids)
+
+
+def last_port_key(db: Engine, scope: str) -> Iterator[WriteBack]:
+    """Stores the last tunnel key of a port in the `external_ids` of its switch or router."""
+    row = None if scope == DATAPATHS else holder_of(db, scope)
+    if row is not None and (ids := row.external_ids | position_ids(db, scope)) != row.external_ids:
+        yield WriteBack(type(row), row.uuid, "external_ids", tuple(sorted(ids.items())))
 
 
 def reported_mistakes(rows: Iterable[nb.NBGlobal]) -> int:
@@ -196,6 +205,7 @@ WRITE_BACKS = each(
     (nb.NBGlobal, global_options),
     (nb.NBGlobal, progress),
     (nb.NBGlobal, troubles),
+    (Reached, last_port_key),
 )
 """Every update that the northbound database is missing."""
 

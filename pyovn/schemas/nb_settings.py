@@ -697,12 +697,23 @@ class GlobalIds(Settings, of="NB_Global.external_ids"):
     ovn_left_out = Text("ovn-left-out", "lines", readers=(CLIENT,), only_here=True)
     """The first 100 rows that ovn-northd skips because a database rejects them, for `ovn-nbctl problems`."""
 
+    ovn_last_tunnel_key = Text("ovn-last-tunnel-key", "KEY[/LAPS]", only_here=True)
+    """Written by ovn-northd once the network has hosts: the last tunnel key that it gave a switch or router, and how often it has gone
+    through the whole range. It continues after this key, because a host whose ovn-controller is down may still use the earlier ones.
+    """
+
+    ovn_vxlan_keys = Flag("ovn-vxlan-keys", only_here=True)
+    """Written by ovn-northd: hosts use VXLAN, so new tunnel keys must be small even after the loss of the southbound database."""
+
 
 class SwitchIds(Settings, of="Logical_Switch.external_ids"):
-    """Keys that a CMS sets to give the switch a human-readable name."""
+    """Keys that a CMS sets to give the switch a human-readable name, and the state of ovn-northd."""
 
     neutron_network_name = Text("neutron:network_name")
     """The network's name in OpenStack, which command lines and traces show, too."""
+
+    ovn_last_tunnel_key = Text("ovn-last-tunnel-key", "KEY[/LAPS]", only_here=True)
+    """Written by ovn-northd once the network has hosts: the last tunnel key that it gave a port here, as in NB_Global."""
 
 
 class SwitchPortIds(Settings, of="Logical_Switch_Port.external_ids"):
@@ -713,10 +724,13 @@ class SwitchPortIds(Settings, of="Logical_Switch_Port.external_ids"):
 
 
 class RouterIds(Settings, of="Logical_Router.external_ids"):
-    """Keys that a CMS sets to give the router a human-readable name."""
+    """Keys that a CMS sets to give the router a human-readable name, and the state of ovn-northd."""
 
     neutron_router_name = Text("neutron:router_name")
     """The router's name in OpenStack, which command lines and traces show, too."""
+
+    ovn_last_tunnel_key = Text("ovn-last-tunnel-key", "KEY[/LAPS]", only_here=True)
+    """Written by ovn-northd once the network has hosts: the last tunnel key that it gave a port here, as in NB_Global."""
 
 
 class RouteIds(Settings, of="Logical_Router_Static_Route.external_ids"):

@@ -155,3 +155,12 @@ def test_undoing_all_later_commits_restores_the_earlier_rows(central, seed):
         central.nbctl(line)
     central.undo(f"{first}..")
     assert central.rows() == before
+
+
+def test_stored_tunnel_key_is_no_transaction_to_undo_and_no_conflict(central):
+    central.commit("set NB_Global . external_ids:ovn-last-tunnel-key=100")
+    before = central.rows()
+    central.commit("ls-add web -- lsp-add web vm1")
+    assert central.nbctl("get Logical_Switch web external_ids:ovn-last-tunnel-key") == '"1"\n'
+    central.undo("last")
+    assert central.rows() == before

@@ -10,7 +10,15 @@ from pyovn.schemas import nb, sb
 from tests.histories.compiler_holdings import Grounds, held_twice, holdings, owners
 from tests.histories.compiler_site import Site
 
-COMPILERS_KEYS = ("max_tunid", "northd_internal_version", "ovn-problems", "ovn-problem-count", "ovn-left-out")
+COMPILERS_KEYS = (
+    "max_tunid",
+    "northd_internal_version",
+    "ovn-problems",
+    "ovn-problem-count",
+    "ovn-left-out",
+    "ovn-last-tunnel-key",
+    "ovn-vxlan-keys",
+)
 """The keys in NB_Global's `options` and `external_ids` that ovn-northd may change or remove."""
 
 

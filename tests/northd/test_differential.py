@@ -51,7 +51,7 @@ def keys_are_not_retired(monkeypatch: pytest.MonkeyPatch) -> None:
     """Reuse a deleted datapath's tunnel key at once, as upstream does. pyovn normally delays the reuse; `test_keys.py` and
     `tests/histories` cover that.
     """
-    monkeypatch.setattr(Allotments, "_retire", lambda *_: None)
+    monkeypatch.setattr(Allotments, "_has_had_hosts", lambda _: False)
 
 
 @pytest.mark.parametrize("name", NETWORKS)

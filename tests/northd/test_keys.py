@@ -34,7 +34,7 @@ def test_a_datapath_gets_the_lowest_free_key() -> None:
 
 def test_released_tunnel_keys_are_reused_only_when_no_unused_key_is_left() -> None:
     keys = Keys(nothing_known, lowest=True)
-    keys.retires = True
+    keys.cycles = True
     assert allot(keys, ask("a"), ask("b"), ask("c"), highest=4) == {"a": 1, "b": 2, "c": 3}
     list(keys.release((ask("a"), ask("c"))))
     assert allot(keys, ask("d"), highest=4) == {"d": 4}
@@ -43,7 +43,7 @@ def test_released_tunnel_keys_are_reused_only_when_no_unused_key_is_left() -> No
 
 def test_key_of_a_deleted_port_is_reused_last_even_after_wraparound() -> None:
     keys, given = Keys(nothing_known), []
-    keys.retires = True
+    keys.cycles = True
     assert allot(keys, ask("a"), ask("other", scope="elsewhere"), highest=5) == {"a": 1, "other": 1}
     assert allot(keys, ask("top", 5), highest=5) == {"top": 5}
     for _ in range(5):

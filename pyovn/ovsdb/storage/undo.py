@@ -20,7 +20,7 @@ from pyovn.ovsdb.storage.log import Contents
 from pyovn.ovsdb.storage.record import row_from_json
 
 Columns = Mapping[str, Collection[str]]
-"""Column names, keyed by table name."""
+"""Column names, or `COLUMN:KEY` for one key of a map, keyed by table name."""
 
 
 class PastCommit(NamedTuple):
@@ -75,6 +75,18 @@ def reverted(database: Database, commits: Sequence[PastCommit], status: Columns)
     return [change for change in planned.values() if change.old is not change.new and changed_columns(change)]
 
 
+def configured_columns(change: Change, status: Collection[str]) -> list[str]:
+    """The changed columns, without those in which only the `status` that daemons write has changed."""
+    found = []
+    for column in changed_columns(change):
+        old: Any = getattr(change.old, column, None)
+        new: Any = getattr(change.new, column, None)
+        is_map = isinstance(old, dict) and isinstance(new, dict)
+        if column not in status and not (is_map and all(f"{column}:{key}" in status for key, _ in old.items() ^ new.items())):
+            found.append(column)
+    return found
+
+
 def _row_before(commit: PastCommit, change: Change, row: Table | None, status: Collection[str]) -> Table | None:
     """The row as it would be without this change."""
     if (row is None) != (change.new is None):
@@ -82,9 +94,8 @@ def _row_before(commit: PastCommit, change: Change, row: Table | None, status: C
     if row is None:
         return change.old
     if change.old is None:
-        for column in changed_columns(change._replace(old=row)):
-            if column not in status:
-                raise UndoConflict(commit, change, column)
+        if columns := configured_columns(change._replace(old=row), status):
+            raise UndoConflict(commit, change, columns[0])
         return None
     values = {}
     for column in changed_columns(change):
