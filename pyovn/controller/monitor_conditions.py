@@ -25,6 +25,7 @@ from pyovn.controller.binding.local_datapaths import LOCAL, local_levels, neighb
 from pyovn.controller.facts import CONDITIONAL, PROCESS, Conditional, Copied, Fact, Process
 from pyovn.controller.held_changes import HeldChanges
 from pyovn.controller.host.settings import is_on, open_vswitch
+from pyovn.controller.lookahead import Lookahead
 from pyovn.controller.needs import (
     HOST,
     NEEDS,
@@ -79,6 +80,7 @@ class MonitorConditions:
         self._db.feed([Fact(Process, PROCESS, None, process)])
         self._subscription = Subscription(store)
         self._held = HeldChanges(self._db)
+        self._lookahead = Lookahead(store, self._db)
         self._everything = False
         self._wide_until: dict[Clause, float] = {}
         self._has_host_rows = False
@@ -148,13 +150,20 @@ class MonitorConditions:
         if open_vswitch(self._db) is None:
             self._held.hold(changes)
             return []
+        self._lookahead.supersede(changes)
+        if is_answered:
+            self._lookahead.drop_hints()
+            self._lookahead.add_hints()
         is_news = self._follow_needs()
+        if not self._subscription.missing and self._lookahead.drop_hints():
+            is_news |= self._follow_needs()
         if self._follow_links(now):
             is_news |= self._follow_needs()
         self._follow_waits(now)
-        # An in-process database replies immediately, so check for the reply right away.
-        if self._subscription.ask() and self._subscription.take_answer():
-            is_answered = True
+        if self._subscription.ask():
+            self._lookahead.ask(self._subscription.awaited)
+            # An in-process database replies immediately, so check for the reply right away.
+            is_answered |= self._subscription.take_answer()
         released = []
         if changes or is_answered or is_news:
             released = self._release(changes)

@@ -31,7 +31,6 @@ class Subscription:
         """For each table and required clause, the number of reasons for it."""
         self._asked: dict[type[Table], dict[Clause, None]] = {table: {} for table in PARTICULAR}
         self._awaited: set[Clause] = set()
-        """The requested clauses whose rows have not arrived."""
         self._is_asking = True
         self._changed: dict[type[Table], None] = {}
         """The tables whose required clauses have changed since the last request."""
@@ -42,6 +41,11 @@ class Subscription:
     def answers_before_next_request(self) -> int:
         """The value that `answers` will have when the next condition change can be sent."""
         return self.answers + self._is_asking
+
+    @property
+    def awaited(self) -> Iterable[Clause]:
+        """The requested clauses whose rows have not arrived."""
+        return self._awaited
 
     def note(self, gained: Iterable[Need], lost: Iterable[Need]) -> None:
         """Record the monitor clauses that are now required (`gained`) and those no longer required (`lost`), each with its reason."""

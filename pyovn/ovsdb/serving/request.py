@@ -15,11 +15,12 @@ from pyovn.ovsdb.engine.insertions import transact_in_batches
 from pyovn.ovsdb.engine.transaction import Transaction
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Comment, Operation, Wait
-from pyovn.ovsdb.protocol import own_rows
+from pyovn.ovsdb.protocol import lookahead, own_rows
 from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode_json
 from pyovn.ovsdb.protocol.undecoded import Undecoded
 from pyovn.ovsdb.protocol.wire import operation_from_json, outcome_to_json
 from pyovn.ovsdb.serving.guards import Guarded
+from pyovn.ovsdb.serving.lookahead import look_ahead
 from pyovn.ovsdb.serving.monitor import Form, View, changes_between, sorted_json, view_of, view_with_conditions
 from pyovn.ovsdb.serving.rbac import OPERATIONS
 from pyovn.ovsdb.serving.rights import DENIALS, check_operation, is_restricted, may_convert, may_lock, sees
@@ -173,6 +174,13 @@ def _omit_own_rows(server: ServerState, session: Session, request: Request) -> A
         raise syntax_error(request.params, "array of table names expected")
     session.own_tables = request.params
     return {}
+
+
+def _look_ahead(server: ServerState, session: Session, request: Request) -> Any:
+    served = _served(server, session, request)
+    if len(request.params) != 2:
+        raise syntax_error(request.params, "invalid parameters")
+    return look_ahead(served.database.tables, request.params[1])
 
 
 def _forward_to_source(server: ServerState, session: Session, request: Request, served: Served) -> Any:
@@ -362,6 +370,7 @@ METHODS: dict[str, Callable[[ServerState, Session, Request], Any]] = {
     "set_db_change_aware": _set_db_change_aware,
     "transact": _transact,
     own_rows.METHOD: _omit_own_rows,
+    lookahead.METHOD: _look_ahead,
     "convert": _convert,
     "monitor": _monitor,
     "monitor_cond": _monitor_cond,
