@@ -1,6 +1,7 @@
 """Measure a cloud of tenants on separate daemons: pyovn's and, if `PYOVN_REFERENCE` names their directory, upstream's.
 
-    python bench/cloud.py [--of NAME] [--only PART,...] [--hosts N] [--clients N] [--seconds N] [--ports N] [--keep DIR] [TENANTS]
+    python bench/cloud.py [--of NAME] [--only PART,...] [--rounds N] [--hosts N] [--clients N] [--seconds N] [--ports N]
+                          [--keep DIR] [TENANTS]
 
 Each tenant has a router, a switch, 20 ports with port security, and a port group with two ACLs. Each host runs ovn-controller and
 ovs-vswitchd with dummy devices, and has one VM from each of five tenants. ovn-northd is measured with any of the first five parts, or
@@ -8,13 +9,14 @@ with none:
 
     writing   `ovn-nbctl` writes the northbound; without this part, pyovn writes it once and `--keep` saves it for the next run
     central   ovn-northd's start is measured again, for pyovn as `ovn-central` (one process with both database servers)
-    hosts     ovn-controller starts on each host, and an unrelated tenant gets ports
+    hosts     ovn-controller starts on each host, and an unrelated tenant gets ports, without and with `--wait=sb`
     clients   the southbound server is restarted under the simulated clients of `crowd.py`, while ports are added for the hosts
     relays    like `clients`, with two relays in front of a RAFT cluster whose members are always upstream's
     provider  all routers share a provider network and have a floating IP; for `--seconds`, two hosts get ACLs and ports amid churn
     turnover  `--ports` ports are added and removed on the host of one tenant
 
-`--of` measures one implementation (`ours` or `reference`). Each figure goes to stderr as soon as it is known.
+`--of` measures one implementation (`ours` or `reference`). Each figure goes to stderr as soon as it is known. With `--rounds`, the
+implementations take turns, and the table has the medians and the range of the ratios.
 """
 
 from __future__ import annotations
@@ -36,7 +38,7 @@ from tempfile import TemporaryDirectory
 from crowd import Crowd, requests
 from host import OURS, TIMEOUT_MS
 from provider import GATEWAYS, Churn, Proxy, floating_operations, gateway_operations, network_commands, turnover
-from reference import resident_megabytes, transact
+from reference import print_rounds, resident_megabytes, transact
 from tenants import PORTS, VMS, Central, Figures, Host, Node, await_idle, await_row, balancer_operations, commands, port_operations, vms_of
 
 import pyovn
@@ -152,6 +154,19 @@ def elsewhere(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
     await_row(central.sb, sb.SCHEMA, "Port_Binding", [["logical_port", "==", f"p{tenants - 1}-{number}"]])
     yield "ovn-controller's CPU for a port of another tenant, ms", 1e3 * (controllers_cpu_s(hosts) - agents) / MORE_PORTS
     yield "the southbound server's CPU for that port, ms", 1e3 * (central.cpu_s("sb") - server) / MORE_PORTS
+
+
+def with_nb_cfg(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
+    """Like `elsewhere`, but each change raises `nb_cfg` as `ovn-nbctl --wait=sb` does, so that every host acknowledges it."""
+    first = PORTS + MORE_PORTS + 1 + 2 * VMS
+    for number in range(first, first + MORE_PORTS + 1):
+        if number == first + 1:
+            agents, server, northd = controllers_cpu_s(hosts), central.cpu_s("sb"), central.cpu_s("northd")
+        await_row(central.nb, nb.SCHEMA, "NB_Global", [["hv_cfg", ">=", central.count_up(port_operations(tenants - 1, number))]])
+        time.sleep(REST_S)
+    yield "such a port with --wait=sb: ovn-controller's CPU, ms", 1e3 * (controllers_cpu_s(hosts) - agents) / MORE_PORTS
+    yield "  CPU of the southbound server, ms", 1e3 * (central.cpu_s("sb") - server) / MORE_PORTS
+    yield "  CPU of ovn-northd, ms", 1e3 * (central.cpu_s("northd") - northd) / MORE_PORTS
 
 
 class Storm:
@@ -285,6 +300,7 @@ def of_separate_tenants(programs: Path, asked: argparse.Namespace) -> Figures:
         hosts = [nodes.enter_context(closing(Host(Path(work, f"host{number}"), programs))) for number in range(asked.hosts)]
         yield from started(central, hosts, asked.tenants)
         yield from elsewhere(central, hosts, asked.tenants)
+        yield from with_nb_cfg(central, hosts, asked.tenants)
         storm = Storm(central, hosts, asked.tenants, asked.clients)
         if "clients" in asked.only and asked.clients:
             yield from storm.restart("directly", central, {"sb": ""})
@@ -305,6 +321,7 @@ def options(kept: Path) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--of", default="", metavar="NAME")
     parser.add_argument("--only", type=lambda text: set(filter(None, text.split(","))), default=set(PARTS), metavar="PART,...")
+    parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--hosts", type=int, default=10)
     parser.add_argument("--clients", type=int, default=1000)
     parser.add_argument("--seconds", type=int, default=50)
@@ -325,6 +342,7 @@ def main() -> None:
     implementations = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
     with TemporaryDirectory(prefix="northbound") as kept:
         asked = options(Path(kept))
+<<<<<<< HEAD
         columns = {
             name: list(with_progress(name, measured(programs, asked))) for name, programs in implementations.items() if asked.of in name
         }
@@ -335,6 +353,13 @@ def main() -> None:
     for line in zip(*columns.values()):
         ratio = f"{line[0][1] / line[1][1]:9.2f} ×" if len(line) > 1 and line[1][1] else ""
         print(f"{line[0][0]:66}" + "".join(f"{figure:11.2f}" for _, figure in line) + ratio)
+=======
+        rounds: dict[str, list[list[tuple[str, float]]]] = {name: [] for name in implementations if asked.of in name}
+        for _ in range(asked.rounds):
+            for name, results in rounds.items():
+                results.append(list(with_progress(name, measured(implementations[name], asked))))
+    print_rounds(f"{asked.tenants} tenants", rounds)
+>>>>>>> 0770ab39 (Measure changes with --wait=sb, and several rounds of starts)
 
 
 if __name__ == "__main__":

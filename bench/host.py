@@ -1,13 +1,14 @@
 """Measure one host's ovn-controller in a large cluster: pyovn's and, if `PYOVN_REFERENCE` names its directory, upstream's.
 
-    python bench/host.py [--of NAME] [--only WORD] [--rounds N] [--json] [--switch] [--keep DIR] [NODES [PODS [SERVICES [POLICIES]]]]
+    python bench/host.py [--of NAME] [--only WORD] [--rounds N] [--starts N] [--json] [--switch] [--keep DIR]
+                         [NODES [PODS [SERVICES [POLICIES]]]]
 
 Both get the same surroundings: pyovn's `ovn-central`, the chassis and port bindings of the other hosts, and a fake ovs-vswitchd that
 acknowledges every OpenFlow flow at once (with `--switch`, upstream's ovs-vswitchd with a dummy datapath). After the start, each kind of
 change is timed from the northbound transaction until `hv_cfg` follows, as with `ovn-nbctl --wait=hv sync`.
 
 `--of` measures one ovn-controller (`ours` or `reference`), `--only` selects the kinds of change whose name contains WORD, and `--keep`
-saves the databases in a directory for the next run.
+saves the databases in a directory for the next run. `--starts` measures only the start, in N rounds in which the two take turns.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ from typing import Any
 
 from changes import CHANGES
 from cluster import Shape, cluster, pod
-from reference import resident_megabytes, transact
+from reference import print_rounds, resident_megabytes, transact
 from startup import find_program, reached
 
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation
@@ -221,7 +222,7 @@ def measured(programs: Path, kept: Path, shape: Shape, asked: argparse.Namespace
         (Path(work) / HOST).mkdir()
         with folder(Path(work) / HOST) as host:
             start_host(host, shape, network.remote, Path(os.environ["PYOVN_REFERENCE"]) if asked.switch else None)
-            return started(programs, host, network) | changed(host, network, shape, asked)
+            return started(programs, host, network) | ({} if asked.starts else changed(host, network, shape, asked))
 
 
 def started(programs: Path, host: Folder, network: Network) -> dict[str, Any]:
@@ -274,6 +275,7 @@ def options() -> argparse.Namespace:
     parser.add_argument("--of", default="", metavar="NAME")
     parser.add_argument("--only", default="", metavar="WORD")
     parser.add_argument("--rounds", type=int, default=9)
+    parser.add_argument("--starts", type=int, default=0)
     parser.add_argument("--json", action="store_true")
     parser.add_argument("--switch", action="store_true")
     parser.add_argument("--keep", type=Path)
@@ -290,7 +292,12 @@ def main() -> None:
             kept.mkdir(exist_ok=True)
             describe_network(kept, shape)
         agents = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
-        figures = {name: measured(programs, kept, shape, args) for name, programs in agents.items() if args.of in name}
+        agents = {name: programs for name, programs in agents.items() if args.of in name}
+        rounds = [{name: measured(programs, kept, shape, args) for name, programs in agents.items()} for _ in range(args.starts or 1)]
+    if args.starts:
+        print_rounds(str(shape), {name: [[(key, value or 0) for key, value in each[name].items()] for each in rounds] for name in agents})
+        return
+    (figures,) = rounds
     if args.json:
         print(json.dumps(figures))
         return

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import signal
+import statistics
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
@@ -92,6 +93,18 @@ def transact(client: BlockingClient, database: str, operations: list[dict[str, A
     results: Any = client.call("transact", [database, *operations])
     assert not any(result and "error" in result for result in results), results[-1]
     return results
+
+
+def print_rounds(heading: str, rounds: dict[str, list[list[tuple[str, float]]]]) -> None:
+    """Print the median of each figure by implementation. For two, add the median and the range of their ratios in the same round."""
+    print(f"{heading:66}" + "".join(f"{name:>11}" for name in rounds))
+    for line, (title, _) in enumerate(next(iter(rounds.values()))[0]):
+        columns = [[figures[line][1] for figures in results] for results in rounds.values()]
+        text = f"{title:66}" + "".join(f"{statistics.median(column):11.2f}" for column in columns)
+        if len(columns) == 2 and all(columns[1]):
+            ratios = [ours / theirs for ours, theirs in zip(*columns)]
+            text += f"{statistics.median(ratios):9.2f} ×" + (f" ({min(ratios):.2f}-{max(ratios):.2f})" if len(ratios) > 1 else "")
+        print(text)
 
 
 def resident_megabytes(pid: int) -> int:
