@@ -332,6 +332,8 @@ def options(kept: Path) -> argparse.Namespace:
     asked = parser.parse_args()
     if not asked.only.issubset(PARTS):
         parser.error(f"the parts are {', '.join(PARTS)}")
+    if asked.json and asked.rounds != 1:
+        parser.error("--json prints a single round")
     return asked
 
 
@@ -342,24 +344,14 @@ def main() -> None:
     implementations = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
     with TemporaryDirectory(prefix="northbound") as kept:
         asked = options(Path(kept))
-<<<<<<< HEAD
-        columns = {
-            name: list(with_progress(name, measured(programs, asked))) for name, programs in implementations.items() if asked.of in name
-        }
-    if asked.json:
-        print(json.dumps({name: dict(figures) for name, figures in columns.items()}))
-        return
-    print(f"{f'{asked.tenants} tenants':66}" + "".join(f"{name:>11}" for name in columns))
-    for line in zip(*columns.values()):
-        ratio = f"{line[0][1] / line[1][1]:9.2f} ×" if len(line) > 1 and line[1][1] else ""
-        print(f"{line[0][0]:66}" + "".join(f"{figure:11.2f}" for _, figure in line) + ratio)
-=======
         rounds: dict[str, list[list[tuple[str, float]]]] = {name: [] for name in implementations if asked.of in name}
         for _ in range(asked.rounds):
             for name, results in rounds.items():
                 results.append(list(with_progress(name, measured(implementations[name], asked))))
-    print_rounds(f"{asked.tenants} tenants", rounds)
->>>>>>> 0770ab39 (Measure changes with --wait=sb, and several rounds of starts)
+    if asked.json:
+        print(json.dumps({name: dict(results[-1]) for name, results in rounds.items()}))
+    else:
+        print_rounds(f"{asked.tenants} tenants", rounds)
 
 
 if __name__ == "__main__":
