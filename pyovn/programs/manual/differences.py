@@ -38,8 +38,8 @@ _PARTS = (
         "The reply has that netmask. In OVN, the reply also has the netmask of `cidr`, and clients may use either.",
     ),
     Paragraph(
-        "Once the network has hosts, the tunnel key of a deleted switch or router is reused only when no higher key is free "
-        "(`SB_Global.options:retired_tunid`). The same holds for the keys of ports, as long as the same `ovn-northd` process is active."
+        "Once the network has had a host, a tunnel key is reused only after the whole range has been assigned. The position is in "
+        "`external_ids:ovn-last-tunnel-key` of `NB_Global` and of each switch and router. Upstream's `ovn-northd` ignores it."
     ),
     Paragraph("When a tunnel key is reused, its new owner never inherits the previous owner's FDB rows."),
     Paragraph("`BFD.chassis_name` changes when the gateway moves to another chassis."),
@@ -160,6 +160,7 @@ _PARTS = (
         "`external_ids:system-id`.",
     ),
     Heading("OVSDB-SERVER"),
+    Paragraph("The additional request `look_ahead` follows a chain of rows in one round trip, for `ovn-controller`'s monitor conditions."),
     Paragraph(
         "If two backup servers are set to replicate from each other, both report `connecting` until you promote one. Upstream servers "
         "do replicate in that case, so an empty or outdated file can overwrite the current one."
