@@ -5,6 +5,7 @@ groups of VMs, it prints a table of the traffic that passes.
 from __future__ import annotations
 
 from pyovn.cli.client import CommandError, ServerError, Unreachable
+from pyovn.cli.packages import reach_packages
 from pyovn.cli.why.invocation import NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, YES, HostAccess, QuestionRun
 from pyovn.core.json_values import text_of, value_at
 from pyovn.core.number import whole_number
@@ -79,6 +80,7 @@ def _why(call: QuestionRun) -> int:
     # that must be added to it.
     amend = _local_faults(call, as_host=True) if result and interfaces else None
     if result is None or amend:
+        reach_packages()
         from pyovn.cli.why.replies import about_groups, about_pair
 
         def add_local_faults(found: Answer) -> Answer:
