@@ -33,6 +33,8 @@ COMMANDS = {
     "graph": ("pyovn.programs.subcommands.graph:main", "draw the logical network and the hosts as text or SVG"),
 }
 """For each command: its function, which takes the arguments and returns the exit status, and its description."""
+READING = ("why", "check", "problems", "preview", "doctor", "map", "graph")
+"""The commands that only read, and look for the databases of other installations."""
 
 
 def usage() -> str:
@@ -68,6 +70,12 @@ def run(words: Sequence[str]) -> int:
     if words[0] != "why":
         # Do not import `site` for `pyovn why`, whose whole run usually takes less time than adding site-packages to the import path.
         reach_packages()
+    if words[0] in READING:
+        import os
+
+        from pyovn.programs.client.installations import installed_settings
+
+        os.environ.update(installed_settings(os.environ))
     module, _, function = COMMANDS[words[0]][0].partition(":")
     status: int = getattr(import_module(module), function)(list(words[1:]))
     return status

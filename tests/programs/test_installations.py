@@ -1,0 +1,38 @@
+"""The tools find the databases of other installations. Each is a mock: a directory with its files."""
+
+import pytest
+
+from pyovn.cli.tls_variable import tls_words
+from pyovn.programs.client.installations import installed_settings
+
+KOLLA = {"etc/kolla/neutron-server/ml2_conf.ini": "[ovn]\novn_nb_connection = tcp:a:6641,tcp:b:6641\novn_sb_connection = tcp:a:6642\n"}
+SNAP = "var/snap/microovn/common"
+
+
+def settings_with(root, files, **env):
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+    return installed_settings(env, str(root))
+
+
+@pytest.mark.parametrize("directory", ["var/run/openvswitch", "var/run/ovn-ic", f"{SNAP}/run/ovn"])
+def test_sockets_in_another_directory_count_unless_the_usual_one_has_some(tmp_path, directory):
+    assert settings_with(tmp_path, {f"{directory}/ovnnb_db.sock": ""}) == {"OVN_RUNDIR": f"{tmp_path}/{directory}"}
+    assert settings_with(tmp_path, {"var/run/ovn/ovnnb_db.sock": ""}) == {}
+
+
+def test_kolla_names_all_members_of_the_cluster(tmp_path):
+    assert settings_with(tmp_path, KOLLA) == {"OVN_NB_DB": "tcp:a:6641,tcp:b:6641", "OVN_SB_DB": "tcp:a:6642"}
+
+
+def test_microovn_has_remotes_a_switch_and_a_client_certificate(tmp_path):
+    files = dict.fromkeys((f"{SNAP}/run/switch/db.sock", f"{SNAP}/data/pki/client-privkey.pem"), "")
+    found = settings_with(tmp_path, files | {f"{SNAP}/data/env/ovn.env": 'OVN_NB_CONNECT="ssl:a:6641"\nOVN_SB_CONNECT="ssl:a:6642"\n'})
+    assert (found["OVN_NB_DB"], found["OVS_RUNDIR"]) == ("ssl:a:6641", f"{tmp_path}/{SNAP}/run/switch")
+    assert tls_words(found)[::2] == ["-p", "-c", "-C"]
+
+
+@pytest.mark.parametrize("variable", ["OVN_RUNDIR", "OVN_NB_DB", "OVN_SB_DB"])
+def test_choice_of_the_user_is_kept(tmp_path, variable):
+    assert settings_with(tmp_path, KOLLA, **{variable: "chosen"}) == {}
