@@ -38,6 +38,8 @@ modules from any row.
 """
 PART_OF = {"vswitch.datapath.ebpf": "vswitch.host", "vswitch.datapath.module": "vswitch.host"}
 """The userspace parts of the eBPF and kernel module datapaths use the operating system, so they belong to the layer of `vswitch.host`."""
+PART_OF["diagnostics.clouds"] = "diagnostics.network"
+"""The adapters read the network, whose look-up of names asks them."""
 KERNEL_CODE = "pyovn/vswitch/datapath/ebpf/program/"
 
 LEVEL = {package: level for level, row in enumerate(LAYERS) for package in row}

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pyovn.cli.client import Unreachable
-from pyovn.cli.copies import copy_of
+from pyovn.cli.copies import scratch
 from pyovn.cli.why import ask
 from pyovn.cli.why.invocation import HostAccess
 from pyovn.programs.client.database_copy import read_database
@@ -24,6 +24,7 @@ from tests.clouds.site import UPLINK, UPLINK6
 
 RIGHT, UNKNOWN, WRONG = "right", "unknown", "wrong"
 EXPECTED_FAILURES = {
+    r" 10.0.0.200 .*stale MAC binding": "the MAC binding of a virtual IP that has just moved is taken as final",
     r"/n\d: (k8s-|172.24.4.1 |2001:db8:4::1 )": "the gateway bridge of a Kubernetes node is not modelled",
     r"/n2: (198.51.100.1 |2001:db8:ffff::1 |\S+ (10.96|fd00:10:96)\S+ tcp/22)": "the host's part in local gateway mode is not modelled",
 }
@@ -41,12 +42,12 @@ def _read(schema, path):
     with tempfile.NamedTemporaryFile() as file:
         file.write(gzip.decompress(Path(path).read_bytes()))
         file.flush()
-        return read_database(schema, file.name)
+        return read_database(schema, file.name).take_changes()
 
 
 class _CompressedFiles(HostAccess):
     def database(self, schema, name):
-        return copy_of(schema, _read(schema, name))
+        return scratch(schema, _read(schema, name))
 
 
 def _refuse(target):
@@ -63,7 +64,7 @@ class Zone(NamedTuple):
         return str(self.directory / f"{self.machine}-ovn{database}_db.db.gz")
 
     def rows(self, table):
-        return list(_read(nb, self.file("nb")).rows(table).values())
+        return [change.new for change in _read(nb, self.file("nb")) if change.table is table]
 
     def why(self, words):
         output, files = StringIO(), [f"--{database}={self.file(database)}" for database in ("nb", "sb")]

@@ -10,7 +10,7 @@ import struct
 import sys
 import threading
 
-TCP_PORTS, UDP_PORTS = (22, 80, 443, 5432, 8080, 8081), (5000, 5001)
+TCP_PORTS, UDP_PORTS = (22, 80, 443, 5432, 8080, 8081), (53, 5000, 5001)
 DOWNLOAD_SIZE = 2_000_000
 MAX_DATAGRAM = 70_000
 

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 USAGE = f"""\
 usage: pyovn why [OPTIONS] SRC DST [TRAFFIC...]
+       pyovn why [OPTIONS] VM dhcp|dns|metadata
        pyovn why [OPTIONS] --from SRC --to DST [TRAFFIC...]
 
 Compute from the databases whether traffic from SRC reaches DST. No packet is sent.
@@ -27,7 +28,7 @@ For two VMs, print the path, or the row that blocks the traffic and a command th
 For groups, or for several kinds of traffic, print a table of the traffic that passes.
 
 SRC and DST
-  vm1, 10.0.0.2       a logical switch port, the name of its VM, or an address
+  vm1, 10.0.0.2       a logical switch port, a name or id of its VM, or an address
   vm1@10.0.0.9        a port with an address of your choice
   address:10.0.0.2    a VIP or NAT address, even if a VM has it too
   internet            a public address behind a physical network
@@ -43,8 +44,8 @@ TRAFFIC
 
 OPTIONS
   --packets           add an example packet for ovn-trace to each line of a table
-  --preview           test the fix on a copy even in a large network, and with forged packets
-  --no-preview        do not test the fix, even in a small network
+  --preview           test the fix against all other traffic, however long that takes
+  --no-preview        do not test the fix on a copy of the databases
   --pipeline          also send the packet through a copy of the hosts' ovn-controller and switch
   --direct            read the databases instead of asking the local ovn-northd
 {OPTIONS_HELP}
@@ -79,18 +80,34 @@ def _why(call: QuestionRun) -> int:
     # Use ovn-northd's answer if there is one. Compute the answer here if there is none, or if `pyovn doctor` finds faults on this host
     # that must be added to it.
     amend = _local_faults(call, as_host=True) if result and interfaces else None
-    if result is None or amend:
+    verdict = ""
+
+    def announce(output: str) -> None:
+        """Print the first line before the test of a fix, which can take long."""
+        nonlocal verdict
+        if not verdict and "json" not in options:
+            verdict = output.partition("\n")[0] + "\n"
+            call.out.write(verdict)
+
+    is_untested = result is not None and result[2:] == [False]
+    if result and is_untested and not amend:
+        announce(result[1])
+    if result is None or is_untested or amend:
         reach_packages()
+        from functools import cache
+
         from pyovn.cli.why.replies import about_groups, about_pair
 
+        faults = cache(lambda: amend if result else _local_faults(call, as_host=bool(interfaces)))
+
         def add_local_faults(found: Answer) -> Answer:
-            add = _local_faults(call, as_host=bool(interfaces))
+            add = faults()
             return add(found) if add else found
 
         network = call.network()
-        pair = about_pair(network, words, options, interfaces, call.copy, amend=amend or add_local_faults)
+        pair = about_pair(network, words, options, interfaces, call.copy, amend=add_local_faults, announce=announce)
         result = pair or result or about_groups(network, words, options)
-    call.out.write(result[1])
+    call.out.write(result[1].removeprefix(verdict))
     return int(result[0])
 
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from pyovn.cli.why.invocation import NO, WRONG, YES
+from pyovn.cli.why.readable import readable_answer, readable_table
 from pyovn.cli.why.text import answer_lines, as_json, as_text, table_lines
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.answer import decide, is_one_kind, traffic_of
@@ -14,21 +15,59 @@ from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.survey import SurveyTerms
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.fetch import typed_rows
-from pyovn.diagnostics.network.groups import single_end
+from pyovn.diagnostics.network.groups import is_name, single_end
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import is_complete
-from pyovn.schemas import sb, vswitch
+from pyovn.schemas import vswitch
 
 if TYPE_CHECKING:
     from pyovn.diagnostics.explain.result import Answer
     from pyovn.diagnostics.policy.preview import Preview
 
-SMALL = {sb.DatapathBinding: 40, sb.PortBinding: 200}
+SERVICES = ("dhcp", "dns", "metadata")
 
 
-def is_small(network: ReadNetwork) -> bool:
-    """Whether the network is small enough that computing its logical flows is quick, so that fixes are tested without --preview."""
-    return all(len(network.southbound.where(table, columns="")) <= limit for table, limit in SMALL.items())
+class Reply(NamedTuple):
+    status: int
+    output: str
+    is_final: bool = True
+    """False if the fix still has to be tested."""
+
+
+def _decision(
+    network: ReadNetwork, words: Sequence[str], options: Collection[str], interfaces: Sequence[vswitch.Interface]
+) -> Answer | None:
+    """The answer to a question about one packet or one service. None if the question is broader."""
+    traffic = traffic_of(words[2:] or ["icmp"])
+    start = single_end(network, words[0]) if is_one_kind(traffic) and "packets" not in options else None
+    if start is None:
+        return None
+    question = Question(network, start, start, kind_of(traffic[0]), "no-hosts" not in options, interfaces)
+    if len(words) == 2 and words[1] in SERVICES and not is_name(network, words[1]):
+        from pyovn.diagnostics.explain.services import about_service
+
+        return about_service(question, words[1])
+    goal = single_end(network, words[1], start)
+    if goal is None:
+        return None
+    question = replace(question, goal=goal)
+    decision = decide(replace(question, by_pipeline="pipeline" in options))
+    if not words[2:] and (decision.certain or decision.reached) and decision.destination == goal.name:
+        decision = replace(decision, passes=passing(question))
+    return decision
+
+
+def _tested(
+    decision: Answer, preview: Preview, words: Sequence[str], options: Collection[str], interfaces: Sequence[vswitch.Interface]
+) -> Answer:
+    from pyovn.cli.why.preview import MAX_STEPS
+    from pyovn.cli.why.remedy import tried
+
+    def ask(on_hosts: bool) -> Answer:
+        again = _decision(ReadNetwork(*preview.fetches), words, () if on_hosts else ("no-hosts",), interfaces if on_hosts else ())
+        return again or decision
+
+    return tried(decision, preview, ask, on_hosts="no-hosts" not in options, max_steps=None if "preview" in options else MAX_STEPS)
 
 
 def about_pair(
@@ -39,32 +78,32 @@ def about_pair(
     copy: Callable[[], Preview] | None,
     *,
     amend: Callable[[Answer], Answer] = lambda decision: decision,
-) -> tuple[int, str] | None:
-    """Answer a question about one packet between two endpoints: (exit status, output). None if the question is broader, or if a fix must be
-    tried and `copy` is None.
+    announce: Callable[[str], None] = lambda output: None,
+) -> Reply | None:
+    """Answer a question about one packet or one service; None if it is broader. A fix is tested on the result of `copy`, after
+    `announce` has got the output without that test.
     """
-    traffic = traffic_of(words[2:] or ["icmp"])
-    start = single_end(network, words[0]) if is_one_kind(traffic) and "packets" not in options else None
-    goal = single_end(network, words[1], start) if start else None
-    if start is None or goal is None:
-        return None
-    interfaces = typed_rows(vswitch.Interface, local_rows)
-    question = Question(network, start, goal, kind_of(traffic[0]), "no-hosts" not in options, interfaces)
-    decision = decide(replace(question, by_pipeline="pipeline" in options))
-    if not words[2:] and (decision.certain or decision.reached) and decision.destination == goal.name:
-        decision = replace(decision, passes=passing(question))
-    if is_complete(decision.remedy) and "no-preview" not in options and ("preview" in options or is_small(network)):
-        if copy is None:
-            return None
-        preview = copy()
-        from pyovn.cli.why.remedy import tried
 
-        decision = tried(
-            decision, preview, words[0], words[1], thoroughly="preview" in options, on_hosts=question.on_hosts, interfaces=interfaces
-        )
-    decision = amend(decision)
-    status = WRONG if not decision.certain else YES if decision.reached else NO
-    return status, as_json(decision) if "json" in options else as_text(answer_lines(decision))
+    def reply(found: Answer) -> Reply:
+        found = amend(found if "json" in options else readable_answer(network, found, everything="all" in options))
+        status = WRONG if not found.certain else YES if found.reached else NO
+        return Reply(status, as_json(found) if "json" in options else as_text(answer_lines(found)))
+
+    interfaces = typed_rows(vswitch.Interface, local_rows)
+    decision = _decision(network, words, options, interfaces)
+    if decision is None:
+        return None
+    untested = reply(decision)
+    if not is_complete(decision.remedy) or "no-preview" in options:
+        return untested
+    if copy is None:
+        return untested._replace(is_final=False)
+    announce(untested.output)
+    preview = copy()
+    # Take the names from the copy, because a server may close its idle connection during a long test.
+    tested = _tested(decision, preview, words, options, interfaces)
+    network = ReadNetwork(*preview.fetches)
+    return reply(tested)
 
 
 def about_groups(network: ReadNetwork, words: Sequence[str], options: Collection[str]) -> tuple[int, str]:
@@ -72,5 +111,7 @@ def about_groups(network: ReadNetwork, words: Sequence[str], options: Collection
     if "pipeline" in options:
         raise Unclear("--pipeline needs two single endpoints and one kind of packet")
     table = table_of(network, words[0], words[1], SurveyTerms(traffic_of(words[2:]), "no-hosts" not in options, by_aliases=True))
-    lines = table_lines(table, everything="all" in options, packets="packets" in options)
+    lines = table_lines(
+        table if "json" in options else readable_table(network, table), everything="all" in options, packets="packets" in options
+    )
     return YES if table.reached else NO if table.certain else WRONG, as_json(table) if "json" in options else as_text(lines)

@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Any
 from pyovn.core.printable import printable
 from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
 from pyovn.diagnostics.explain.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Hop
-from pyovn.diagnostics.network.words import counted, is_complete, some_of
+from pyovn.diagnostics.network.words import counted, is_complete, notes_of, some_of
 
 if TYPE_CHECKING:
     from pyovn.diagnostics.policy.expectations import CheckResult
 
 MAX_NAMES, MAX_LINES, WIDEST_COLUMN = 4, 12, 48
 HEADING = "LINE  RESULT   EXPECTATION"
-NOT_TRIED = "not tested; it may need further commands, and allow other traffic; --preview tests it"
+NOT_TRIED = "not tested; it may need further commands, and allow other traffic"
 _SCOPE = f"  {'scope:':8} the logical network; `pyovn doctor --probe` on each host checks devices and tunnels"
 
 
@@ -59,12 +59,13 @@ def _details(answer: Answer) -> Iterator[str]:
         "path": [" → ".join(map(_place, answer.way))],
         "back": [] if is_mirrored else [" → ".join(map(_place, answer.back))],
         "hosts": answer.pipeline,
-        "row": [f"{answer.row.table} {answer.row.name}, column {answer.row.column}"] if answer.row else [],
+        "row": [f"{answer.row.table} {answer.row.name}, column {answer.row.column}"] if answer.row and not answer.owner else [],
         "packet": [answer.packet],
         "owner": answer.owner,
         "passes": [answer.passes],
         "fix": answer.remedy,
-        "effect": [answer.effect or (NOT_TRIED if is_complete(answer.remedy) else "")],
+        "change": answer.advice,
+        "effect": [answer.effect or (NOT_TRIED if is_complete(answer.remedy) or (answer.owner and notes_of(answer.remedy)) else "")],
         "opens": answer.opens,
         "closes": answer.closes,
         "depends": answer.depends,

@@ -15,7 +15,7 @@ from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.endpoints import End
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
-from pyovn.diagnostics.network.words import on_host, some_of
+from pyovn.diagnostics.network.words import Command, on_host, some_of
 from pyovn.diagnostics.reach.values import HOST
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import sb
@@ -66,7 +66,8 @@ def on_absent_host(question: Question, port: LogicalPort, subject: str, wanted: 
     `correction` is the fix if those are wrong.
     """
     fact = f"{subject} {some_of(wanted)}, which does not exist, or whose ovn-controller has been stopped"
-    fix = f"{correction}  # only if the name is wrong; otherwise run {_START} there"
+    words = correction.words if isinstance(correction, Command) else None
+    fix: str = Command(f"{correction}  # only if the name is wrong; otherwise run {_START} there", words)
     if is_stranded(question.network, port):
         fix = start_or_correct(wanted, correction)
     return Cause(f"{fact}; {list_hosts(local_hosts(question.network))}", row, (fix,), _needs_tunnel(question))
@@ -74,7 +75,7 @@ def on_absent_host(question: Question, port: LogicalPort, subject: str, wanted: 
 
 def start_or_correct(wanted: Sequence[str], correction: str) -> str:
     """The fix for a port that was in use on one of these hosts."""
-    return f"{on_host(_START, ' or '.join(wanted))}; only if that host is gone: {correction}"
+    return Command(f"{on_host(_START, ' or '.join(wanted))}; only if that host is gone: {correction}")
 
 
 def without_last_host(question: Question, port: LogicalPort, row: Row) -> Cause:

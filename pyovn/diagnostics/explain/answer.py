@@ -8,14 +8,13 @@ from collections.abc import Sequence
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.causes.machines import duplicate_addresses
 from pyovn.diagnostics.explain.causes.ordered import causes
-from pyovn.diagnostics.explain.causes.owners import owner_of
+from pyovn.diagnostics.explain.causes.owners import with_safe_fix
 from pyovn.diagnostics.explain.depends import depends, used_tunnels, used_uplinks
 from pyovn.diagnostics.explain.notes import doubts, notes
 from pyovn.diagnostics.explain.packet_trace import packet_traces
 from pyovn.diagnostics.explain.path import hops
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Cause
-from pyovn.diagnostics.explain.sample_address import without_sample_address
 from pyovn.diagnostics.explain.unverified import unmodelled_features, unverified_features
 from pyovn.diagnostics.network.endpoints import (
     INTERNET,
@@ -165,7 +164,7 @@ def _doubted(found: Answer, reasons: list[str]) -> Answer:
     if found.reached or not found.certain:
         return replace(found, notes=(*found.notes, *reasons), certain=False)
     seen = (*reasons[1:], f"according to the logical flows: {found.sentence}", *found.notes)
-    return replace(found, sentence=reasons[0], notes=seen, row=None, remedy=(), owner=(), certain=False)
+    return replace(found, sentence=reasons[0], notes=seen, row=None, remedy=(), owner=(), advice=(), certain=False)
 
 
 def _by_best_entry(questions: list[Question]) -> Question:
@@ -233,6 +232,5 @@ def _no(question: Question, reasons: list[Cause]) -> Answer:
     first, *more = distinct.values()
     ways = hops(question, question.there), hops(question, question.back)
     seen = dict.fromkeys([*(cause.sentence for cause in more), *notes(question)])
-    owner = first.owner or owner_of(question, first.row)
-    found = Answer(*about, False, first.sentence, *ways, first.row, first.remedy, notes=tuple(seen), certain=first.certain, owner=owner)
-    return without_sample_address(found, ipv6=question.ipv6) if INTERNET.key in (question.start.key, question.goal.key) else found
+    found = Answer(*about, False, first.sentence, *ways, first.row, first.remedy, notes=tuple(seen), certain=first.certain)
+    return with_safe_fix(question, found)

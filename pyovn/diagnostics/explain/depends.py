@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 from pyovn.diagnostics.explain.causes.hosts import tunnels, uplink_hosts
 from pyovn.diagnostics.explain.causes.mac_bindings import used_bindings
+from pyovn.diagnostics.explain.causes.owners import balancer_title, nat_title
 from pyovn.diagnostics.explain.causes.permissions import acl_behind
 from pyovn.diagnostics.explain.notes import machine_mtu, overhead
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
@@ -86,14 +87,14 @@ def _of_row(question: Question, table: TraceStep) -> Iterator[str]:
     """A description of each northbound row, such as an ACL or a route, that decided the packet's path in this trace step."""
     acl = acl_behind(question, table)
     if acl is not None:
-        yield f"{acl.title}, {acl.row.action}: {acl.row.match}"
+        yield acl.with_match(f"{acl.title}, {acl.row.action}")
     for kind in DECIDING.get(table.stage, ()):
         row = question.northbound.hinted(kind, table.hint)
         if isinstance(row, nb.LoadBalancer):
-            yield f"load balancer {row.name or row.uuid}"
+            yield balancer_title(question, row)
         elif isinstance(row, nb.LogicalRouterPolicy):
             yield f"routing policy {row.priority} of {place(table.datapath)}: {row.match}"
         elif isinstance(row, nb.LogicalRouterStaticRoute):
             yield f"route {row.ip_prefix} via {row.nexthop} of {place(table.datapath)}"
         elif isinstance(row, nb.NAT):
-            yield f"{row.type} of {place(table.datapath)}: {row.logical_ip} has the external address {row.external_ip}"
+            yield f"{nat_title(question, row)} of {place(table.datapath)}: {row.logical_ip} has the external address {row.external_ip}"

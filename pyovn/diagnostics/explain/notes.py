@@ -6,12 +6,14 @@ from collections.abc import Callable, Collection, Iterator
 
 from pyovn.core.number import whole_number
 from pyovn.diagnostics.explain.causes.hosts import own_tunnel, tunnels
+from pyovn.diagnostics.explain.causes.owners import cloud_on_path
 from pyovn.diagnostics.explain.dhcp import without_lease
+from pyovn.diagnostics.explain.near_misses import near_miss
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.endpoints import INTERNET, End
 from pyovn.diagnostics.network.hosts import behind, is_compiled, reported
-from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
 from pyovn.diagnostics.network.words import in_order, nbctl, some_of
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -28,12 +30,14 @@ MORE_FOR_IPV6 = 20
 
 def notes(question: Question) -> Iterator[str]:
     """Facts that do not decide the answer but may matter."""
-    for end in (end for end in (question.start, question.goal) if end.is_guessed):
-        yield f"{end.name} has no IP address in the databases, so {end.addresses[0]} is assumed; give its address as {end.key}@ADDRESS"
+    for end in (question.start, question.goal):
+        if end.is_guessed:
+            yield f"{end.name} has no IP address in the databases, so {end.addresses[0]} is assumed; give its address as {end.key}@ADDRESS"
     if question.start.port is None and question.entry is not None and question.start.key != INTERNET.key:
         yield f"{question.start.name} is not a VM of this network, so its packets are assumed to enter through {question.entry.name}"
     for name in sorted(without_lease(question.network, filter(None, (question.start.port, question.goal.port)))):
         yield f"{name} gets no DHCP reply, so its VM is assumed to have a static address; check its ACLs and `pyovn problems`"
+    yield from near_miss(question)
     yield from _narrow_gateways(question)
     if question.on_hosts:
         yield from _narrow_tunnels(question)
@@ -67,8 +71,9 @@ def _reports(question: Question) -> Iterator[str]:
     """The problems that any ovn-controller reports for the two ports."""
     names = [end.port.name for end in (question.start, question.goal) if end.port]
     for row in question.southbound.where(sb.ChassisPrivate):
-        lines = (line for line in reported(row) if any(f"lport {name}{after}" in line for name in names for after in ", "))
-        yield from (f"chassis {row.name} reports: {line}" for line in lines)
+        for line in reported(row):
+            if any(f"lport {name}," in line or f"lport {name} " in line for name in names):
+                yield f"chassis {row.name} reports: {line}"
 
 
 def overhead(question: Question, host: int) -> int:
@@ -84,20 +89,32 @@ def _dhcp(question: Question, port: LogicalPort | None) -> nb.DHCPOptions | None
     return question.northbound.row(nb.DHCPOptions, uuid) if uuid else None
 
 
-def machine_mtu(question: Question) -> int:
-    """The smaller MTU of the two VMs, from DHCP or their local interfaces. The default is Ethernet's."""
+def _machines(question: Question) -> list[LogicalPort]:
+    """The ports of both ends. For a VIP or a NAT address, that is the port at which the packet arrives or is dropped."""
+    receiver = question.goal.port
+    if receiver is None and question.there and question.there.tables:
+        receiver = question.network.port_at(question.there.tables[-1].packet[OUTPORT])
+    return [port for port in (question.start.port, receiver) if port and port.kind in MACHINES]
+
+
+def machine_mtu(question: Question, default: int = ETHERNET_MTU) -> int:
+    """The smaller MTU of the two VMs, from DHCP or their local interfaces."""
     known = []
-    for port in filter(None, (question.start.port, question.goal.port)):
+    for port in _machines(question):
         options = _dhcp(question, port)
         known += [whole_number(options.options.get("mtu", ""))] if options else []
         known += [row.mtu or 0 for row in question.interfaces if InterfaceIds.iface_id(row.external_ids) == port.name]
-    return min(filter(None, known), default=ETHERNET_MTU)
+    return min(filter(None, known), default=default)
 
 
 def _too_long(question: Question, mtu: int, fact: str) -> Iterator[str]:
-    if 0 < mtu < machine_mtu(question):
+    if _machines(question) and 0 < mtu < machine_mtu(question):
+        cloud = cloud_on_path(question)
+        if cloud and not machine_mtu(question, default=0):
+            # The cloud sets the MTU in another way.
+            return
         options = _dhcp(question, question.start.port) or _dhcp(question, question.goal.port)
-        remedy = f": {nbctl('set', 'DHCP_Options', options.uuid, f'options:mtu={mtu}')}" if options else ""
+        remedy = f": {nbctl('set', 'DHCP_Options', options.uuid, f'options:mtu={mtu}')}" if options and not cloud else ""
         yield f"packets longer than {mtu} bytes do not fit: {fact}; set that MTU in the VMs{remedy}"
 
 

@@ -33,7 +33,7 @@ def compared(attempts: Sequence[Question], found: Answer, modelled: Answer | Non
     if outcome.is_open == found.reached or is_partial or not found.certain:
         return found
     notes = (f"according to the logical flows: {found.sentence}", *found.notes)
-    found = replace(found, notes=notes, row=None, remedy=(), owner=())
+    found = replace(found, notes=notes, row=None, remedy=(), owner=(), advice=())
     if modelled is None:
         return replace(found, reached=False, certain=False, sentence="the logical flows and the hosts' pipeline disagree")
     sentence = f"{found.source} reaches {found.destination}" if outcome.is_open else _failure(outcome)

@@ -98,6 +98,10 @@ class Question(Value, frozen=True):
         return self.families[:1] == (True,)
 
     @property
+    def has_internet(self) -> bool:
+        return INTERNET.key in (self.start.key, self.goal.key)
+
+    @property
     def is_from_other_zone(self) -> bool:
         """Whether the first packet comes from another availability zone."""
         return self.entry is not None and self.entry.kind == "remote"

@@ -64,12 +64,18 @@ class Answer(Value, frozen=True):
     packet: str = ""
     """The microflow of a spoofed packet that gets through."""
     owner: tuple[str, ...] = ()
-    """The Neutron or Kubernetes object that owns the row, and the command that would change it."""
+    """The cloud that owns the row, with its object."""
     effect: str = ""
     """The effect of the remedy on a copy of the databases. Empty if it was not tried."""
     opens: tuple[str, ...] = ()
     closes: tuple[str, ...] = ()
     """The other traffic that the remedy allows (`opens`) and blocks (`closes`)."""
+    changes: tuple[object, ...] = ()
+    """All traffic that the remedy changes, like the `reachability` of a preview."""
+    advice: tuple[str, ...] = ()
+    """The necessary change, if a cloud owns the row and none of its commands is known to be safe."""
+    ports_briefly: tuple[str, ...] = ()
+    """The ports that the texts may name, besides those of the path. Not in the JSON output."""
     tunnels: tuple[tuple[str, ...], ...] = ()
     """If the answer is *yes*, the sorted pairs of hosts between which the request or the reply takes a tunnel."""
     uplinks: tuple[str, ...] = ()
@@ -85,4 +91,3 @@ class Cause(Value, frozen=True):
     row: Row | None = None
     remedy: tuple[str, ...] = ()
     certain: bool = True
-    owner: tuple[str, ...] = ()

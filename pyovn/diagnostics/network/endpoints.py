@@ -18,8 +18,9 @@ from pyovn.diagnostics.network.addresses import (
 from pyovn.diagnostics.network.errors import Ambiguous, Unclear
 from pyovn.diagnostics.network.links import distances
 from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.names import addresses_of_record, cloud_address, ports_by_machine, ports_with_alias
 from pyovn.diagnostics.network.view import MACHINES, PAIRED, ReadNetwork
-from pyovn.diagnostics.network.words import called, machine_names, nearest, some_of
+from pyovn.diagnostics.network.words import called, nearest, some_of
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import DatapathIds, PortOptions
@@ -78,6 +79,9 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     if address and text.startswith(ADDRESS):
         return End(address, address, None, (address,))
     ports = owners(network, address) if address else ports_called(network, text)
+    if not ports and not address:
+        ports = ports_with_alias(network, text) or _ports_in_dns(network, text.lower(), in_any_domain=True)
+        address = "" if ports else cloud_address(network, text)
     if len(ports) > 1 and address and asker and asker.port:
         far = distances(network, asker.port.datapath)
         nearest_links = min(far.get(each.datapath, len(far)) for each in ports)
@@ -205,19 +209,24 @@ def _address_texts(network: ReadNetwork) -> tuple[list[sb.PortBinding], list[str
 
 def ports_called(network: ReadNetwork, text: str) -> list[LogicalPort]:
     """The ports whose VM has this name, or that have the address of this name in the `DNS` table."""
-    found = list(filter(None, map(network.port, _machine_names(network).get(text, ()))))
-    records = (row.records.get(text.lower(), "") for row in ([] if found else network.northbound.where(nb.DNS)))
-    addresses = filter(None, (plain_address(word) for record in records for word in record.replace(",", " ").split()))
-    return sorted({*found, *(port for address in addresses for port in owners(network, address))}, key=lambda port: port.name)
+    found = list(filter(None, map(network.port, sorted(ports_by_machine(network).get(text, ())))))
+    return found or _ports_in_dns(network, text.lower(), in_any_domain=False)
 
 
-@remembered
-def _machine_names(network: ReadNetwork) -> dict[str, list[str]]:
-    found: dict[str, list[str]] = {}
-    for row in network.northbound.where(nb.LogicalSwitchPort, columns="name options external_ids"):
-        for name in machine_names(row.name, row.external_ids, row.options) if row.options or row.external_ids else ():
-            found.setdefault(name, []).append(row.name)
-    return found
+def _ports_in_dns(network: ReadNetwork, name: str, *, in_any_domain: bool) -> list[LogicalPort]:
+    """The ports with the addresses of a name. Tenants may share addresses, so the switches that use the record are preferred."""
+    found = set()
+    for row in network.northbound.where(nb.DNS):
+        keys = [key for key in row.records if key.partition(".")[0] == name] if in_any_domain else [name]
+        for address in addresses_of_record(" ".join(row.records.get(key, "") for key in keys)):
+            ports = owners(network, address)
+            if len(ports) > 1:
+                users = {
+                    each.uuid for each in network.northbound.where(nb.LogicalSwitch, columns="dns_records") if row.uuid in each.dns_records
+                }
+                ports = [port for port in ports if network.datapath(port.datapath).northbound in users] or ports
+            found.update(ports)
+    return sorted(found, key=lambda port: port.name)
 
 
 def unknown_name(network: ReadNetwork, text: str) -> Unclear:
@@ -235,6 +244,6 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
     if text in (*groups, *switches):
         kind = "port group" if text in groups else "switch"
         return Unclear(f"{text} is a {kind}; name one of its VMs, or ask about all of them with `pyovn why --from` and `--to`")
-    near = nearest(text, {*(row.name for row in rows), *_machine_names(network), *groups, *switches, INTERNET.key}, 0.6)
+    near = nearest(text, {*(row.name for row in rows), *ports_by_machine(network), *groups, *switches, INTERNET.key}, 0.6)
     advice = f"did you mean {' or '.join(near)}?" if near else "`ovn-nbctl show` lists the ports"
     return Unclear(f"there is no port, VM or address {text}; {advice}")

@@ -19,6 +19,7 @@ from pyovn.diagnostics.network.endpoints import (
 )
 from pyovn.diagnostics.network.errors import Ambiguous, Unclear
 from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.names import cloud_group, vm_ports
 from pyovn.diagnostics.network.translations import as_target, balanced, external_addresses, meanings
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
 from pyovn.diagnostics.network.words import some_of
@@ -64,7 +65,7 @@ def single_end(network: ReadNetwork, text: str, sender: End | None = None) -> En
 
     A port's own name takes precedence. Tenants choose the other names, so a name that matches both a VM and a group raises `Unclear`.
     """
-    if text == "any" or text.startswith(("@", "switch:")):
+    if text == "any" or text.startswith(("@", "switch:")) or (parse_address(text) and "/" in text and not network.port(text)):
         return None
     is_plain = network.port(text) or text == INTERNET.key or plain_address(text.rpartition("@")[2])
     if is_plain or not (groups := _groups_called(network, text)):
@@ -73,6 +74,11 @@ def single_end(network: ReadNetwork, text: str, sender: End | None = None) -> En
     if machines := ports_called(network, text):
         raise Ambiguous(f"{text} is ambiguous; name one of these: {some_of([*(port.name for port in machines), *groups])}")
     return None
+
+
+def is_name(network: ReadNetwork, text: str) -> bool:
+    """Whether a port, a VM, a switch or a port group has this name."""
+    return bool(network.port(text) or _groups_called(network, text) or ports_called(network, text))
 
 
 def _groups_called(network: ReadNetwork, name: str) -> list[str]:
@@ -120,11 +126,7 @@ def _named(network: ReadNetwork, word: str, *, wide: bool, senders: EndSet = fro
     if wide and word == NEIGHBOR.key and not network.port(word) and not _switches(network, word) and _port_group(network, word) is None:
         return grouped([NEIGHBOR])
     if "/" in word and parse_address(word):
-        within = ((end, tuple(each for each in end.addresses if is_within(each, word))) for end in ends_in(everybody(network)))
-        found = [end._replace(addresses=addresses) for end, addresses in within if addresses and (end.port or not wide)]
-        translated = (*external_addresses(network), *balanced(network)) if wide and senders else ()
-        virtual = [End(address, address, None, (address,)) for address in translated if is_within(address, word)]
-        return grouped([*(found or ([End(word, word, None, ())] if wide else [])), *virtual])
+        return grouped(_in_subnet(network, word, wide=wide, is_target=bool(senders)))
     end = single_end(network, word)
     if end is not None and senders:
         return grouped(meanings(network, word, end) if wide else [as_target(network, word, end, senders)])
@@ -134,8 +136,25 @@ def _named(network: ReadNetwork, word: str, *, wide: bool, senders: EndSet = fro
     if len(switches) + (members is not None) > 1:
         raise Ambiguous(f"{word} is ambiguous; name one of these: {some_of(_groups_called(network, word.removeprefix('switch:')))}")
     if not switches and members is None:
-        raise unknown_name(network, word)
+        members = [end_of(network, port) for port in cloud_group(network, word)]
+        if not members:
+            raise unknown_name(network, word)
     return grouped(machines_on(network, switches[0]) if members is None else members)
+
+
+def _in_subnet(network: ReadNetwork, subnet: str, *, wide: bool, is_target: bool) -> list[End]:
+    found = []
+    for end in ends_in(everybody(network)):
+        addresses = tuple(each for each in end.addresses if is_within(each, subnet))
+        if addresses and (end.port or not wide):
+            found.append(end._replace(addresses=addresses))
+    if wide and not found:
+        found.append(End(subnet, subnet, None, ()))
+    if wide and is_target:
+        for address in (*external_addresses(network), *balanced(network)):
+            if is_within(address, subnet):
+                found.append(End(address, address, None, (address,)))
+    return found
 
 
 def _switches(network: ReadNetwork, name: str) -> list[str]:
@@ -148,5 +167,4 @@ def _port_group(network: ReadNetwork, name: str) -> list[End] | None:
     if row is None:
         return None
     names = [each.name for each in network.northbound.among(nb.LogicalSwitchPort, "_uuid", row.ports, columns="name")]
-    network.southbound.prefetch(sb.PortBinding, "logical_port", names)
-    return [end_of(network, port) for port in map(network.port, names) if port and port.kind in MACHINES]
+    return [end_of(network, port) for port in vm_ports(network, names)]

@@ -16,7 +16,7 @@ RowChange: TypeAlias = tuple[type[Table], Any, Any]
 """A table, and one of its rows before and after a change."""
 
 NORTHBOUND: dict[type[Table], str] = {
-    nb.ACL: "name priority direction match action tier options",
+    nb.ACL: "name priority direction match action tier options external_ids",
     nb.BFD: "dst_ip status",
     nb.DHCPOptions: "cidr options",
     nb.DHCPRelay: "servers",
@@ -31,7 +31,7 @@ NORTHBOUND: dict[type[Table], str] = {
     nb.LogicalRouterPolicy: "priority match action nexthop nexthops chain",
     nb.LogicalRouterPort: "name enabled mac networks peer options gateway_chassis ha_chassis_group ipv6_ra_configs",
     nb.LogicalRouterStaticRoute: "ip_prefix nexthop output_port policy route_table bfd",
-    nb.LogicalSwitch: "name ports acls load_balancer load_balancer_group other_config",
+    nb.LogicalSwitch: "name ports acls load_balancer load_balancer_group other_config dns_records",
     nb.LogicalSwitchPort: "name type addresses dynamic_addresses enabled up options external_ids parent_name tag dhcpv4_options",
     nb.Mirror: "type sink",
     nb.NAT: "type external_ip logical_ip logical_port external_mac match allowed_ext_ips exempted_ext_ips gateway_port",

@@ -4,14 +4,39 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from shlex import quote
+from typing import TYPE_CHECKING
 
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
-from pyovn.schemas.nb_settings import SwitchPortOptions
 
-_BLANK = re.compile(r"\b(?:DEVICE|EXTERNAL_IP|HOST|IP|IPV[46]|KEY|MAC|MATCH|NETWORK|NEXTHOP|PORT|ROUTER(?:PORT)?|SUBNET|SWITCH|VLAN|VM)\b")
+if TYPE_CHECKING:
+    from pyovn.diagnostics.clouds.needs import Need
+
+CIDR = "CIDR"
+"""The placeholder for the addresses that the user means by `internet`."""
+_BLANK = re.compile(
+    r"\b(?:DEVICE|EXTERNAL_IP|HOST|IP|IPV[46]|KEY|MAC|MATCH|NETWORK|NEXTHOP|OPTIONS|PORT|ROUTER(?:PORT)?|SUBNET|SWITCH|VLAN|VM)\b"
+)
 _DIGITS = re.compile("[0-9]+")
+
+
+class Command(str):
+    """A command line that changes the northbound database, directly or through a cloud."""
+
+    words: tuple[str, ...]
+    """The arguments of `ovn-nbctl` that make the same change."""
+    is_complete: bool
+    """Whether `words` are known, so that the command can be tested."""
+    need: Need | None
+    """The command's purpose, for a cloud that has its own commands."""
+    notes: tuple[str, ...]
+
+    def __new__(cls, text: str, words: Iterable[object] | None = None, *, need: Need | None = None, notes: tuple[str, ...] = ()) -> Command:
+        made = super().__new__(cls, text)
+        made.words, made.need, made.notes = tuple(map(str, words or ())), need, notes
+        made.is_complete = words is not None and not any(map(_BLANK.search, made.words))
+        return made
 
 
 def command(*words: object) -> str:
@@ -19,13 +44,34 @@ def command(*words: object) -> str:
     return " ".join(quote(str(word)) for word in words)
 
 
-def nbctl(*words: object) -> str:
-    return command("ovn-nbctl", *words)
+def nbctl(*words: object, need: Need | None = None) -> str:
+    return Command(command("ovn-nbctl", *words), words, need=need)
+
+
+def nbctl_rule(*words: object, match: str, verdict: str, ipv6: bool, need: Need | None = None) -> Command:
+    """The command that adds an ACL or a policy. If the match has the placeholder `CIDR`, a test uses all addresses."""
+    version = 6 if ipv6 else 4
+    widest = match.replace(f"== {CIDR}", f"== {any_address(version)}")
+    notes = () if widest == match else (cidr_note(version),)
+    return Command(command("ovn-nbctl", *words, match, verdict), (*words, widest, verdict), need=need, notes=notes)
+
+
+def any_address(version: int) -> str:
+    return "::/0" if version == 6 else "0.0.0.0/0"
+
+
+def cidr_note(version: int) -> str:
+    return f"replace {CIDR} by the addresses to allow; a test uses {any_address(version)}, which is everybody, also other VMs"
+
+
+def notes_of(remedy: Sequence[str]) -> list[str]:
+    """The notes of all commands, without repetitions."""
+    return list(dict.fromkeys(note for each in remedy if isinstance(each, Command) for note in each.notes))
 
 
 def is_complete(remedy: Sequence[str]) -> bool:
-    """Whether a remedy is a single `ovn-nbctl` command that can be tried: it has no upper-case placeholder other than CIDR."""
-    return len(remedy) == 1 and remedy[0].startswith("ovn-nbctl ") and "--wait" not in remedy[0] and not _BLANK.search(remedy[0])
+    """Whether a remedy can be tested on a copy of the databases."""
+    return bool(remedy) and all(isinstance(each, Command) and each.is_complete for each in remedy)
 
 
 def set_port(name: str, column: str, value: str) -> str:
@@ -45,19 +91,6 @@ def vsctl(*words: object) -> str:
 def called(named: Datapath | LogicalPort) -> str:
     """The display name of a switch, a router or a port."""
     return named.friendly or named.name
-
-
-def pod_name(port: str, ids: Mapping[str, str]) -> str:
-    """`NAMESPACE/POD` for the port of a pod; else empty."""
-    namespace = ids.get("namespace") if ids.get("pod") == "true" else None
-    return f"{namespace}/{port.rpartition(f'{namespace}_')[2]}" if namespace else ""
-
-
-def machine_names(port: str, ids: Mapping[str, str], options: Mapping[str, str]) -> list[str]:
-    """The names of a port's VM: those in `external_ids`, and its DHCP hostname."""
-    pairs = (*ids.items(), ("hostname", SwitchPortOptions.hostname(options)))
-    noted = (value for key, value in pairs if key.endswith(("name", "pod", "vm")) and not key.endswith("network_name") and value != "true")
-    return list(dict.fromkeys(filter(None, (*noted, pod_name(port, ids)))))
 
 
 def place(datapath: Datapath) -> str:

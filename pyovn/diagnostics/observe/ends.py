@@ -6,7 +6,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cache
 
-from pyovn.diagnostics.network.words import machine_names, pod_name
+from pyovn.diagnostics.clouds.known import aliases, display_name
+from pyovn.diagnostics.network.names import machine_names
 from pyovn.diagnostics.observe.event import End
 from pyovn.packet.address import format_mac
 from pyovn.packet.address_list import parse_address_lists
@@ -93,9 +94,13 @@ class Directory:
 
 
 def _names_of(port: sb.PortBinding) -> tuple[str, ...]:
-    shown = port.external_ids.get("name") or pod_name(port.logical_port, port.external_ids)
+    shown = port.external_ids.get("name") or display_name(port.logical_port, port.external_ids)
     others = machine_names(port.logical_port, port.external_ids, port.options)
-    return () if port.type not in ("", "virtual") else tuple(dict.fromkeys([shown or port.logical_port, *others]))
+    return (
+        ()
+        if port.type not in ("", "virtual")
+        else tuple(dict.fromkeys([shown or port.logical_port, *others, *aliases(port.logical_port, port.external_ids)]))
+    )
 
 
 def _addresses_of(port: sb.PortBinding) -> Iterator[str]:

@@ -16,7 +16,6 @@ from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import COMMON, TLS, Option, Options, parse_options
 from pyovn.cli.tls_variable import tls_words
 from pyovn.cli.why.remedy import tried
-from pyovn.cli.why.replies import is_small
 from pyovn.cli.why.servers import fetch_through
 from pyovn.core.paths import default_nb_db, default_ovs_db, default_sb_db, ovs_paths
 from pyovn.core.remote import RemoteError, format_address
@@ -122,13 +121,13 @@ class Questions:
                 fetches.append(fetch_through(client, module.SCHEMA) if client else fetch_in(store))
             northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
             result = answer(northbound, southbound, *words, on_hosts=has_hosts)
-            if not is_complete(result.remedy) or not is_small(ReadNetwork(northbound, southbound)):
+            if not is_complete(result.remedy) or not _is_small(ReadNetwork(northbound, southbound)):
                 return result
             # `client` and `store` are those of the southbound database, which has the hosts' state.
             hosts = without_flows(client or ReadOnlyClient(copy_of(sb, store).database, where), sb) if has_hosts else []
         # Drop the cached copy, because testing a fix changes it.
         copy, self._latest = Preview(scratch(nb, rows), scratch(sb, hosts)) if has_hosts else self._compiled(rows), None
-        return tried(result, copy, words[0], words[1], on_hosts=has_hosts)
+        return tried(result, copy, lambda on_hosts: answer(*copy.fetches, *words, on_hosts=on_hosts), on_hosts=has_hosts)
 
     def _compiled(self, rows: list[Change]) -> Preview:
         if self._latest is None or self._latest[0] != rows:
@@ -138,6 +137,12 @@ class Questions:
     def _finish(self, then: Then, found: bytes) -> None:
         self._waiting -= 1
         then(found)
+
+
+def _is_small(network: ReadNetwork) -> bool:
+    """Whether the test of a fix is quick. The page shows no verdict before it ends."""
+    limits = {sb.DatapathBinding: 40, sb.PortBinding: 200}
+    return all(len(network.southbound.where(table, columns="")) <= limit for table, limit in limits.items())
 
 
 def main(words: Sequence[str]) -> int:

@@ -65,7 +65,7 @@ class Cluster:
 
     def __init__(self, site, gateway_modes, *, has_segmentation=False):
         self.site, site.central = site, self
-        control = site.add(ControlPlane(site.directory, site.fabric, has_segmentation=has_segmentation))
+        self.control = control = site.add(ControlPlane(site.directory, site.fabric, has_segmentation=has_segmentation))
         self.api = control.api
         self.nodes = []
         for number, mode in enumerate(gateway_modes, 1):

@@ -1,16 +1,15 @@
-"""Tests the fixes that `pyovn why` suggests: each works, allows little other traffic, lists that traffic, and names the cloud
-management system's object.
-"""
+"""Tests the fixes that `pyovn why` suggests: each works, allows little other traffic, and lists that traffic."""
 
 from __future__ import annotations
 
 import json
+from unittest.mock import Mock
 
 import pytest
 
-from pyovn.cli.why import replies
+from pyovn.cli.client import CommandError
+from pyovn.cli.why import remedy
 from pyovn.diagnostics.network.endpoints import INTERNET
-from pyovn.schemas import sb
 from tests.diagnostics.why.small_network import type_in
 
 
@@ -39,12 +38,12 @@ def test_suggested_fix_allows_only_the_requested_l4_port_between_the_two_vms(net
     assert found["effect"].startswith("the traffic passes in a test copy of the network") and not connects(net, "vm1", "10.0.2.2")
     type_in(net, "\n".join(f"node1# {command}" for command in found["remedy"]))
     assert connects(net, "vm1", "10.0.2.2") and not connects(net, "vm3", "10.0.2.2") and not connects(net, "vm2", "10.0.1.2")
-    assert found["opens"] == found["closes"] == []
+    assert all("for some packets" in line for line in found["opens"]) and found["closes"] == []
 
 
-def test_preview_of_a_fix_lists_the_traffic_that_it_opens_to_spoofing_senders(net):
+def test_fix_lists_the_traffic_that_it_opens_to_spoofing_senders(net):
     type_in(net, "acl-add db to-lport 5 ip drop")
-    assert any("vm3" in line and "from 10.0.1.2" in line for line in asked(net, "--preview vm1 vm2 tcp/80")["opens"])
+    assert any("vm3" in line and "from 10.0.1.2" in line for line in asked(net, "vm1 vm2 tcp/80")["opens"])
 
 
 def test_fix_for_an_external_sender_publishes_only_the_requested_l4_port(net):
@@ -59,32 +58,17 @@ def test_broad_fix_lists_all_traffic_that_it_allows(net):
     assert "dnat_and_snat" in output and "→ 172.16.0.2  all" in output.partition("  opens:")[2]
 
 
-def test_in_a_large_network_the_suggested_fix_is_verified_only_with_the_preview_option(net, ordinary_only, monkeypatch):
-    monkeypatch.setitem(replies.SMALL, sb.PortBinding, 3)
+def test_fix_is_tested_and_complete_in_a_large_network(net, ordinary_only):
+    type_in(net, "ls-add crowd " + " ".join(f"-- lsp-add crowd p{number}" for number in range(210)) + " -- acl-add web to-lport 9 ip drop")
+    assert "effect:  not tested" in net.sh("node1", "pyovn why --no-preview vm1 vm3 tcp/80").out
+    found = asked(net, "vm1 vm3 tcp/80")
+    assert len(found["remedy"]) == 2 and found["effect"].startswith("the traffic passes in a test copy")
+
+
+def test_verdict_is_printed_before_the_fix_is_tested(net, monkeypatch):
+    monkeypatch.setattr(remedy, "tried", Mock(side_effect=CommandError("stopped")))
     type_in(net, "lsp-set-enabled vm2 disabled")
-    assert "effect:  not tested" in net.sh("node1", "pyovn why vm1 vm2").out
-    assert "effect:  the traffic passes in a test copy" in net.sh("node1", "pyovn why --preview vm1 vm2").out
-
-
-def test_why_names_the_neutron_security_groups_and_port_responsible_for_a_drop(net):
-    type_in(net, "pg-add neutron_pg_drop vm2 -- acl-add neutron_pg_drop to-lport 1001 'outport == @neutron_pg_drop && ip' drop")
-    type_in(net, """set Logical_Switch_Port vm2 'external_ids:"neutron:security_group_ids"="sg1 sg2"'""")
-    fact, command = asked(net, "--no-preview vm1 vm2 tcp/22")["owner"]
-    assert fact.startswith("Neutron") and fact.endswith("of vm2: sg1, sg2")
-    assert " rule create --ingress --ethertype IPv4 --protocol tcp --dst-port 22 --remote-ip 10.0.1.2/32 sg1  # " in command
-    type_in(net, "lsp-set-enabled vm1 disabled -- set Logical_Switch_Port vm1 'external_ids:\"neutron:revision_number\"=1'")
-    assert asked(net, "--no-preview vm1 vm2")["owner"][0].startswith("Neutron's port vm1;")
-
-
-@pytest.mark.parametrize(
-    ("kind", "name", "said"),
-    [("NetpolNamespace", "shop", "NetworkPolicies of the namespace shop"), ("AdminNetworkPolicy", "closed", "AdminNetworkPolicy closed;")],
-)
-def test_why_names_the_kubernetes_policy_responsible_for_a_drop(net, kind, name, said):
-    ids = f"external_ids:k8s.ovn.org/owner-type={kind} external_ids:k8s.ovn.org/name={name}"
-    type_in(net, f"--id=@a create ACL direction=to-lport match=ip action=drop {ids} -- add Logical_Switch db acls @a")
-    type_in(net, "set Logical_Switch_Port vm2 external_ids:namespace=shop external_ids:pod=true")
-    assert asked(net, "--no-preview vm1 shop/vm2")["owner"][0].startswith(f"Kubernetes' {said}")
+    assert net.sh("node1", "pyovn why vm1 vm2").out == "no: vm2 is disabled\n"
 
 
 @pytest.mark.parametrize("address", ["10.0.1.3", "10.0.1.9"])
@@ -141,7 +125,7 @@ lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2
 def test_fix_for_the_internet_has_a_placeholder_instead_of_the_sample_address(net, mistake, question, address):
     type_in(net, DUAL_STACK + mistake)
     found = asked(net, question.format(address))
-    commands = [*found["remedy"], *found["owner"][1:]]
+    commands = found["remedy"]
     assert commands and all("CIDR" in command for command in commands), found
     assert not any(sample in command for sample in INTERNET.addresses for command in commands)
     assert any("CIDR" in note for note in found["notes"])
@@ -152,7 +136,7 @@ def test_fix_for_the_internet_has_a_placeholder_instead_of_the_sample_address(ne
 def test_fix_for_the_internet_has_all_commands_that_are_needed(net, question, address, everybody):
     type_in(net, DUAL_STACK + "acl-add db to-lport 5 udp drop -- acl-add db from-lport 5 udp drop")
     found = asked(net, question.format(address))
-    assert "for CIDR, the traffic passes" in found["effect"] and sum("replace CIDR" in note for note in found["notes"]) == 1
+    assert "the traffic passes" in found["effect"] and sum("replace CIDR" in note for note in found["notes"]) == 1
     type_in(net, "\n".join(f"node1# {command.replace('CIDR', everybody)}" for command in found["remedy"]))
     assert asked(net, question.format(address))["reached"]
 
@@ -170,14 +154,13 @@ def test_stateless_fix_for_replies_does_not_let_the_server_open_connections(net)
     assert net.sh("node2", "ip netns exec vm3 nc -z -w1 -p 81 10.0.1.2 80").status != 0
 
 
-@pytest.mark.parametrize("options", ["", "--preview"])
-def test_effect_says_which_packets_were_not_tested(net, options):
+def test_stateless_fix_for_udp_lists_the_packets_that_the_server_may_now_send(net):
     type_in(net, "lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.2' -- acl-add web to-lport 1000 ip drop")
-    effect = asked(net, f"{options} vm1 vm3 udp/53")["effect"]
-    assert "no other traffic" not in effect and "may also allow packets that were not tested" in effect
+    found = asked(net, "vm1 vm3 udp/53")
+    assert "no other traffic" not in found["effect"] and any("vm3 → vm1" in line for line in found["opens"])
 
 
-def test_openstack_command_changes_the_smallest_security_group_and_says_that_it_is_untested(net):
-    type_in(net, f"{NEUTRON_DROP.format('to-lport')} -- pg-add pg_a_1 vm1 vm2 vm3 -- pg-add pg_b_2 vm2 vm3")
-    type_in(net, """set Logical_Switch_Port vm2 'external_ids:"neutron:security_group_ids"="a-1 b-2"'""")
-    assert asked(net, "vm1 vm2 tcp/22")["owner"][1].endswith("/32 b-2  # not tested; applies to the whole group, which has 2 ports")
+def test_replies_from_the_internet_get_a_stateful_rule(net, ordinary_only):
+    type_in(net, """acl-add db to-lport 5 'outport == "vm2" && ip' drop""")
+    [fix] = asked(net, "vm2 internet tcp/80")["remedy"]
+    assert fix.endswith("ip4.dst == CIDR && tcp.dst == 80' allow-related")

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import IPv4Network, IPv6Network, ip_interface, ip_network
 
+from pyovn.diagnostics.clouds.needs import Connect, EnableRouter
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
@@ -91,7 +92,8 @@ def without_router(question: Question, port: LogicalPort, address: str) -> Cause
     router = known or "r1"
     mac = "02:00:" + ":".join(f"{byte:02x}" for byte in ip_interface(own).packed[-4:])
     link = "lsp-add-router-port", question.record(switch), f"{name}-{router}", f"{router}-{name}"
-    remedy = nbctl(*(() if known else ("lr-add", router, "--")), "lrp-add", router, f"{router}-{name}", mac, own, "--", *link)
+    need = Connect(port, address, question.goal.port if port is question.start.port else question.start.port)
+    remedy = nbctl(*(() if known else ("lr-add", router, "--")), "lrp-add", router, f"{router}-{name}", mac, own, "--", *link, need=need)
     return Cause(f"switch {name} has no router", Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
 
 
@@ -125,8 +127,8 @@ def _dangling(question: Question, side: nb.LogicalSwitchPort, peer: str) -> Caus
 
 def _router_beyond(question: Question) -> str:
     """The name of the other endpoint's router, or else of any router."""
-    for port in (question.goal.port, question.start.port):
-        for side, _ in question.routers(question.network.datapath(port.datapath)) if port else ():
+    for port in filter(None, (question.goal.port, question.start.port)):
+        for side, _ in question.routers(question.network.datapath(port.datapath)):
             return question.record(question.network.datapath(side.datapath))
     row = next(iter(question.northbound.where(nb.LogicalRouter)), None)
     return str(row.name) if row else ""
@@ -136,7 +138,7 @@ def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Cause | N
     """The cause if a router port or its router is disabled."""
     router = question.northbound.one(nb.LogicalRouter, "ports", port.uuid)
     if router is not None and router.enabled is False:
-        remedy = nbctl("set", "Logical_Router", router.name, "enabled=true")
+        remedy = nbctl("set", "Logical_Router", router.name, "enabled=true", need=EnableRouter(router.name))
         return Cause(f"router {router.name} is disabled", Row("Logical_Router", router.name, "enabled", router.uuid), (remedy,))
     if port.enabled is False:
         remedy = nbctl("lrp-set-enabled", port.name, "enabled")

@@ -7,7 +7,9 @@ from collections.abc import Iterable, Iterator
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.health_checks import probed_from, unanswerable
+from pyovn.diagnostics.clouds.needs import AddBackend, Listen
 from pyovn.diagnostics.explain.causes.outside import by_nat, without_gateway
+from pyovn.diagnostics.explain.causes.owners import balancer_title
 from pyovn.diagnostics.explain.causes.permissions import by_stateless
 from pyovn.diagnostics.explain.causes.route_commands import destination_of
 from pyovn.diagnostics.explain.external_router import RoutedBack, routed_back
@@ -45,10 +47,10 @@ def without_backend(question: Question, leg: Leg, last: TraceStep) -> Cause:
     vip, backends = max(vips, key=lambda each: each[0].endswith(f":{question.traffic.port}"), default=("", ""))
     decided = Row("Load_Balancer", question.balancer_name(row), "vips", row.uuid)
     if not backends:
-        remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, "IP:PORT")
+        remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, "IP:PORT", need=AddBackend())
         is_literal = vip in row.vips and not row.vips[vip]
-        return Cause(f"load balancer {question.balancer_name(row)} has no backends for {vip}", decided, (remedy,) if is_literal else ())
-    fact = f"health checks say that all backends of load balancer {decided.name} are offline: {backends}"
+        return Cause(f"{balancer_title(question, row)} has no backends for {vip}", decided, (remedy,) if is_literal else ())
+    fact = f"health checks say that all backends of {balancer_title(question, row)} are offline: {backends}"
     return next(_unprobed(question, decided, backends, fact), Cause(fact, decided))
 
 
@@ -66,8 +68,7 @@ def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.Lo
         for vip in (each for each in row.vips if each.endswith(f":{traffic.port}")):
             used_names = template_names(f"{vip} {row.vips[vip]}")
             if chassis and (missing := used_names.difference(*network.template_variables(step.host, step.datapath.uuid))):
-                name = question.balancer_name(row)
-                fact = f"load balancer {name} has the VIP {vip}, but {chassis.name} has no template variable {min(missing)}"
+                fact = f"{balancer_title(question, row)} has the VIP {vip}, but {chassis.name} has no template variable {min(missing)}"
                 return Cause(fact, Row("Chassis_Template_Var", chassis.name, "variables"))
     return None
 
@@ -76,9 +77,10 @@ def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Ite
     """Causes for health checks whose source is not a free address of the backend's subnet, so that the replies go elsewhere."""
     network, addresses = question.network, set(map(without_port, backends.split(",")))
     (rows,) = question.northbound.fetch(nb.LoadBalancer, [["_uuid", "==", ["uuid", decided.uuid]]], ("_uuid", "ip_port_mappings"))
-    for key, mapping in (each for row in rows for each in row.ip_port_mappings.items() if without_port(each[0]) in addresses):
+    mappings = rows[0].ip_port_mappings if rows else {}
+    for key, mapping in mappings.items():
         probed = probed_from(network, mapping)
-        if probed is None or probed[1].ipv6:
+        if without_port(key) not in addresses or probed is None or probed[1].ipv6:
             continue
         port, source = probed
         is_taken = any(each.datapath == port.datapath and each.kind != "localport" for each in owners(network, str(source)))
@@ -103,7 +105,7 @@ def missing_backend(question: Question, leg: Leg, address: str) -> Cause | None:
     others = ",".join(each for each in backends.split(",") if without_port(each) != address) or "IP:PORT"
     decided = Row("Load_Balancer", question.balancer_name(row), "vips", row.uuid)
     remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, others)
-    return Cause(f"no port has the address {address}, a backend of load balancer {question.balancer_name(row)}", decided, (remedy,))
+    return Cause(f"no port has the address {address}, a backend of {balancer_title(question, row)}", decided, (remedy,))
 
 
 def _vips(question: Question, row: nb.LoadBalancer) -> dict[str, str]:
@@ -139,9 +141,9 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
         name = question.balancer_name(row)
         decided = Row("Load_Balancer", name, "vips", row.uuid)
         if traffic.protocol == "icmp":
-            yield Cause(f"{address} is an address of load balancer {name}, which does not answer ping", decided)
+            yield Cause(f"{address} is an address of {balancer_title(question, row)}, which does not answer ping", decided)
         else:
-            fact = f"load balancer {name} has {address} for {' and '.join(sorted(_services(question, row)))}, not for {traffic}"
+            fact = f"{balancer_title(question, row)} has {address} for {' and '.join(sorted(_services(question, row)))}, not for {traffic}"
             yield Cause(fact, decided, (_more(question, leg, row),) if traffic.port else ())
 
 
@@ -168,7 +170,10 @@ def _home(question: Question, leg: Leg, row: nb.LoadBalancer) -> Datapath | None
     users = [each for each in translating(network, address) if row.uuid in balancers_of(network, each)]
     addresses = map(without_port, ",".join(_vips(question, row).values()).split(","))
     backends = [port.datapath for each in addresses if each for port in owners(network, each)]
-    beside = ({port.datapath for each in some if each != switch.uuid for port, _ in network.routers(each)} for some in (users, backends))
+    beside = []
+    for datapaths in (users, backends):
+        others = set(datapaths) - {switch.uuid}
+        beside.append({port.datapath for each in others for port, _ in network.routers(each)})
     signs = set(users), {port.datapath for port, own in sides if str(own.ip) == address}, *beside
     found = next(filter(None, (each.intersection(routers) for each in signs)), set())
     return network.datapath(min(found)) if len(found) == 1 or found & set(users) else None
@@ -186,7 +191,7 @@ def _attached(question: Question, home: Datapath, row: nb.LoadBalancer, fact: st
 def _unmet(question: Question, leg: Leg, row: nb.LoadBalancer) -> Cause:
     """Explain why a load balancer with a matching VIP did not handle the packet."""
     name, home = question.balancer_name(row), _home(question, leg, row)
-    fact, decided = f"{leg.destination} is load balancer {name}", Row("Load_Balancer", name, "vips", row.uuid)
+    fact, decided = f"{leg.destination} is {balancer_title(question, row)}", Row("Load_Balancer", name, "vips", row.uuid)
     if home is None:
         return Cause(f"{fact}, which no router on the sender's switch has", decided, (nbctl("lr-lb-add", "ROUTER", name),))
     unanswered = Cause(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
@@ -215,7 +220,7 @@ def wrong_reply_source(question: Question, back: Leg) -> Iterator[Cause]:
     cause = None
     if row is not None and not is_mistranslated(question):
         name = question.balancer_name(row)
-        fact = f"{fact}: it bypasses load balancer {name}"
+        fact = f"{fact}: it bypasses {balancer_title(question, row)}"
         cause = None if question.there.port.kind in PHYSICAL else _attached(question, switch, row, fact)
         cause = cause or by_stateless(question, switch, fact) or Cause(fact, Row("Load_Balancer", name, "vips", row.uuid))
     yield cause or by_nat(question, question.there, fact)
@@ -235,8 +240,9 @@ def _more(question: Question, leg: Leg, row: nb.LoadBalancer) -> str:
     vip = f"[{address}]:{traffic.port}" if ":" in address else f"{address}:{traffic.port}"
     known = next(iter(_vips(question, row).values())).split(",")
     backends = ",".join(f"{each.rpartition(':')[0]}:{traffic.port}" for each in known if each)
+    need = Listen(row, address, traffic.protocol, traffic.port)
     if traffic.protocol == _protocol(row):
-        return nbctl("lb-add", question.balancer_name(row), vip, backends)
+        return nbctl("lb-add", question.balancer_name(row), vip, backends, need=need)
     name, home = f"{question.balancer_name(row)}-{traffic.protocol}", _home(question, leg, row)
     attach = "ls-lb-add" if home and not home.is_router else "lr-lb-add", question.record(home) if home else "ROUTER", name
-    return nbctl("lb-add", name, vip, backends, traffic.protocol, "--", *attach)
+    return nbctl("lb-add", name, vip, backends, traffic.protocol, "--", *attach, need=need)

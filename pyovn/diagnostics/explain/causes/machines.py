@@ -8,13 +8,15 @@ from collections.abc import Iterator
 
 from pyovn.diagnostics.checks.duplicates import duplicates_on
 from pyovn.diagnostics.checks.vm_mac import mac_mismatch
+from pyovn.diagnostics.clouds.needs import EnablePort, PlugLocalPort, Rebind
 from pyovn.diagnostics.explain.absent_hosts import is_registered, is_stranded, on_absent_host, without_last_host
+from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import mac_in
 from pyovn.diagnostics.network.endpoints import ips_of
 from pyovn.diagnostics.network.view import PAIRED
-from pyovn.diagnostics.network.words import atom, called, nbctl, nearest, on_host, set_port, vsctl
+from pyovn.diagnostics.network.words import Command, atom, called, command, counted, nbctl, nearest, on_host, set_port, vsctl
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_address_lists
@@ -39,7 +41,9 @@ def _of(row: nb.LogicalSwitchPort, column: str) -> Row:
 
 def disabled(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
     if row.enabled is False and port.kind != "external":
-        yield Cause(f"{called(port)} is disabled", _of(row, "enabled"), (nbctl("lsp-set-enabled", port.name, "enabled"),))
+        yield Cause(
+            f"{called(port)} is disabled", _of(row, "enabled"), (nbctl("lsp-set-enabled", port.name, "enabled", need=EnablePort(port)),)
+        )
 
 
 def no_addresses(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
@@ -104,9 +108,9 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
         yield from _in_vm(question, row, parent)
         return
     wanted = REQUESTED(row.options)
-    remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED)
+    remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED, need=Rebind(port, _this_host(question)))
     if wanted and not is_registered(question.network, wanted.split(",")):
-        yield on_absent_host(
+        yield _renamed_host(question, port, wanted) or on_absent_host(
             question, port, f"{called(port)} may only be on host", wanted.split(","), row=_of(row, "options"), correction=remedy
         )
     elif is_stranded(question.network, port):
@@ -117,11 +121,51 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
         yield _unplugged(question, port, row)
 
 
+def _renamed_host(question: Question, port: LogicalPort, wanted: str) -> Cause | None:
+    """The cause if one host has the requested name, but with or without a domain."""
+    names = [row.hostname for row in question.southbound.where(sb.Chassis)]
+    similar = [name for name in names if wanted.startswith(f"{name}.") or name.startswith(f"{wanted}.")]
+    if len(similar) != 1 or "," in wanted:
+        return None
+    ports = question.northbound.where(nb.LogicalSwitchPort, columns="options")
+    requests = [name for row in ports for name in REQUESTED(row.options).split(",")]
+    if similar[0] in requests:
+        # Renaming the host would disconnect the ports that use its present name.
+        return None
+    affected = counted(requests.count(wanted), "port")
+    fact = f"host {wanted} now calls itself {similar[0]}, which disconnects {affected}, including {called(port)}"
+    remedy = vsctl("set", "Open_vSwitch", ".", f"external_ids:hostname={atom(wanted)}")
+    return Cause(fact, Row("Chassis", similar[0], "hostname"), (on_host(remedy, similar[0]),))
+
+
+def is_plugged_here(question: Question, port: LogicalPort) -> bool:
+    return any(InterfaceIds.iface_id(each.external_ids) == port.name for each in question.interfaces)
+
+
+def _this_host(question: Question) -> str:
+    """The name of the only host to which this one has no tunnel; empty if there are several."""
+    remote, names = {InterfaceOptions.remote_ip(each.options) for each in question.interfaces}, []
+    question.southbound.note(sb.Encap, "_uuid", question.southbound.where(sb.Encap))
+    for row in question.southbound.where(sb.Chassis):
+        if remote.isdisjoint(encap.ip for encap in question.network.encapsulations(row)):
+            names.append(row.hostname or row.name)
+    return names[0] if len(names) == 1 else ""
+
+
+def unplugged_localport(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
+    """The cause if the sender is on this host, and a port that each host serves by itself has no interface here."""
+    sender = question.start.port
+    if port.kind == "localport" and sender and is_plugged_here(question, sender) and not is_plugged_here(question, port):
+        host = host_name(question, question.network.host_of(sender))
+        remedy = Command(vsctl("set", "Interface", "DEVICE", f"external_ids:iface-id={atom(port.name)}"), need=PlugLocalPort(host))
+        yield Cause(f"{called(port)} has no interface on {host}", _of(row, "type"), (remedy,))
+
+
 def _is_plugged_on_another_host(question: Question, port: LogicalPort, wanted: list[str]) -> bool:
     """Whether the port's interface is on this host although `requested-chassis` names only others. They are taken to be others if this
     host has a tunnel to each.
     """
-    if all(InterfaceIds.iface_id(each.external_ids) != port.name for each in question.interfaces):
+    if not is_plugged_here(question, port):
         return False
     remote = {InterfaceOptions.remote_ip(each.options) for each in question.interfaces}
     hosts = (row for row in question.southbound.where(sb.Chassis) if row.name in wanted or row.hostname in wanted)
@@ -187,7 +231,7 @@ def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort)
 def not_up(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
     """The cause if the port is bound, but not yet up."""
     if question.on_hosts and port.kind == "" and port.chassis and row.up is False:
-        yield Cause(f"{called(port)} is bound to a host, but is not up yet", _of(row, "up"), (nbctl("--wait=hv", "sync"),))
+        yield Cause(f"{called(port)} is bound to a host, but is not up yet", _of(row, "up"), (command("ovn-nbctl", "--wait=hv", "sync"),))
 
 
 def duplicate_addresses(question: Question) -> Iterator[Cause]:
@@ -202,5 +246,5 @@ def duplicate_addresses(question: Question) -> Iterator[Cause]:
         yield Cause(sentence, Row("Logical_Switch_Port", other.name, "addresses"), remedy, certain=False)
 
 
-CHECKS = (disabled, missing_type, no_addresses, unbound, missing_tag, not_up, wrong_mac)
+CHECKS = (disabled, missing_type, no_addresses, unbound, unplugged_localport, missing_tag, not_up, wrong_mac)
 """The checks that `port_faults` runs, in order of precedence."""

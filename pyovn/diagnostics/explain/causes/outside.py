@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 
 from pyovn.core.value import replace
+from pyovn.diagnostics.clouds.needs import Masquerade, Publish
 from pyovn.diagnostics.explain.behind_vms import behind_port, ports_before
 from pyovn.diagnostics.explain.causes.route_commands import network_of
 from pyovn.diagnostics.explain.packet_trace import Leg
@@ -42,7 +43,7 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
         yield Cause(f"{address} is a private address; a load balancer forwards {some_of(vips)} to it, so ask about that address and port")
     else:
         router, free = _free_address(question, port)
-        remedy = _published(question, router, free, address)
+        remedy = _published(question, port, router, free, address)
         family = f"IPv{6 if question.ipv6 else 4} " if any((":" in each) != question.ipv6 for each in ips_of(port)) else ""
         fact = f"{called(port)} has only the {family}address {address}, which is unreachable from outside"
         yield Cause(f"{fact}: no NAT rule gives it an external address", Row("Logical_Router", router, "nat"), (remedy,))
@@ -112,13 +113,14 @@ def _forwarding_vips(question: Question, address: str) -> list[str]:
     return sorted(vip for vip in outer if not vip.endswith(f":{port}"))
 
 
-def _published(question: Question, router: str, outside: str, inside: str) -> str:
+def _published(question: Question, port: LogicalPort, router: str, outside: str, inside: str) -> str:
     """The command that exposes a VM externally: a load balancer for one L4 port, or else a NAT rule."""
     traffic = question.traffic
+    need = Publish(router, port, inside, outside, traffic.protocol, traffic.port)
     if not traffic.port:
-        return nbctl("lr-nat-add", router, "dnat_and_snat", outside, inside)
+        return nbctl("lr-nat-add", router, "dnat_and_snat", outside, inside, need=need)
     name, ends = f"{question.goal.name}-{traffic.protocol}-{traffic.port}", (f"[{ip}]" if ":" in ip else ip for ip in (outside, inside))
-    return nbctl("lb-add", name, *(f"{ip}:{traffic.port}" for ip in ends), traffic.protocol, "--", "lr-lb-add", router, name)
+    return nbctl("lb-add", name, *(f"{ip}:{traffic.port}" for ip in ends), traffic.protocol, "--", "lr-lb-add", router, name, need=need)
 
 
 def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
@@ -220,7 +222,8 @@ def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
     passed = {table.datapath.uuid for table in leg.tables}
     port, own = max(routers, key=lambda each: each[0].datapath in passed)
     router = question.network.datapath(port.datapath)
-    remedy = nbctl("lr-nat-add", question.record(router), "snat", own.ip, network_of(question, source) or source)
+    need = Masquerade(router.name, question.network.datapath(leg.departed.datapath).name, str(own.ip))
+    remedy = nbctl("lr-nat-add", question.record(router), "snat", own.ip, network_of(question, source) or source, need=need)
     problem = f"it leaves with its own address {source}, to which external machines cannot reply"
     rules = _sources(question.network, router.northbound)
     fitting = next((rule for rule in rules if is_within(source, rule.logical_ip)), None)
@@ -234,7 +237,7 @@ def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
         fact = f"{problem}: {called(router)} has a {fitting.type} rule for it"
         found = without_gateway(question, router.uuid, leg.departed.datapath, fact)
         yield found or Cause(f"{fact}, which does not apply at {port.name}", _rule(fitting, "external_ip"))
-    elif rules:
+    elif rules := [rule for rule in rules if rule.type == "snat" and (":" in rule.logical_ip) == question.ipv6]:
         fact = f"{problem}: the snat rule of {called(router)} is for {some_of([rule.logical_ip for rule in rules])}"
         yield Cause(fact, _rule(rules[0], "logical_ip"), (remedy,))
     else:

@@ -1,92 +1,78 @@
-"""Finds the Neutron or Kubernetes object that owns a row. These systems revert manual changes, so a fix must be made there."""
+"""Puts a negative answer into the words of the cloud that owns its row. A cloud reverts manual changes, so a fix must be made there."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from shlex import quote
-
-from pyovn.diagnostics.explain.packet_trace import Leg
+from pyovn.core.value import replace
+from pyovn.diagnostics.clouds.cloud import Cloud, Fix, ids_of
+from pyovn.diagnostics.clouds.known import describe, owner_of
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Row
+from pyovn.diagnostics.explain.result import Answer, Row
+from pyovn.diagnostics.network.endpoints import INTERNET
 from pyovn.diagnostics.network.fetch import elements
 from pyovn.diagnostics.network.rows import NORTHBOUND
-from pyovn.diagnostics.network.words import counted, pod_name, some_of
-from pyovn.diagnostics.trace.network import LogicalPort
-from pyovn.ovsdb.row import tables_of
-from pyovn.schemas import nb
+from pyovn.diagnostics.network.words import Command, notes_of
+from pyovn.schemas import nb, sb
 
-DEFAULT_DROP = "neutron_pg_drop"
-"""The port group whose ACLs drop all traffic that no security group allows."""
-KUBERNETES = "k8s.ovn.org/"
-NEUTRON_IDS = {
-    "neutron:security_group_rule_id": "security group rule", "neutron:security_group_id": "security group", "neutron:fip_id": "floating IP",
-    "subnet_id": "subnet", "neutron:subnet_id": "subnet",
-}  # fmt: skip
-"""Maps each `external_ids` key that holds the id of a Neutron object to the kind of that object."""
-NEUTRON_NAMES = {"Logical_Switch": "network", "Logical_Router": "router", "Logical_Switch_Port": "port", "Logical_Router_Port": "port"}
-"""Maps each table whose rows have a Neutron id in their names to the kind of Neutron object."""
+_TABLES = {table.__table__: table for table in NORTHBOUND}
+_NAMED = (nb.LogicalSwitch, nb.LogicalRouter, nb.LogicalSwitchPort, nb.LogicalRouterPort, nb.LoadBalancer)
 
 
-def _columns(question: Question, table: str, uuid: str, name: str) -> tuple[str, Mapping[str, str]]:
-    """The name and the `external_ids` of a northbound row. The name is empty unless the table is in `NEUTRON_NAMES`."""
-    is_named = table in NEUTRON_NAMES
-    kind = tables_of(nb).get(table)
-    if kind is None or kind not in NORTHBOUND or not (uuid or is_named):
-        return "", {}
-    condition = ["_uuid", "==", ["uuid", uuid]] if uuid else ["name", "==", name]
-    (rows,) = question.northbound.fetch(kind, [condition], ("_uuid", "external_ids", *["name"] * is_named))
-    return (elements(rows[0], "name")[0] if is_named else "", elements(rows[0], "external_ids")[0]) if rows else ("", {})
+def with_safe_fix(question: Question, found: Answer) -> Answer:
+    """The answer with its owner, with the owner's commands instead of northbound changes, and with the notes of its commands."""
+    cloud, subject = _owner_of_row(question, found.row)
+    cloud = cloud or cloud_on_path(question)
+    # A command for the address that stands for `internet` would make the answer *yes* while all other servers stay unreachable.
+    remedy = () if question.has_internet and any(map(_has_sample_address, found.remedy)) else found.remedy
+    direct = next((each for each in remedy if isinstance(each, Command)), None)
+    if cloud is not None and direct is not None:
+        fix = cloud.fix(question.network, direct.need, direct) if direct.need else Fix()
+        advice = () if fix.commands else (fix.advice or f"correct this in {cloud.title}",)
+        owner = f"{subject}, in {cloud.title}" if subject else cloud.title
+        found, remedy = replace(found, sentence=fix.sentence or found.sentence, owner=(owner,), advice=advice), fix.commands
+    elif cloud is not None and subject:
+        found = replace(found, owner=(f"{subject}, in {cloud.title}",))
+    ports = [end.port.name for end in (question.start, question.goal) if end.port]
+    if found.row and found.row.table == "Logical_Switch_Port":
+        ports.append(found.row.name)
+    return replace(found, ports_briefly=tuple(ports), remedy=remedy, notes=(*notes_of(remedy), *found.notes))
 
 
-def owner_of(question: Question, row: Row | None) -> tuple[str, ...]:
-    """Describe the cloud object that owns a row. Empty if there is none."""
-    name, ids = _columns(question, row.table, row.uuid, row.name) if row else ("", {})
-    # Exclude the ports of the CNI plugin. It sets Neutron's name key only because the tools display that key.
-    if row is not None and "cni-container" not in ids and any(key.startswith("neutron:") for key in ids):
-        kinds = [f"{kind} {ids[key]}" for key, kind in NEUTRON_IDS.items() if ids.get(key)]
-        own = f"{NEUTRON_NAMES[row.table]} {name.removeprefix('neutron-').removeprefix('lrp-')}" if name else "database"
-        return (f"Neutron's {kinds[0] if kinds else own}; Neutron reverts changes that are made in OVN",)
-    found = _of_kubernetes(name, ids)
-    return (f"Kubernetes' {found}; ovn-kubernetes reverts changes that are made in OVN",) if found else ()
+def _has_sample_address(command: str) -> bool:
+    return isinstance(command, Command) and any(word.partition("/")[0] in INTERNET.addresses for word in command.words)
 
 
-def _of_kubernetes(name: str, ids: Mapping[str, str]) -> str:
-    own = {key.removeprefix(KUBERNETES): value for key, value in ids.items() if key.startswith(KUBERNETES)}
-    kind, title = own.get("owner-type") or own.get("kind"), own.get("name") or own.get("owner", "")
-    if pod := pod_name(name, ids):
-        return f"Pod {pod}"
-    if kind == "NetpolNamespace":
-        return f"NetworkPolicies of the namespace {title}, which select this pod; none of them allows the traffic"
-    if kind:
-        return f"{kind} {title.replace(':', '/') if kind == 'NetworkPolicy' else title}".strip()
-    return f"network {own['network']}" if "network" in own else ""
+def _owner_of_row(question: Question, row: Row | None) -> tuple[Cloud | None, str]:
+    """The cloud that has marked a row as its own, and its object."""
+    table = _TABLES.get(row.table) if row else None
+    if row is None or table is None or not (row.uuid or table in _NAMED):
+        return None, ""
+    name = ""
+    if table in _NAMED:
+        stored = question.northbound.where(table, "_uuid", row.uuid, columns="name") if row.uuid else []
+        name = elements(stored[0], "name")[0] if stored else row.name
+    ids = ids_of(question.network, table, uuid=row.uuid, name=name)
+    return owner_of(name, ids), describe(table, name, ids)
 
 
-def security_groups(question: Question, leg: Leg, port: LogicalPort, direction: str) -> tuple[str, ...]:
-    """For a drop by Neutron's default drop ACLs: a line that names the port's security groups and, for a request, the `openstack`
-    command that adds the missing rule to the smallest of them.
-    """
-    groups = _columns(question, "Logical_Switch_Port", "", port.name)[1].get("neutron:security_group_ids", "").split()
-    fact = (
-        f"Neutron, which reverts changes that are made in OVN; no rule allows it in the security groups of {port.name}: {some_of(groups)}"
-    )
-    if leg is not question.there:
-        return (fact,)
-    way, remote = ("--ingress", leg.seen_source) if direction == "to-lport" else ("--egress", leg.seen_destination)
-    traffic, ipv6 = question.traffic, question.ipv6
-    protocol = "ipv6-icmp" if ipv6 and traffic.protocol == "icmp" else traffic.protocol.removeprefix("ip/")
-    words = way, f"--ethertype IPv{6 if ipv6 else 4} --protocol {protocol}", *[f"--dst-port {traffic.port}"] * bool(traffic.port)
-    sizes = _group_sizes(question, groups)
-    group = min(sizes, key=sizes.__getitem__, default=groups[0] if groups else "GROUP")
-    rule = " ".join([*words, f"--remote-ip {remote}/{128 if ipv6 else 32}", quote(group)])
-    size = f", which has {counted(sizes[group], 'port')}" if sizes else ""
-    return fact, f"openstack security group rule create {rule}  # not tested; applies to the whole group{size}"
+def cloud_on_path(question: Question) -> Cloud | None:
+    """The cloud that owns an end or a router of the path. Clouds leave many rows unmarked, such as routes."""
+    for port in filter(None, (question.start.port, question.goal.port)):
+        row = question.southbound.one(sb.PortBinding, "logical_port", port.name)
+        if row and (cloud := owner_of(port.name, row.external_ids)):
+            return cloud
+    for datapath in dict.fromkeys(step.datapath for leg in question.legs for step in leg.tables):
+        ids = ids_of(question.network, nb.LogicalRouter, uuid=datapath.northbound) if datapath.is_router else {}
+        if cloud := owner_of(datapath.name, ids):
+            return cloud
+    return None
 
 
-def _group_sizes(question: Question, groups: list[str]) -> dict[str, int]:
-    """The number of ports of each security group that has a port group."""
-    sizes = {}
-    for group in groups:
-        for row in question.northbound.where(nb.PortGroup, "name", f"pg_{group.replace('-', '_')}", columns="ports"):
-            sizes[group] = len(row.ports)
-    return sizes
+def balancer_title(question: Question, row: nb.LoadBalancer) -> str:
+    """The name of a load balancer in messages, such as `load balancer web` or `Service shop/web`."""
+    ids = ids_of(question.network, nb.LoadBalancer, uuid=row.uuid)
+    return describe(nb.LoadBalancer, row.name, ids) or f"load balancer {question.balancer_name(row)}"
+
+
+def nat_title(question: Question, row: nb.NAT) -> str:
+    """The name of a NAT rule in messages: its type, or the cloud's object."""
+    return describe(nb.NAT, "", ids_of(question.network, nb.NAT, uuid=row.uuid)) or row.type

@@ -5,16 +5,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.core.value import Value, replace
+from pyovn.diagnostics.clouds.known import describe, owner_of
+from pyovn.diagnostics.clouds.needs import Allow, AllowAddress
 from pyovn.diagnostics.explain.causes.machines import disabled
-from pyovn.diagnostics.explain.causes.owners import DEFAULT_DROP, security_groups
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import allowed_by, parse_address, text_of
-from pyovn.diagnostics.network.endpoints import ips_of
+from pyovn.diagnostics.network.endpoints import INTERNET, ips_of
 from pyovn.diagnostics.network.stages import ACL_EVAL, REFUSING
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES
-from pyovn.diagnostics.network.words import called, nbctl, place
+from pyovn.diagnostics.network.words import CIDR, called, nbctl, nbctl_rule, place
 from pyovn.diagnostics.reach.flows import tables_in
 from pyovn.diagnostics.reach.mac_hosts import host_of_mac
 from pyovn.diagnostics.reach.matches import is_unreadable
@@ -30,7 +31,6 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import ACLOptions
 from pyovn.schemas.sb_settings import ChassisConfig
 
-ALIKE = ("priority", "direction", "action", "tier")
 HIGHEST = 32767
 PRIORITY_OFFSET = 1000
 """The amount that ovn-northd adds to an ACL's priority to get its logical flow's priority."""
@@ -47,7 +47,15 @@ class HeldAcl(Value, frozen=True):
     @property
     def title(self) -> str:
         """The ACL's name in messages, such as `ACL to-lport 1000 of switch web`."""
+        if rule := describe(nb.ACL, "", self.row.external_ids):
+            holder = describe(nb.LogicalSwitch if self.kind == "switch" else nb.PortGroup, self.holder, {})
+            return f"{rule} of {holder}" if holder else rule
         return f"ACL {self.row.direction} {self.row.priority} of {self.kind} {self.holder}"
+
+    def with_match(self, text: str) -> str:
+        """Append the match to a text about the ACL, unless a cloud has a unique name for the rule."""
+        cloud = owner_of("", self.row.external_ids)
+        return text if cloud and cloud.names_rules else f"{text}: {self.row.match}"
 
 
 def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
@@ -60,19 +68,14 @@ def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
     if not table.hint or table.stage not in (*ACL_EVAL, Stage.LS_IN_PRE_ACL, Stage.LS_OUT_PRE_ACL):
         return None
     row, direction = northbound.hinted(nb.ACL, table.hint), "from-lport" if table.is_ingress else "to-lport"
+    alike, priority = [], table.priority - PRIORITY_OFFSET
     if row is not None:
-        alike = [
-            each
-            for each in northbound.where(nb.ACL, "match", row.match)
-            if all(getattr(each, column) == getattr(row, column) for column in ALIKE)
-        ]
-    else:
+        for each in northbound.where(nb.ACL, "match", row.match):
+            if (each.priority, each.direction, each.action, each.tier) == (row.priority, row.direction, row.action, row.tier):
+                alike.append(each)
+    elif 0 <= priority <= HIGHEST:
         # The stage hint may be stale (see `Question.of_router`), so find the ACL by its priority and match.
-        ranked = (
-            northbound.where(nb.ACL, "priority", table.priority - PRIORITY_OFFSET)
-            if 0 <= table.priority - PRIORITY_OFFSET <= HIGHEST
-            else []
-        )
+        ranked = northbound.where(nb.ACL, "priority", priority)
         alike = [each for each in ranked if each.direction == direction and f"({each.match})" in f"({table.match})"]
     for acl in sorted(alike, key=lambda each: not each.uuid.startswith(table.hint)):
         for group in northbound.where(nb.PortGroup, "acls", acl.uuid, columns="name"):
@@ -91,8 +94,11 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Cause:
     subject = f"{acl.title} {acl.row.action}s" if acl else f"{place(last.datapath)} drops"
     if is_invalid and (found := _tracked_at_localnet(question, leg, last)):
         return _by_datapath(question, last, found) if leg is question.later else found
-    if leg is question.back and leg.resolved and (found := by_stateless(question, last.datapath, f"{subject} the reply")):
-        return found
+    if leg is question.back and leg.resolved:
+        # Without an ACL, conntrack has dropped the reply. A stateless rule would let it bypass conntrack too.
+        need = _need(question, leg, last, acl.row if acl else nb.ACL(direction="from-lport" if last.is_ingress else "to-lport"))
+        if found := by_stateless(question, last.datapath, f"{subject} the reply", need):
+            return found
     if is_invalid and leg is question.later:
         fact = (
             f"{subject} it as invalid from the second packet on: the reply has bypassed conntrack, "
@@ -110,8 +116,7 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Cause:
         return _by_default(question, leg, last)
     row = acl.row
     decided = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
-    owner = security_groups(question, leg, _port_at(question, leg, last), row.direction) if acl.holder == DEFAULT_DROP else ()
-    return Cause(f"{subject} it{_when(question, leg)}: {row.match}", decided, (_allow(question, leg, last, acl),), owner=owner)
+    return Cause(acl.with_match(f"{subject} it{_when(question, leg)}"), decided, (_allow(question, leg, last, acl),))
 
 
 def _by_datapath(question: Question, last: TraceStep, cause: Cause) -> Cause:
@@ -146,14 +151,15 @@ def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Cause
     return Cause(fact, Row("Logical_Switch", called(switch), "load_balancer", switch.northbound), () if is_needed else (remedy,))
 
 
-def by_stateless(question: Question, switch: Datapath, fact: str) -> Cause | None:
+def by_stateless(question: Question, switch: Datapath, fact: str, need: Allow | None = None) -> Cause | None:
     """The cause if an `allow-stateless` ACL made the request bypass a switch's conntrack. `fact` describes the consequence."""
-    acls = (acl_behind(question, table) for table in (question.there.tables if question.there else ()) if table.datapath is switch)
+    steps = question.there.tables if question.there else ()
+    acls = (acl_behind(question, table) for table in steps if table.datapath is switch)
     row = next((acl.row for acl in acls if acl and acl.row.action == "allow-stateless"), None)
     if row is None:
         return None
     decided = Row("ACL", f"{row.direction} {row.priority}", "action", row.uuid)
-    remedy = nbctl("set", "ACL", row.uuid, "action=allow-related")
+    remedy = nbctl("set", "ACL", row.uuid, "action=allow-related", need=need)
     return Cause(f"{fact}, because the request was allowed statelessly: {row.match}", decided, (remedy,))
 
 
@@ -175,8 +181,10 @@ def _by_default(question: Question, leg: Leg, last: TraceStep) -> Cause:
 def _unreadable(question: Question, table: TraceStep) -> nb.ACL | None:
     """An allowing ACL that would take precedence if its match could be parsed."""
     network, (direction, pipeline) = question.network, ("from-lport", "ingress") if table.is_ingress else ("to-lport", "egress")
-    flows = tables_in(network).table((table.datapath.uuid, (pipeline, table.number))) if table.stage in ACL_EVAL else None
-    for flow in flows.candidates(list(table.packet), [], network.port_number.names.__getitem__) if flows else ():
+    if table.stage not in ACL_EVAL:
+        return None
+    flows = tables_in(network).table((table.datapath.uuid, (pipeline, table.number)))
+    for flow in flows.candidates(list(table.packet), [], network.port_number.names.__getitem__):
         if flow.priority > table.priority and is_unreadable(flow.match):
             rows = question.northbound.where(nb.ACL, "priority", flow.priority - PRIORITY_OFFSET)
             fitting = [row for row in rows if row.direction == direction and row.match in flow.match and "allow" in row.action]
@@ -201,6 +209,8 @@ def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
     # bypass all other ACLs.
     port, is_reply = _port_at(question, leg, last), leg is question.back and leg.resolved
     is_tracked = port.kind in MACHINES and any(each.packet[slot.CT_STATE] for each in leg.tables if each.datapath is last.datapath)
+    # But a stateless rule for the replies of the whole internet would be worse.
+    is_tracked |= port.kind in MACHINES and question.goal.key == INTERNET.key
     is_turned = is_reply and is_tracked
     direction = OPPOSITE[acl.direction] if is_turned else acl.direction
     options += ["--apply-after-lb"] if ACLOptions.apply_after_lb(acl.options) and not is_turned else []
@@ -208,9 +218,28 @@ def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
     packet = last.packet.copy()
     if not is_reply and packet[slot.CT_MARK] and question.network.translates_acls():
         packet[slot.TP_DST] = packet[slot.CT_TP_DST]
-    traffic = match_for(packet, (far,) if port.kind in MACHINES else ("src", "dst"), is_reply=is_reply, is_turned=is_turned)
+    traffic = match_for(question, packet, (far,) if port.kind in MACHINES else ("src", "dst"), is_reply=is_reply, is_turned=is_turned)
     match, verdict = f"{side} == {quote(port.name)} && {traffic}", "allow-related" if is_tracked and traffic != "arp" else "allow"
-    return nbctl(*make_room("ACL", acl), *options, "acl-add", holder, direction, min(acl.priority + 1, HIGHEST), match, verdict)
+    words = *make_room("ACL", acl), *options, "acl-add", holder, direction, min(acl.priority + 1, HIGHEST)
+    return nbctl_rule(*words, match=match, verdict=verdict, ipv6=question.ipv6, need=_need(question, leg, last, acl))
+
+
+def _in_rule(question: Question, ip: int) -> str:
+    """An address for a rule. One for the address that stands for `internet` would allow a single server."""
+    address = text_of(ip, ipv6=question.ipv6)
+    return CIDR if question.has_internet and address in INTERNET.addresses else address
+
+
+def _need(question: Question, leg: Leg, last: TraceStep, acl: nb.ACL) -> Allow | None:
+    """The need to allow a dropped packet, unless it is ARP or ND."""
+    if not leg.resolved:
+        return None
+    packet, is_reply = last.packet, leg is question.back
+    source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if question.ipv6 else (slot.NW_SRC, slot.NW_DST)
+    ports = question.network.port_at(packet[INPORT]), question.network.port_at(packet[OUTPORT])
+    addresses = _in_rule(question, packet[source]), _in_rule(question, packet[destination])
+    number = packet[slot.TP_SRC if is_reply else slot.TP_DST] if question.traffic.port else 0
+    return Allow(acl, *ports, 6 if question.ipv6 else 4, *addresses, question.traffic.protocol.removeprefix("ip/"), number, is_reply)
 
 
 def make_room(table: str, row: nb.ACL | nb.LogicalRouterPolicy) -> tuple[str, ...]:
@@ -220,7 +249,7 @@ def make_room(table: str, row: nb.ACL | nb.LogicalRouterPolicy) -> tuple[str, ..
     return ("set", table, row.uuid, f"priority={HIGHEST - 1}", "--") if row.priority == HIGHEST else ()
 
 
-def match_for(packet: PacketFields, sides: tuple[str, ...], *, is_reply: bool, is_turned: bool = False) -> str:
+def match_for(question: Question, packet: PacketFields, sides: tuple[str, ...], *, is_reply: bool, is_turned: bool = False) -> str:
     """A match on a packet's protocol, its server's L4 port, and the addresses in `sides` (`src`, `dst`). With `is_turned`, the match is
     for the request that the packet replies to.
     """
@@ -229,7 +258,7 @@ def match_for(packet: PacketFields, sides: tuple[str, ...], *, is_reply: bool, i
     ipv6, protocol = packet[slot.ETH_TYPE] == ETH_IPV6, packet[slot.NW_PROTO]
     source, target = (slot.IPV6_SRC, slot.IPV6_DST) if ipv6 else (slot.NW_SRC, slot.NW_DST)
     slots = {"src": target, "dst": source} if is_turned else {"src": source, "dst": target}
-    addresses = " && ".join(f"ip{6 if ipv6 else 4}.{side} == {text_of(packet[slots[side]], ipv6=ipv6)}" for side in sides)
+    addresses = " && ".join(f"ip{6 if ipv6 else 4}.{side} == {_in_rule(question, packet[slots[side]])}" for side in sides)
     if protocol in (ICMP, ICMPV6):
         kind = f".type == {packet[slot.TP_SRC]}" if is_reply and not is_turned else ""
         return f"{addresses} && icmp{6 if ipv6 else 4}{kind}"
@@ -253,7 +282,7 @@ def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Cause:
     at = (slot.IPV6_SRC if ipv6 else slot.NW_SRC) if sends else (slot.IPV6_DST if ipv6 else slot.NW_DST)
     used = f"{mac} {text_of(packet[at], ipv6=ipv6)}"
     fact = f"port_security of {port.name} does not let it {'send from' if sends else 'receive for'} {used}"
-    remedy = nbctl("lsp-set-port-security", port.name, *port.security, used)
+    remedy = nbctl("lsp-set-port-security", port.name, *port.security, used, need=AllowAddress(port, text_of(packet[at], ipv6=ipv6)))
     decided = Row("Logical_Switch_Port", port.name, "port_security", row.uuid if row else "")
     return Cause(f"{fact}, only {' or '.join(port.security)}", decided, (remedy,))
 
@@ -266,5 +295,6 @@ def arp_blocked(question: Question, leg: Leg) -> Iterator[Cause]:
     listed = allowed_by(port.security)
     if listed and not any(each.covers(address) for each in listed) and leg.seen_destination in question.goal.addresses:
         fact = f"port_security of {port.name} does not let it answer for {address}, only for {' or '.join(port.security)}"
-        remedy = nbctl("lsp-set-port-security", port.name, *port.security, f"{format_mac(listed[0].mac)} {address}")
+        entry = f"{format_mac(listed[0].mac)} {address}"
+        remedy = nbctl("lsp-set-port-security", port.name, *port.security, entry, need=AllowAddress(port, str(address)))
         yield Cause(fact, Row("Logical_Switch_Port", port.name, "port_security"), (remedy,))

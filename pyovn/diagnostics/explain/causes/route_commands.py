@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_interface, ip_network
 
+from pyovn.diagnostics.clouds.needs import RemoveRoute
 from pyovn.diagnostics.explain.causes.permissions import HIGHEST, make_room, match_for
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
@@ -12,7 +13,7 @@ from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, is_wi
 from pyovn.diagnostics.network.endpoints import ips_of
 from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.links import distances
-from pyovn.diagnostics.network.words import nbctl
+from pyovn.diagnostics.network.words import nbctl, nbctl_rule
 from pyovn.diagnostics.reach.values import INPORT
 from pyovn.diagnostics.trace.network import Datapath
 from pyovn.packet import slot
@@ -33,9 +34,10 @@ def route_options(table: str, policy: str | None = None) -> list[str]:
 
 def route_removal(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> str:
     """The command that removes a route without removing other routes for the same prefix."""
+    need = RemoveRoute(router.name, route)
     if sum(each.ip_prefix == route.ip_prefix for each in static_routes(question, router)) > 1:
-        return nbctl("remove", "Logical_Router", question.record(router), "static_routes", route.uuid)
-    return nbctl(*route_options(route.route_table), "lr-route-del", question.record(router), route.ip_prefix)
+        return nbctl("remove", "Logical_Router", question.record(router), "static_routes", route.uuid, need=need)
+    return nbctl(*route_options(route.route_table), "lr-route-del", question.record(router), route.ip_prefix, need=need)
 
 
 def route_change(question: Question, leg: Leg, last: TraceStep, route: nb.LogicalRouterStaticRoute) -> str:
@@ -52,8 +54,9 @@ def route_change(question: Question, leg: Leg, last: TraceStep, route: nb.Logica
 def policy_exception(question: Question, leg: Leg, table: TraceStep, policy: nb.LogicalRouterPolicy) -> str:
     """The command that adds a routing policy for just this traffic, with a higher priority than `policy`."""
     options = *make_room("Logical_Router_Policy", policy), *(f"--chain={chain}" for chain in present(policy.chain))
-    match = match_for(table.packet, ("src", "dst"), is_reply=leg is question.back)
-    return nbctl(*options, "lr-policy-add", question.record(table.datapath), min(policy.priority + 1, HIGHEST), match, "allow")
+    match = match_for(question, table.packet, ("src", "dst"), is_reply=leg is question.back)
+    words = "lr-policy-add", question.record(table.datapath), min(policy.priority + 1, HIGHEST)
+    return nbctl_rule(*options, *words, match=match, verdict="allow", ipv6=question.ipv6)
 
 
 def destination_of(table: TraceStep) -> str:
@@ -81,8 +84,8 @@ def network_of(question: Question, destination: str, router: Datapath | None = N
     """The subnet that contains the destination, among the ports of one router or of all. Empty if there is none."""
     own = {port.name for port in question.network.ports(router.uuid)} if router else None
     for port in question.northbound.where(nb.LogicalRouterPort):
-        for network in port.networks if own is None or port.name in own else ():
-            if is_within(destination, network):
+        for network in port.networks:
+            if (own is None or port.name in own) and is_within(destination, network):
                 return str(ip_interface(network).network)
     return ""
 
@@ -95,8 +98,12 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
         nearer = [(far[other], ip) for other, ip in beside if far.get(other, len(far)) < far.get(router.uuid, 0)]
         return min(nearer)[1] if nearer else "NEXTHOP"
     outward = [port for port in network.ports(router.uuid) if (side := network.peer(port)) and network.localnets(side.datapath)]
-    bound = ((port, PortAddress(ip, ipv6, -1)) for port in outward for ip, ipv6 in network.mac_bindings(port.name) if ipv6 == question.ipv6)
-    learned = {str(address) for port, address in bound if any(own.covers(address) for own in addresses_in(port.addresses))}
+    learned = set()
+    for port in outward:
+        for ip, ipv6 in network.mac_bindings(port.name):
+            address = PortAddress(ip, ipv6, -1)
+            if ipv6 == question.ipv6 and any(own.covers(address) for own in addresses_in(port.addresses)):
+                learned.add(str(address))
     passed = {table.datapath.uuid for table in leg.tables}
     known = learned - {ip for _, ip in beside} if outward else {ip for other, ip in beside if other not in passed}
     return known.pop() if len(known) == 1 else "NEXTHOP"

@@ -1,0 +1,62 @@
+"""Prepares answers for people: replaces the names that a cloud has generated for ports. Commands and JSON keep the identifiers."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+
+from pyovn.core.value import replace
+from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
+from pyovn.diagnostics.explain.result import Answer, Hop
+from pyovn.diagnostics.network.names import readable_names
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import counted
+
+MAX_CHANGES = 6
+_SECTIONS = ("passes", "only_ipv4", "only_ipv6", "sometimes", "one_way", "unknown", "nothing")
+
+
+def _renamed(texts: Iterable[str], names: Mapping[str, str]) -> tuple[str, ...]:
+    """Replace whole words, but no values of settings or matches."""
+    if not names:
+        return tuple(texts)
+    return tuple(re.sub(r'[="]*[\w.-]+', lambda word: names.get(word[0], word[0]), text) for text in texts)
+
+
+def _shortened(lines: tuple[str, ...]) -> tuple[str, ...]:
+    rest = len(lines) - MAX_CHANGES
+    return (*lines[:MAX_CHANGES], f"… and {counted(rest, 'more line')}; --all shows them") if rest > 0 else lines
+
+
+def readable_answer(network: ReadNetwork, answer: Answer, *, everything: bool = False) -> Answer:
+    if not everything:
+        answer = replace(answer, opens=_shortened(answer.opens), closes=_shortened(answer.closes))
+    passed = [name for hop in answer.way if hop.kind == "switch" for name in (hop.inport, hop.outport) if name]
+    names = readable_names(network, [*passed, *answer.ports_briefly])
+    if not names:
+        return answer
+
+    def hops(way: tuple[Hop, ...]) -> tuple[Hop, ...]:
+        return tuple(replace(hop, name=names.get(hop.name, hop.name)) for hop in way)
+
+    texts = {field: _renamed([getattr(answer, field)], names)[0] for field in ("source", "destination", "sentence", "effect")}
+    lists = {
+        field: _renamed(getattr(answer, field), names) for field in ("owner", "advice", "opens", "closes", "depends", "notes", "pipeline")
+    }
+    return replace(answer, way=hops(answer.way), back=hops(answer.back), **texts, **lists)
+
+
+def readable_table(network: ReadNetwork, table: TrafficTable) -> TrafficTable:
+    sections: dict[str, tuple[TrafficLine, ...]] = {field: getattr(table, field) for field in _SECTIONS}
+    ports = set(table.on_no_host)
+    for lines in sections.values():
+        for line in lines:
+            ports |= {*line.senders_briefly, *line.targets_briefly} & {*line.senders, *line.targets}
+    names = readable_names(network, ports)
+
+    def renamed(line: TrafficLine) -> TrafficLine:
+        return replace(line, senders_briefly=_renamed(line.senders_briefly, names), targets_briefly=_renamed(line.targets_briefly, names))
+
+    sections = {field: tuple(map(renamed, lines)) for field, lines in sections.items()}
+    example = table.example and readable_answer(network, table.example)
+    return replace(table, example=example, on_no_host=_renamed(table.on_no_host, names), **sections)

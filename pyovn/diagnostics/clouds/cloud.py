@@ -1,0 +1,105 @@
+"""The interface of an adapter. Its defaults know nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import TypeAlias
+
+from pyovn.core.value import Value
+from pyovn.diagnostics.clouds.needs import Allow, Need
+from pyovn.diagnostics.network.fetch import elements
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import CIDR, Command, any_address, cidr_note, command
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.ovsdb.row import Table
+from pyovn.schemas import nb
+
+Ids: TypeAlias = Mapping[str, str]
+"""The `external_ids` of a row."""
+
+
+class Fix(Value, frozen=True):
+    """A cloud's answer to a `Need`."""
+
+    sentence: str = ""
+    """The cause in the cloud's words; empty if OVN's words are as good."""
+    commands: tuple[Command, ...] = ()
+    advice: str = ""
+    """The necessary change, if no command is safe."""
+
+
+class Cloud:
+    """A cloud management system."""
+
+    title = ""
+    names_rules = True
+    """Whether `describe` identifies the rule behind an ACL."""
+
+    def owns(self, name: str, ids: Ids) -> bool:
+        """Whether the cloud has made a row."""
+        return False
+
+    def describe(self, table: type[Table], name: str, ids: Ids) -> str:
+        """The cloud's object behind one of its rows, such as `floating IP ID`; empty if there is none."""
+        return ""
+
+    def display_name(self, port: str, ids: Ids, dns_name: str) -> str:
+        """The most readable name of one of the cloud's ports."""
+        return dns_name
+
+    def aliases(self, port: str, ids: Ids) -> Iterable[str]:
+        """The other names by which a user may mean any port."""
+        return ()
+
+    def groups(self, ids: Ids) -> Iterable[str]:
+        """The names of the cloud's groups that contain any port."""
+        return ()
+
+    def address_of(self, network: ReadNetwork, name: str) -> str:
+        """The address of an object that is not a port; empty if none has this name."""
+        return ""
+
+    def name_server(self, network: ReadNetwork) -> str:
+        """The DNS server of the machines that get none by DHCP."""
+        return ""
+
+    def fix(self, network: ReadNetwork, need: Need, direct: Command) -> Fix:
+        """The cloud's way to meet a need. `direct` would meet it in the northbound database."""
+        return Fix()
+
+
+def ids_of(network: ReadNetwork, table: type[Table], *, uuid: str = "", name: str = "") -> Ids:
+    """The `external_ids` of a northbound row. They are not cached, because few answers need them."""
+    condition = ["_uuid", "==", ["uuid", uuid]] if uuid else ["name", "==", name]
+    (rows,) = network.northbound.fetch(table, [condition], ("_uuid", "external_ids"))
+    return elements(rows[0], "external_ids")[0] if rows else {}
+
+
+def port_groups(network: ReadNetwork, port: LogicalPort | None) -> list[nb.PortGroup]:
+    """The port groups that contain a port, the smallest first."""
+    row = network.northbound.named(nb.LogicalSwitchPort, port.name) if port else None
+    groups = network.northbound.where(nb.PortGroup, "ports", row.uuid) if row else []
+    return sorted(groups, key=lambda group: (len(group.ports), group.name))
+
+
+def causing(rows: Iterable[object] | None, *words: object, notes: Iterable[str] = ()) -> Command:
+    """A cloud's command. `rows` are the arguments of `ovn-nbctl` that have the same effect; None if that is unknown."""
+    return Command(command(*words), rows, notes=tuple(notes))
+
+
+def prefix(address: str) -> str:
+    return address if address == CIDR else f"{address}/{128 if ':' in address else 32}"
+
+
+def address_match(need: Allow, side: str) -> str:
+    """The match for the address on the side `src` or `dst`."""
+    address = need.source if side == "src" else need.destination
+    return f"ip{need.version}.{side} == {any_address(need.version) if address == CIDR else address}"
+
+
+def placeholder_notes(need: Allow) -> list[str]:
+    return [cidr_note(need.version)] if CIDR in (need.source, need.destination) else []
+
+
+def with_port(address: str, number: int) -> str:
+    return f"[{address}]:{number}" if ":" in address else f"{address}:{number}"

@@ -1,0 +1,121 @@
+"""Incus and LXD, which write the same rows with different prefixes.
+
+OVN has only the ids of their networks, ACLs and projects. So a command has placeholders, and a note gives the query for their values.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+from pyovn.diagnostics.clouds import needs
+from pyovn.diagnostics.clouds.cloud import Cloud, Fix, Ids, address_match, causing, placeholder_notes, port_groups, with_port
+from pyovn.diagnostics.network.balancers import without_port
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import Command, called, command
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.ovsdb.row import Table
+from pyovn.schemas import nb
+
+_ALLOW_PRIORITY = 300
+"""Rules that drop or reject have higher priorities, and default actions lower ones."""
+_INSTANCE = "-instance-"
+
+
+def _id(name: str) -> str:
+    """The id of the network or ACL in the name of a row."""
+    found = re.search(r"\d+", name)
+    return found[0] if found else "ID"
+
+
+class Incus(Cloud):
+    names_rules = False
+
+    def __init__(self, title: str, client: str, admin: str) -> None:
+        self.title, self._client, self._admin = title, client, admin
+        self._prefix = title.lower()
+
+    def owns(self, name: str, ids: Ids) -> bool:
+        has_name = name.startswith(self._prefix) and re.match(rf"{self._prefix}[-_](net|acl)\d", name) is not None
+        return has_name or any(key.startswith(f"{self._prefix}_") for key in ids)
+
+    def describe(self, table: type[Table], name: str, ids: Ids) -> str:
+        if table is nb.ACL:
+            return "the default action of a NIC" if f"{self._prefix}_switch_port" in ids else "a rule"
+        if name.startswith(f"{self._prefix}_acl"):
+            return f"network ACL #{_id(name)}"
+        if table is nb.LoadBalancer:
+            return f"network forward {name.partition('-lb-')[2].rpartition('-')[0]}"
+        if _INSTANCE in name:
+            return f"instance {name}"
+        return f"network #{_id(name or ids.get(f'{self._prefix}_switch', ''))}"
+
+    def aliases(self, port: str, ids: Ids) -> Iterable[str]:
+        """The instance's `volatile.uuid`."""
+        return (port.partition(_INSTANCE)[2][:36],) if _INSTANCE in port and self.owns(port, ids) else ()
+
+    def fix(self, network: ReadNetwork, need: needs.Need, direct: Command) -> Fix:
+        match need:
+            case needs.Allow():
+                return self._add_rule(network, need)
+            case needs.Masquerade(router=router, external=external):
+                setting = f"ipv{6 if ':' in external else 4}.nat"
+                fact = f"the sender has a private address, and {setting} is off in network #{_id(router)}"
+                return Fix(fact, (self._command(direct.words, f"network set NETWORK {setting}=true", router),))
+            case needs.EnableDhcp(port=port, address=address):
+                return Fix(advice=f"set ipv{6 if ':' in address else 4}.dhcp=true in network #{_id(port.name)}, and restart the instance")
+            case needs.Publish() if direct.is_complete:
+                return self._add_forward(need)
+            case needs.Listen():
+                return self._add_forward_port(need, direct)
+        return Fix()
+
+    def _command(self, rows: Iterable[object] | None, line: str, row: str, notes: Iterable[str] = ()) -> Command:
+        """A command for the network or ACL that the name `row` belongs to."""
+        blank, table = ("ACL", "networks_acls") if row.startswith(f"{self._prefix}_acl") else ("NETWORK", "networks")
+        query = f"SELECT o.name, p.name FROM {table} o JOIN projects p ON p.id = project_id WHERE o.id = {_id(row)}"
+        lookup = f"{blank} and PROJECT are the names from: {self._admin} {command('sql', 'global', query)}"
+        return causing(rows, self._client, *line.split(), "--project", "PROJECT", notes=[lookup, *notes])
+
+    def _acl_of(self, network: ReadNetwork, port: LogicalPort | None, way: str) -> str:
+        """The port group of a NIC's ACL with the fewest members; empty if it has none."""
+        names = (group.name for group in port_groups(network, port))
+        return next((name for name in names if re.fullmatch(rf"{self._prefix}_acl\d+(_{way})?", name)), "")
+
+    def _add_rule(self, network: ReadNetwork, need: needs.Allow) -> Fix:
+        """Add a rule with both addresses. One rule at either end suffices, but an egress rule applies only on the sender's host."""
+        if need.acl.priority >= _ALLOW_PRIORITY:
+            return Fix(advice="no rule that allows can outrank that rule; narrow or remove it")
+        way, port, field = "ingress", need.outport, "outport"
+        if not self._acl_of(network, port, way):
+            way, port, field = "egress", need.inport, "inport"
+        group = self._acl_of(network, port, way)
+        if not group or port is None or need.is_reply or need.protocol not in ("tcp", "udp", "icmp"):
+            return Fix(advice="add a rule with action=allow for the request to a network ACL of the instance")
+        fact = f"no {way} rule in the network ACLs of {called(port)} allows it"
+        if way == "egress" and need.outport and need.outport.chassis not in ("", port.chassis):
+            return Fix(fact, advice=f"egress rules do not apply between hosts; give {called(need.outport)} an ACL with an ingress rule")
+        match = f"{field} == @{group} && {address_match(need, 'src')} && {address_match(need, 'dst')} && {need.traffic}"
+        rows = "acl-add", group, need.acl.direction, _ALLOW_PRIORITY, match, "allow-related"
+        protocol = f"{need.protocol} destination_port={need.number}" if need.number else f"icmp{need.version}"
+        line = f"network acl rule add ACL {way} action=allow source={need.source} destination={need.destination} protocol={protocol}"
+        return Fix(fact, (self._command(rows, line, group, placeholder_notes(need)),))
+
+    def _add_forward(self, need: needs.Publish) -> Fix:
+        fact = f"{called(need.port)} has no network forward, and {need.address} is a private address"
+        if need.protocol not in ("tcp", "udp"):
+            return Fix(fact, advice="only a forward with a target_address carries this protocol, and it carries all others too")
+        name = f"{need.router.removesuffix('-lr')}-lb-{need.external}-{need.protocol}"
+        ends = with_port(need.external, need.number), with_port(need.address, need.number)
+        rows = "lb-add", name, *ends, need.protocol, "--", "lr-lb-add", need.router, name
+        note = f"LISTEN_ADDRESS is a free address in the uplink's routes; a test uses {need.external} for it"
+        create = self._command((), "network forward create NETWORK LISTEN_ADDRESS", need.router, [note])
+        line = f"network forward port add NETWORK LISTEN_ADDRESS {need.protocol} {need.number} {need.address}"
+        return Fix(fact, (create, self._command(rows, line, need.router)))
+
+    def _add_forward_port(self, need: needs.Listen, direct: Command) -> Fix:
+        targets = set(map(without_port, ",".join(need.balancer.vips.values()).split(",")))
+        if len(targets) != 1 or not direct.is_complete or need.protocol not in ("tcp", "udp"):
+            return Fix(advice=f"choose a target, and add {need.protocol}/{need.number} to the forward")
+        line = f"network forward port add NETWORK {need.address} {need.protocol} {need.number} {targets.pop()}"
+        return Fix(commands=(self._command(direct.words, line, need.balancer.name),))

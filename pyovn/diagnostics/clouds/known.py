@@ -1,0 +1,33 @@
+"""The list of adapters, and the questions that any of them may answer."""
+
+from __future__ import annotations
+
+from pyovn.diagnostics.clouds.cloud import Cloud, Ids
+from pyovn.diagnostics.clouds.incus import Incus
+from pyovn.diagnostics.clouds.kubernetes import Kubernetes
+from pyovn.diagnostics.clouds.openstack import OpenStack
+from pyovn.ovsdb.row import Table
+
+CLOUDS = (OpenStack(), Kubernetes(), Incus("Incus", "incus", "incus admin"), Incus("LXD", "lxc", "lxd"))
+
+
+def owner_of(name: str, ids: Ids) -> Cloud | None:
+    """The cloud that has made a row."""
+    return next((cloud for cloud in CLOUDS if cloud.owns(name, ids)), None)
+
+
+def describe(table: type[Table], name: str, ids: Ids) -> str:
+    """The cloud's object behind a row; empty if there is none."""
+    cloud = owner_of(name, ids)
+    return cloud.describe(table, name, ids) if cloud else ""
+
+
+def display_name(port: str, ids: Ids, dns_name: str = "") -> str:
+    """A cloud's readable name for a port; empty if there is none."""
+    cloud = owner_of(port, ids)
+    return cloud.display_name(port, ids, dns_name) if cloud else ""
+
+
+def aliases(port: str, ids: Ids) -> list[str]:
+    """The other names that the clouds have for a port."""
+    return [name for cloud in CLOUDS for name in cloud.aliases(port, ids)]

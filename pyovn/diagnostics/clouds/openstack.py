@@ -1,0 +1,195 @@
+"""OpenStack: Neutron's rows, and the commands of the `openstack` client."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from pyovn.diagnostics.clouds import needs
+from pyovn.diagnostics.clouds.cloud import Cloud, Fix, Ids, address_match, causing, ids_of, placeholder_notes, port_groups, prefix
+from pyovn.diagnostics.network.addresses import is_within
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import Command, called, counted, some_of
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.ovsdb.row import Table
+from pyovn.schemas import nb
+
+_RULE_PRIORITY = 1002
+_CLIENT_PORTS = 32768, 65535
+"""The source ports of Linux and Windows."""
+_GROUP_LENGTH = len("pg_") + 36
+_PROJECT = "neutron:project_id"
+_KIND_BY_KEY = {
+    "neutron:security_group_rule_id": "rule",
+    "neutron:fip_id": "floating IP",
+    "subnet_id": "subnet",
+    "neutron:subnet_id": "subnet",
+}
+_KIND_BY_TABLE = {
+    nb.LogicalSwitch: "network",
+    nb.LogicalRouter: "router",
+    nb.LogicalSwitchPort: "port",
+    nb.LogicalRouterPort: "port",
+    nb.LoadBalancer: "load balancer",
+    nb.PortGroup: "security group",
+    nb.AddressSet: "security group",
+}
+
+
+def _is_group(name: str) -> bool:
+    """Whether a port group or an address set is named after the UUID of a security group."""
+    return name.startswith("pg_") and [len(part) for part in name.split("_")[1:6]] == [8, 4, 4, 4, 12]
+
+
+def _id(name: str) -> str:
+    """The id in the name of a row."""
+    return name[3:_GROUP_LENGTH].replace("_", "-") if _is_group(name) else name.removeprefix("neutron-").removeprefix("lrp-")
+
+
+class OpenStack(Cloud):
+    title = "Neutron"
+
+    def owns(self, name: str, ids: Ids) -> bool:
+        # Other software, such as the CNI plugin, sets the keys for names too, because OVN's tools display them.
+        has_key = any(key.startswith("neutron:") and not key.endswith("_name") for key in ids)
+        return has_key or name.startswith("neutron-") or _is_group(name)
+
+    def describe(self, table: type[Table], name: str, ids: Ids) -> str:
+        for key, kind in _KIND_BY_KEY.items():
+            if ids.get(key):
+                return f"{kind} {ids[key]}"
+        return f"{_KIND_BY_TABLE[table]} {_id(name)}" if table in _KIND_BY_TABLE else ""
+
+    def display_name(self, port: str, ids: Ids, dns_name: str) -> str:
+        owner, device = ids.get("neutron:device_owner", ""), ids.get("neutron:device_id")
+        if name := ids.get("neutron:port_name") or dns_name:
+            return name
+        if owner == "network:distributed":
+            return "metadata service"
+        return f"instance/{device}" if device and owner.startswith("compute:") else ""
+
+    def aliases(self, port: str, ids: Ids) -> Iterable[str]:
+        device = ids.get("neutron:device_id")
+        return (device, f"instance/{device}", f"tap{port[:11]}") if device else ()
+
+    def groups(self, ids: Ids) -> Iterable[str]:
+        return f"{ids.get('neutron:security_group_ids', '')} {ids.get(_PROJECT, '')}".split()
+
+    def address_of(self, network: ReadNetwork, name: str) -> str:
+        (rules,) = network.northbound.fetch(nb.NAT, [[]], ("_uuid", "external_ip", "external_ids"))
+        return next((rule.external_ip for rule in rules if rule.external_ids.get("neutron:fip_id") == name), "")
+
+    def fix(self, network: ReadNetwork, need: needs.Need, direct: Command) -> Fix:
+        match need:
+            case needs.Allow():
+                return _add_rule(network, need)
+            case needs.EnablePort(port=port):
+                return _fix("", direct.words, "port set --enable", port.name)
+            case needs.EnableRouter(router=router):
+                return _fix(f"{_router(network, router)} is disabled", direct.words, "router set --enable", _id(router))
+            case needs.EnableDhcp(port=port, address=address):
+                note = f"SUBNET is the subnet of {address} in: openstack subnet list --network {_id(network.datapath(port.datapath).name)}"
+                return _fix(f"DHCP is disabled in the subnet of {address}", None, "subnet set --dhcp SUBNET", note=note)
+            case needs.AllowAddress(port=port, address=address):
+                fact = f"{address} is neither a fixed IP nor an allowed address pair of {called(port)}"
+                note = f"the security groups of {called(port)} then also apply to {address}"
+                return _fix(fact, direct.words, "port set --allowed-address", f"ip-address={address}", port.name, note=note)
+            case needs.Rebind(port=port, host=host) if host:
+                return _fix("", None, "port set --host", host, port.name, note="do not run this while the instance migrates")
+            case needs.PlugLocalPort(host=host):
+                return Fix(advice=f"restart Neutron's metadata agent (neutron-ovn-metadata-agent or neutron-ovn-agent) on {host}")
+            case needs.Connect():
+                return _add_subnet(network, need)
+            case needs.RemoveRoute():
+                return _remove_route(network, need, direct)
+            case needs.Masquerade() if ":" not in need.external:
+                return _enable_snat(network, need)
+            case needs.Publish() if ":" not in need.address:
+                return _associate(need, direct)
+            case needs.Listen(protocol=protocol, number=number):
+                return Fix(advice=f"add a listener or a port forwarding for {protocol}/{number}")
+            case needs.AddBackend():
+                return Fix(advice="add a member to the listener's pool")
+        return Fix()
+
+
+def _fix(sentence: str, rows: Iterable[object] | None, verb: str, *arguments: object, note: str = "") -> Fix:
+    return Fix(sentence, (causing(rows, "openstack", *verb.split(), *arguments, notes=[note] if note else []),))
+
+
+def _router(network: ReadNetwork, name: str) -> str:
+    return f"router {ids_of(network, nb.LogicalRouter, name=name).get('neutron:router_name') or _id(name)}"
+
+
+def _add_rule(network: ReadNetwork, need: needs.Allow) -> Fix:
+    """Add a rule to the port's smallest security group."""
+    is_ingress = need.acl.direction == "to-lport"
+    port, way = (need.outport, "ingress") if is_ingress else (need.inport, "egress")
+    if port is None or need.acl.priority >= _RULE_PRIORITY:
+        return Fix(advice="no security group rule outranks this ACL; change the firewall rule behind it, or remove it if it has none")
+    groups = [group for group in port_groups(network, port) if _is_group(group.name)]
+    if not groups:
+        return Fix(f"{called(port)} has port security, but no security group", advice="give its port a security group that allows it")
+    rules = network.northbound.among(nb.ACL, "_uuid", [acl for group in groups for acl in group.acls])
+    is_stateless = any(rule.action == "allow-stateless" for rule in rules)
+    subject = f"no {way} rule in the {'stateless ' * is_stateless}security groups of {called(port)}"
+    fact = f"{subject} allows {'the reply' if need.is_reply else 'it'}: {some_of([_id(group.name) for group in groups])}"
+
+    group, traffic, numbers, notes = groups[0], need.traffic, str(need.number), placeholder_notes(need)
+    if need.is_reply and need.number:
+        first, last = _CLIENT_PORTS
+        traffic, numbers = f"{first} <= {need.protocol}.dst <= {last}", f"{first}:{last}"
+        notes.append("a stateful security group would need no rule for replies")
+    if len(group.ports) > 1:
+        notes.append(f"the group has {counted(len(group.ports), 'port')}; to open only {called(port)}, give it a group of its own first")
+    field, side, remote = ("outport", "src", need.source) if is_ingress else ("inport", "dst", need.destination)
+    match, action = f"{field} == @{group.name} && {address_match(need, side)} && {traffic}", "stateless" if is_stateless else "related"
+    rows = "acl-add", group.name, need.acl.direction, _RULE_PRIORITY, match, f"allow-{action}"
+    protocol = "ipv6-icmp" if (need.protocol, need.version) == ("icmp", 6) else need.protocol
+    verb = f"openstack security group rule create --{way} --ethertype IPv{need.version} --protocol {protocol}"
+    options = ["--dst-port", numbers] if need.number else []
+    return Fix(fact, (causing(rows, *verb.split(), *options, "--remote-ip", prefix(remote), _id(group.name), notes=notes),))
+
+
+def _add_subnet(network: ReadNetwork, need: needs.Connect) -> Fix:
+    """Attach the subnet to the other end's router, if both ends are of one project."""
+    switch, port = network.datapath(need.port.datapath), network.northbound.named(nb.LogicalSwitchPort, need.port.name)
+    fact = f"the subnet of {need.address} in network {called(switch)} is not attached to a router"
+    dhcp = network.northbound.row(nb.DHCPOptions, port.dhcpv4_options) if port and port.dhcpv4_options else None
+    is_one_project = need.peer is not None and _project(network, need.peer) == _project(network, need.port)
+    routers = {side.datapath for side, _ in network.routers(need.peer.datapath)} if need.peer and is_one_project else set()
+    if len(routers) != 1 or dhcp is None or "router" not in dhcp.options or not is_within(need.address, dhcp.cidr):
+        return Fix(fact, advice="choose a router, and add the subnet to it")
+    router, link = network.datapath(routers.pop()).name, f"lrp-{dhcp.uuid}"
+    gateway = f"{dhcp.options['router']}/{dhcp.cidr.partition('/')[2]}"
+    rows = "lrp-add", router, link, "fa:16:3f:00:00:01", gateway, "--", "lsp-add-router-port", switch.name, dhcp.uuid, link
+    return _fix(fact, rows, "router add subnet", _id(router), ids_of(network, nb.DHCPOptions, uuid=dhcp.uuid).get("subnet_id", "SUBNET"))
+
+
+def _project(network: ReadNetwork, port: LogicalPort) -> str | None:
+    return ids_of(network, nb.LogicalSwitchPort, name=port.name).get(_PROJECT)
+
+
+def _remove_route(network: ReadNetwork, need: needs.RemoveRoute, direct: Command) -> Fix:
+    route = need.route
+    if "neutron:is_ext_gw" in ids_of(network, nb.LogicalRouterStaticRoute, uuid=route.uuid):
+        return Fix(advice="correct the gateway of the external subnet")
+    setting, note = f"destination={route.ip_prefix},gateway={route.nexthop}", f"this reroutes all traffic to {route.ip_prefix}"
+    return _fix("", direct.words, "router remove route --route", setting, _id(need.router), note=note)
+
+
+def _enable_snat(network: ReadNetwork, need: needs.Masquerade) -> Fix:
+    router = network.northbound.named(nb.LogicalRouter, need.router)
+    if router is None or any(rule.type == "snat" for rule in network.northbound.among(nb.NAT, "_uuid", router.nat)):
+        return Fix(advice="attach the sender's subnet to this router, or set ovn_router_indirect_snat in Neutron's configuration")
+    fact = f"the sender has no floating IP, and SNAT is disabled on {_router(network, need.router)}"
+    rows = "lr-nat-add", need.router, "snat", need.external, "0.0.0.0/0"
+    return _fix(fact, rows, "router set --enable-snat --external-gateway", _id(need.uplink), _id(need.router))
+
+
+def _associate(need: needs.Publish, direct: Command) -> Fix:
+    fact = f"{called(need.port)} has no floating IP, and {need.address} is a private address"
+    if not direct.is_complete:
+        return Fix(fact, advice="attach its subnet to a router with an external gateway, and associate a floating IP")
+    rows = "lr-nat-add", need.router, "dnat_and_snat", need.external, need.address
+    note = f"FLOATING_IP is an unused floating IP of the project; a test uses {need.external} for it"
+    return _fix(fact, rows, "floating ip set --port", need.port.name, "--fixed-ip-address", need.address, "FLOATING_IP", note=note)

@@ -1,0 +1,133 @@
+"""Finds the ACL that was probably meant to match a packet, and the one condition that fails."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from enum import IntEnum
+
+from pyovn.diagnostics.clouds.cloud import port_groups
+from pyovn.diagnostics.clouds.known import describe
+from pyovn.diagnostics.explain.causes.permissions import HeldAcl, acl_behind
+from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.endpoints import INTERNET
+from pyovn.diagnostics.network.stages import ACL_ACTION, ACL_EVAL
+from pyovn.diagnostics.network.view import ANY_HOST
+from pyovn.diagnostics.network.words import called, some_of
+from pyovn.diagnostics.reach.conjuncts import conjuncts
+from pyovn.diagnostics.reach.flows import lets_pass, tables_in
+from pyovn.diagnostics.reach.matches import match_predicate
+from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
+from pyovn.logical.tables import Pipeline
+from pyovn.packet import slot
+from pyovn.schemas import nb, sb
+
+
+class Miss(IntEnum):
+    """The kinds of failed conditions, the most surprising first."""
+
+    PORT_GROUP = 0
+    PRIORITY = 1
+    PEER = 2
+    FAMILY = 3
+    L4_PORT = 4
+
+
+def near_miss(question: Question) -> Iterator[str]:
+    """A note on the ACL that nearly allows a dropped request, or that fails to drop a request because of a port group."""
+    leg = question.there
+    if leg is None or not leg.resolved or not leg.tables:
+        return
+    steps = [step for step in leg.tables if step.stage in ACL_EVAL]
+    found: list[tuple[Miss, str]] = []
+    if leg.arrived:
+        for step in steps:
+            if _may_fail_open(question, step):
+                found += (each for each in _misses(question, leg, step) if each[0] is Miss.PORT_GROUP)
+    elif steps and leg.tables[-1].stage in (*ACL_EVAL, *ACL_ACTION):
+        found += _misses(question, leg, steps[-1])
+    if found:
+        yield min(found)[1]
+
+
+def _may_fail_open(question: Question, step: TraceStep) -> bool:
+    """Whether a dropping flow uses port groups for more than selecting its own ports. This needs no request to a server."""
+    table = tables_in(question.network).table((step.datapath.uuid, ("ingress" if step.is_ingress else "egress", step.number)))
+    other_side = "outport" if step.is_ingress else "inport"
+    for flow in table.candidates(list(step.packet), [], question.network.port_number.names.__getitem__):
+        groups = flow.match.count("@")
+        if groups and flow.priority > step.priority and not lets_pass(flow.actions) and (groups > 1 or other_side in flow.match):
+            return True
+    return False
+
+
+def _acls(question: Question, step: TraceStep) -> Iterator[HeldAcl]:
+    """The ACLs of the switch, and of the port groups of both ports."""
+    switches = question.northbound.where(nb.LogicalSwitch, "_uuid", step.datapath.northbound, columns="acls")
+    holders = {("switch", step.datapath.name): switches[0].acls if switches else ()}
+    for field in (INPORT, OUTPORT):
+        for group in port_groups(question.network, question.network.port_at(step.packet[field])):
+            holders["port group", group.name] = group.acls
+    for (kind, name), uuids in holders.items():
+        for row in question.northbound.among(nb.ACL, "_uuid", uuids):
+            if (row.direction == "from-lport") == step.is_ingress:
+                yield HeldAcl(row, kind, name)
+
+
+def _misses(question: Question, leg: Leg, step: TraceStep) -> Iterator[tuple[Miss, str]]:
+    """The ACLs with the opposite verdict that fail for one reason."""
+    deciding = acl_behind(question, step)
+    verb, actions = ("drop", ("drop", "reject")) if leg.arrived else ("allow", ("allow", "allow-related", "allow-stateless"))
+    for acl in _acls(question, step):
+        if acl.row.action not in actions:
+            continue
+        parts = conjuncts(acl.row.match)
+        failing = [part for part in parts if not _holds(question, leg, step, part)]
+        if len(failing) > 1:
+            # A condition on an address implies its family.
+            failing = [part for part in failing if not any(other.startswith(f"{part}.") for other in failing)]
+        is_outranked = deciding is not None and (-acl.row.tier, acl.row.priority) < (-deciding.row.tier, deciding.row.priority)
+        if is_outranked and not failing:
+            yield Miss.PRIORITY, f"{acl.title} would {verb} it, but has a lower priority"
+        elif len(failing) == 1 and not is_outranked:
+            if reason := _by_port_group(question, leg, step, failing[0]):
+                yield Miss.PORT_GROUP, f"{acl.title} does not {verb} it, because {reason}"
+            elif len(parts) > 1 and (miss := _by_header(question, leg, failing[0], step.packet[slot.TP_DST])):
+                yield miss[0], f"{acl.title} would {verb} it, but {miss[1]}"
+
+
+def _holds(question: Question, leg: Leg, step: TraceStep, condition: str, *, on_one_host: bool = False) -> bool:
+    packets = PacketSet(step.datapath, list(step.packet), leg.journey.sent.boxes if leg.journey else [])
+    packets.pipeline = Pipeline.INGRESS if step.is_ingress else Pipeline.EGRESS
+    if on_one_host:
+        packets.fields[HOST] = ANY_HOST
+    return bool(match_predicate(condition)(question.network, packets, packets.boxes)[0])
+
+
+def _by_port_group(question: Question, leg: Leg, step: TraceStep, condition: str) -> str:
+    """The reason if a condition fails because a port group is empty, or because of the way in which hosts see port groups."""
+    titles = {name: describe(nb.PortGroup, name, {}) or f"port group {name}" for name in re.findall(r"@([\w.]+)", condition)}
+    if titles and _holds(question, leg, step, condition, on_one_host=True):
+        return f"{called(leg.port)} is on another host, and a host knows only its own members of {some_of(list(titles.values()))}"
+    if titles and not question.southbound.among(sb.PortGroup, "name", [f"{step.datapath.key}_{name}" for name in titles]):
+        return f"{some_of(list(titles.values()))} has no member on this switch"
+    return ""
+
+
+def _by_header(question: Question, leg: Leg, condition: str, number: int) -> tuple[Miss, str] | None:
+    """The reason if a condition on the peer's address, the family or the L4 port fails."""
+    fields, version = set(re.findall(r"(?<![$@\w])(?:ip[46]|tcp|udp|sctp)\b(?:\.\w+)?", condition)), 6 if question.ipv6 else 4
+    for side, address in (("src", leg.seen_source), ("dst", leg.seen_destination)):
+        if f"ip{version}.{side}" in fields:
+            sets = re.findall(r"\$([\w.]+)", condition)
+            subject = INTERNET.name if question.has_internet and address in INTERNET.addresses else address
+            if sets:
+                return Miss.PEER, f"{subject} is not in {describe(nb.AddressSet, sets[0], {}) or 'its address set'}"
+            return Miss.PEER, f"{subject} does not match {condition}"
+    if fields and all(field.startswith(f"ip{10 - version}") for field in fields):
+        return Miss.FAMILY, f"is only for IPv{10 - version}"
+    if f"{question.traffic.protocol}.dst" in fields:
+        return Miss.L4_PORT, f"the port is {number}, and it needs {condition}"
+    return None

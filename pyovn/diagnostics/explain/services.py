@@ -1,0 +1,203 @@
+"""Answers whether a VM gets an address, DNS answers and metadata: `pyovn why VM dhcp`, `dns` and `metadata`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.core.value import replace
+from pyovn.diagnostics.clouds.needs import EnableDhcp
+from pyovn.diagnostics.explain.answer import decide
+from pyovn.diagnostics.explain.causes.machines import is_plugged_here, port_faults
+from pyovn.diagnostics.explain.causes.owners import cloud_on_path, with_safe_fix
+from pyovn.diagnostics.explain.causes.permissions import acl_behind
+from pyovn.diagnostics.explain.notes import outdated
+from pyovn.diagnostics.explain.packet_trace import tables_passed
+from pyovn.diagnostics.explain.path import host_name
+from pyovn.diagnostics.explain.question import PacketKind, Question
+from pyovn.diagnostics.explain.result import Answer, Cause, Hop, Row
+from pyovn.diagnostics.network.addresses import PortAddress, is_within, mac_in
+from pyovn.diagnostics.network.endpoints import End, ips_of
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.groups import single_end
+from pyovn.diagnostics.network.names import addresses_of_record, dns_rows
+from pyovn.diagnostics.network.words import called, nbctl, place
+from pyovn.diagnostics.outside.leases import routing_tables
+from pyovn.diagnostics.reach.packets import entering
+from pyovn.diagnostics.reach.parties import Party, PartyMember
+from pyovn.diagnostics.reach.space import SENDER, TARGET
+from pyovn.diagnostics.reach.traffic import CLIENT_PORT
+from pyovn.diagnostics.reach.values import OUTPORT
+from pyovn.diagnostics.reach.walk import SetWalk, WalkContext
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.northd.problems.dhcp import is_served
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP, UDP
+from pyovn.schemas import nb
+
+_METADATA, _METADATA6 = "169.254.169.254", 0xFE80 << 112 | 0xA9FEA9FE
+_HTTP = PacketKind(TCP, CLIENT_PORT, 80)
+_DHCP_REQUESTS = {
+    False: (PortAddress(0xFFFFFFFF, False, -1, 0xFFFFFFFFFFFF), PacketKind(UDP, 68, 67)),
+    True: (PortAddress(0xFF02 << 112 | 0x10002, True, -1, 0x333300010002), PacketKind(UDP, 546, 547)),
+}
+"""The destination and the ports of a client's first message, for IPv4 (False) and IPv6 (True)."""
+
+
+def about_service(question: Question, service: str) -> Answer:
+    """The answer for the VM `question.start`."""
+    port = question.start.port
+    if port is None or port.kind:
+        raise Unclear(f"{service} needs a VM with an ordinary port, and {question.start.name} is none")
+    if cause := next(port_faults(question, port), None):
+        return _refusal(question, port, service, cause)
+    return {"dhcp": _dhcp, "dns": _dns, "metadata": _metadata}[service](question, port)
+
+
+def _way(question: Question, port: LogicalPort) -> tuple[Hop, ...]:
+    switch, host = question.network.datapath(port.datapath), host_name(question, question.network.host_of(port))
+    return Hop("port", called(port), host), Hop("switch", called(switch), host, port.name, "", switch.northbound)
+
+
+def _refusal(question: Question, port: LogicalPort, service: str, cause: Cause) -> Answer:
+    found = Answer(question.start.name, service, service, False, cause.sentence, _way(question, port), row=cause.row)
+    return with_safe_fix(question, replace(found, remedy=cause.remedy, certain=cause.certain))
+
+
+def _options(question: Question, port: LogicalPort, *, ipv6: bool) -> nb.DHCPOptions | None:
+    for row in question.northbound.where(nb.LogicalSwitchPort, "name", port.name, columns="dhcpv4_options dhcpv6_options"):
+        if uuid := row.dhcpv6_options if ipv6 else row.dhcpv4_options:
+            return question.northbound.row(nb.DHCPOptions, uuid)
+    return None
+
+
+def _dhcp(question: Question, port: LogicalPort) -> Answer:
+    """Yes only if the VM gets an address of each family that its port has."""
+    gains, failures = [], []
+    for ipv6 in (False, True):
+        addresses = [each for each in ips_of(port) if (":" in each) == ipv6 and each in question.start.addresses]
+        if addresses:
+            modes = {row.ipv6_ra_configs.get("address_mode") for row in _router_ports(question, port)}
+            if ipv6 and modes & {"slaac", "dhcpv6_stateless"}:
+                gains.append("an IPv6 prefix by router advertisements")
+            elif isinstance(lease := _lease(question, port, addresses), Cause):
+                failures.append(lease)
+            else:
+                gains.append(f"{lease} by DHCP{'v6' * ipv6}")
+    sentence = f"{question.start.name} gets {' and '.join(gains)}"
+    if gains and not failures:
+        late = tuple(outdated(question.network, lambda hosts: hosts & {question.network.host_of(port)})) if question.on_hosts else ()
+        return Answer(question.start.name, "dhcp", "dhcp", True, sentence, _way(question, port), notes=late, certain=not late)
+    row, is_certain = Row("Logical_Switch_Port", port.name, "addresses"), not _may_have_other_server(question, port)
+    first, *others = failures or [Cause(f"the port of {called(port)} has no IP address that OVN could offer", row, certain=is_certain)]
+    found = _refusal(question, port, "dhcp", first)
+    return replace(found, notes=(*found.notes, *(each.sentence for each in others), *([sentence] if gains else [])))
+
+
+def _router_ports(question: Question, port: LogicalPort) -> list[nb.LogicalRouterPort]:
+    return question.northbound.among(nb.LogicalRouterPort, "name", [side.name for side, _ in question.network.routers(port.datapath)])
+
+
+def _may_have_other_server(question: Question, port: LogicalPort) -> bool:
+    """Whether a request may reach a DHCP server on a physical network, or behind a relay."""
+    switch = question.northbound.row(nb.LogicalSwitch, question.network.datapath(port.datapath).northbound)
+    return bool(question.network.localnets(port.datapath)) or (switch is not None and "dhcp_relay_port" in switch.other_config)
+
+
+def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str | Cause:
+    """The address that OVN offers, of these of one family, or the reason why it offers none."""
+    ipv6 = ":" in addresses[0]
+    version, options = f"v{6 if ipv6 else 4}", _options(question, port, ipv6=ipv6)
+    row = Row("Logical_Switch_Port", port.name, f"dhcp{version}_options")
+    if options is None:
+        fact = f"{called(port)} has no DHCP{version} options"
+        if _may_have_other_server(question, port):
+            return Cause(f"{fact}, so only a server outside OVN can answer it", row, certain=False)
+        used = (_options(question, each, ipv6=ipv6) for each in question.network.ports(port.datapath, ""))
+        fitting = next((each.uuid for each in used if each and is_within(addresses[0], each.cidr)), "OPTIONS")
+        return Cause(fact, row, (nbctl(f"lsp-set-dhcp{version}-options", port.name, fitting, need=EnableDhcp(port, addresses[0])),))
+    offered = next((each for each in addresses if is_within(each, options.cidr)), None)
+    if offered is None:
+        return Cause(f"the DHCP{version} options of {called(port)} are for {options.cidr}, which lacks {addresses[0]}", row)
+    decided = Row("DHCP_Options", options.cidr, "options", options.uuid)
+    if not is_served(options):
+        return Cause(f"a DHCP option for {options.cidr} is missing or invalid; `pyovn problems` names it", decided)
+    if options.options.get("dhcpv6_stateless") == "true":
+        return Cause(f"DHCPv6 for {options.cidr} is stateless, and no router of OVN advertises the prefix", decided, certain=False)
+    return next(_losses(question, port, *_DHCP_REQUESTS[ipv6], port), offered)
+
+
+def _losses(question: Question, port: LogicalPort, target: PortAddress, kind: PacketKind, receiver: LogicalPort) -> Iterator[Cause]:
+    """The cause if a request from the unspecified or the link-local address, or OVN's reply to it, does not arrive at `receiver`."""
+    network, mac = question.network, mac_in(port.addresses)
+    link_local = 0xFE80 << 112 | (mac >> 24 ^ 0x020000) << 40 | 0xFFFE << 24 | mac & 0xFFFFFF
+    sender = Party(network, SENDER, {0: PartyMember(port, PortAddress(link_local if target.ipv6 else 0, target.ipv6, -1, mac))})
+    server = Party(network, TARGET, {1: PartyMember(None, target)})
+    box = sender.everybody, server.everybody, 1 << kind.number, 1 << kind.source_port, 1 << kind.port
+    packets = entering(network.datapath(port.datapath), sender.port, sender.host, [box])
+    source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if target.ipv6 else (slot.NW_SRC, slot.NW_DST)
+    fields = packets.fields
+    fields[slot.ETH_SRC], fields[slot.ETH_DST], fields[slot.ETH_TYPE] = mac, target.mac, ETH_IPV6 if target.ipv6 else ETH_IPV4
+    fields[source], fields[destination], fields[slot.NW_PROTO], fields[slot.NW_TTL] = sender.ip, target.ip, kind.number, 64
+    fields[slot.TP_SRC], fields[slot.TP_DST], fields[slot.TCP_FLAGS] = kind.source_port, kind.port, 0x02 if kind.number == TCP else 0
+    walk = SetWalk(WalkContext(network, sender, server, tracing=True), [packets])
+    if any(network.port_at(last.fields[OUTPORT]) is receiver for last in walk.delivered):
+        return
+    steps = tables_passed(network, walk.lost[0]) if walk.lost else ()
+    for step in reversed(steps):
+        acl = acl_behind(question, step)
+        if acl and acl.row.action in ("drop", "reject"):
+            fact = f"{acl.title} {acl.row.action}s the {'request' if step.is_ingress else 'packets'} for {kind}: {acl.row.match}"
+            yield Cause(fact, Row("ACL", f"{acl.holder} {acl.row.direction} {acl.row.priority}", "match", acl.row.uuid))
+    yield Cause(f"{place(packets.datapath)} does not answer {kind}" + (f": it is lost in {steps[-1].stage_name}" if steps else ""))
+
+
+def _dns(question: Question, port: LogicalPort) -> Answer:
+    """Yes if the VM reaches one of its DNS servers."""
+    leases = list(filter(None, (_options(question, port, ipv6=ipv6) for ipv6 in (False, True))))
+    listed = [row.options.get("dns_server", "").strip("{}") for row in leases]
+    listed += (row.ipv6_ra_configs.get("rdnss", "") for row in _router_ports(question, port))
+    if not leases and (cloud := cloud_on_path(question)):
+        listed.append(cloud.name_server(question.network))
+    answers = []
+    for address in dict.fromkeys(addresses_of_record(" ".join(listed))):
+        if goal := single_end(question.network, address, question.start):
+            answers.append(decide(replace(question, goal=goal, traffic=PacketKind(UDP, CLIENT_PORT, 53))))
+    if not answers:
+        row = Row("DHCP_Options", leases[0].cidr, "options", leases[0].uuid) if leases else None
+        remedy = (nbctl("set", "DHCP_Options", row.uuid, "options:dns_server=IP"),) if row else ()
+        fact = f"OVN gives {called(port)} no DNS server; if it has one of its own, ask about that address and udp/53"
+        return _refusal(question, port, "dns", Cause(fact, row, remedy, certain=bool(leases)))
+    best = max(answers, key=lambda each: (each.reached, each.reached == each.certain))
+    notes = [f"DNS server {each.destination}: {each.sentence}" for each in answers if each is not best and not each.reached]
+    if not best.reached and any(row.records for row in dns_rows(question.network, port.datapath)):
+        notes.append("OVN may still answer for the names in this switch's DNS records")
+    sentence = f"{best.sentence}, its DNS server" if best.reached else f"for the DNS server {best.destination}, {best.sentence}"
+    return replace(best, sentence=sentence, notes=(*best.notes, *notes))
+
+
+def _metadata(question: Question, port: LogicalPort) -> Answer:
+    """The service is behind a port of type localport, to which DHCP gives the VM a route."""
+    network, has_ipv4 = question.network, bool(question.start.family(ipv6=False))
+    lease, servers = _options(question, port, ipv6=False), network.ports(port.datapath, "localport")
+    hop = dict(routing_tables(lease.options)[0]).get(f"{_METADATA}/32") if lease else None
+    server = next((each for each in servers if {hop, _METADATA} & set(ips_of(each)) or not has_ipv4), None)
+    if server is None:
+        missing = f"DHCP gives {called(port)} no route to {_METADATA} through" if servers else f"the switch of {called(port)} lacks"
+        cause = Cause(f"{missing} a metadata port, of type localport", certain=hop is None and not network.localnets(port.datapath))
+        return _refusal(question, port, "metadata", cause)
+    if fault := next(port_faults(question, server), None):
+        return _refusal(question, port, "metadata", fault)
+    lost6 = None
+    if question.start.family(ipv6=True):
+        lost6 = next(_losses(question, port, PortAddress(_METADATA6, True, -1, mac_in(server.addresses)), _HTTP, server), None)
+    if has_ipv4:
+        found = decide(replace(question, goal=End(_METADATA, _METADATA, None, (_METADATA,)), traffic=_HTTP))
+        found = replace(found, notes=(*found.notes, f"by IPv6: {lost6.sentence}")) if lost6 and found.reached else found
+    elif lost6:
+        return _refusal(question, port, "metadata", lost6)
+    else:
+        found = Answer(question.start.name, "metadata", str(_HTTP), True, f"{called(port)} reaches fe80::a9fe:a9fe", _way(question, port))
+    if found.reached and question.on_hosts and not is_plugged_here(question, port):
+        note = f"only {found.way[0].host} shows whether the metadata port has an interface; ask there"
+        return replace(found, certain=False, notes=(*found.notes, note))
+    return found

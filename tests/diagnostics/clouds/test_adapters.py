@@ -1,0 +1,70 @@
+"""The names, causes and commands for recorded states of real clouds. `tests/clouds/test_*_mistakes.py` run such commands for real."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from pyovn.schemas import nb
+from tests.clouds.answers import Zone
+
+RECORDINGS = Path(__file__).with_name("recordings")
+NEUTRON = Zone(RECORDINGS / "openstack/databases/14", "central")
+KUBERNETES = Zone(RECORDINGS / "kubernetes/databases/27", "n1")
+LXD, LXD_FORWARD = (Zone(RECORDINGS / f"lxd/databases/{number}", "central") for number in (12, 6))
+
+
+def answer(zone, question):
+    return json.loads(zone.why(f"--json {question}").text)
+
+
+def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
+    port = next(row for row in NEUTRON.rows(nb.LogicalSwitchPort) if " 10.0.2.220 " in row.addresses[0])
+    for name in (port.external_ids["neutron:device_id"], f"tap{port.name[:11]}", port.addresses[0][:17].upper(), port.name):
+        assert NEUTRON.why(f"web1 {name} tcp/22").text.startswith("yes: web1 reaches db1\n")
+    assert answer(NEUTRON, "web1 db1 tcp/22")["destination"] == port.name
+    router = NEUTRON.rows(nb.LogicalRouter)[0].name.removeprefix("neutron-")
+    for group in (port.external_ids["neutron:project_id"], port.external_ids["neutron:security_group_ids"][:36], "shop", router):
+        assert port.name in NEUTRON.why(f"--json {group} web1 tcp/22").text
+
+
+@pytest.mark.parametrize(
+    ("zone", "question", "phrases"),
+    [
+        (NEUTRON, "internet 3389d210-c8c6-45e1-9e98-77b449fbf3b5 tcp/80", ["yes:", "floating IP 3389d210", "of security group 03a23e0c"]),
+        (NEUTRON, "app1 db1 tcp/5432", ["security groups of db1", "10.0.2.77/32 21c72f93", "is not in security group 03a23e0c"]),
+        (NEUTRON, "internet web3 tcp/443", ["--remote-ip CIDR 03a23e0c", "the group has 3 ports"]),
+        (NEUTRON, "fast1 web1 tcp/22", ["stateless security groups of fast1", "--dst-port 32768:65535"]),
+        (NEUTRON, "web1@10.0.0.250 web3 tcp/22", ["openstack port set --allowed-address ip-address=10.0.0.250"]),
+        (NEUTRON, "internet db1@10.0.2.220 tcp/22", ["db1 has no floating IP", "openstack floating ip set"]),
+        (NEUTRON, "db1 dhcp", ["yes: db1 gets 10.0.2.220 by DHCP and 2001:db8:a02::3af by DHCPv6"]),
+        (NEUTRON, "web1 dns", ["yes: web1 reaches 198.51.100.53, its DNS server"]),
+        (NEUTRON, "web1 metadata", ["unknown", "metadata service on h1.cloud.test", "ask there"]),
+        (KUBERNETES, "client-n1 web-n1 tcp/8080", ["shop/client-n1 on n1", "ingress[0] of NetworkPolicy shop/web", "kubectl apply"]),
+        (KUBERNETES, "client-n1 web-n1 icmp", ["change:", "a rule without ports"]),
+        (KUBERNETES, "client-n1 service/shop/web-n2 tcp/443", ["no: Service shop/web-n2", "kubectl patch -n shop service web-n2"]),
+        (KUBERNETES, "node/n1 namespace/shop tcp/22", ["yes:", "shop/web-n1"]),
+        (LXD, "web db tcp/5432", ["network ACLs of db", "lxc network acl rule add ACL ingress action=allow source=10.1.0.2"]),
+        (LXD, "backup web tcp/80", ["change:", "backup is on another host"]),
+        (LXD, "db dhcp", ["yes: db gets 10.1.0.3 by DHCP and an IPv6 prefix"]),
+        (LXD_FORWARD, "internet 203.0.113.200 tcp/22", ["no: network forward 203.0.113.200", "lxc network forward port add"]),
+    ],
+)
+def test_answer_is_in_the_words_of_the_cloud(zone, question, phrases):
+    text = zone.why(f"--no-preview {question}").text
+    assert [phrase for phrase in phrases if phrase not in text] == [], text
+    assert "ovn-nbctl" not in text and "set that MTU" not in text
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize(
+    ("zone", "question", "opened"),
+    [
+        (NEUTRON, "app1 web3 tcp/443", "web1"),
+        (KUBERNETES, "client-n1 web-n1 tcp/8080", "10.96.180.13"),
+        (LXD, "db internet tcp/22", "db → backup"),
+    ],
+)
+def test_command_of_the_cloud_is_tested_with_all_that_it_opens(zone, question, opened):
+    effect, _, opens = zone.why(question).text.partition("  opens:")
+    assert "the traffic passes in a test copy" in effect and opened in opens.splitlines()[0]
