@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from typing import Any
 
     from pyovn.cli.client import Client, Connect, OpenSwitch, Switch, Writer
-    from pyovn.diagnostics.trace.network import Row, Select
+    from pyovn.diagnostics.trace.network import Select
     from pyovn.diagnostics.trace.request import Request
     from pyovn.logical.actions.learned import Endpoint
 
@@ -122,7 +122,7 @@ def select_through(client: Client, database: str = DATABASE) -> Select:
     """A function that reads rows with `select` operations, so that the server sends only the rows that the trace needs."""
     from pyovn.ovsdb.data.plain import plain
 
-    def select(table: str, where: Sequence[list[Any]], columns: Sequence[str]) -> list[Row]:
+    def select(table: str, where: Sequence[list[Any]], columns: Sequence[str]) -> list[dict[str, Any]]:
         operation = ops.select(table, where, columns)
         result = client.call("transact", [database, operation])[0]
         if "error" in result:

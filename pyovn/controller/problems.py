@@ -20,11 +20,9 @@ from pyovn.controller.host.interfaces import interface_of, ofport, wanted_versio
 from pyovn.controller.host.patch import KEYS, bridge_of
 from pyovn.controller.host.settings import (
     SETTINGS,
-    TUNNEL_TYPES,
     bridge_mappings,
     chassis_name,
     encapsulations,
-    listed,
     missing_settings,
     raw_setting,
     setting,
@@ -32,6 +30,7 @@ from pyovn.controller.host.settings import (
 )
 from pyovn.controller.network import foreign_version, is_encrypted
 from pyovn.controller.routing import PARTS, is_contested
+from pyovn.logical.hosts import TUNNEL_TYPES, listed
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
 from pyovn.query import Engine, each, index, query, some

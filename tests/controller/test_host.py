@@ -9,17 +9,9 @@ import pytest
 
 from pyovn.controller import controller
 from pyovn.controller.facts import PROCESS, Fact, Process
-from pyovn.controller.host.settings import (
-    Encapsulation,
-    bridge_mappings,
-    bridge_name,
-    chassis_name,
-    encapsulations,
-    is_true,
-    listed,
-    setting,
-)
+from pyovn.controller.host.settings import Encapsulation, bridge_mappings, bridge_name, chassis_name, encapsulations, is_true, setting
 from pyovn.daemons.ovn_controller import interests
+from pyovn.logical.hosts import listed
 from pyovn.ovsdb.row import defaults_of, make
 from pyovn.query import Engine
 from pyovn.schemas import vswitch

@@ -16,7 +16,6 @@ if TYPE_CHECKING:
 
     from pyovn.cli.client import Connect, Writer
     from pyovn.diagnostics.explain.result import Answer
-    from pyovn.diagnostics.trace.network import Row
 
 USAGE = f"""\
 usage: pyovn why [OPTIONS] SRC DST [TRAFFIC...]
@@ -127,7 +126,7 @@ def _local_faults(call: QuestionRun, *, as_host: bool) -> Callable[[Answer], Ans
     return (lambda found: with_faults(found, faults)) if faults else None
 
 
-def _interfaces(call: QuestionRun) -> list[Row]:
+def _interfaces(call: QuestionRun) -> list[dict[str, object]]:
     """The Interface rows of this host's Open_vSwitch database; empty if it is unreachable. A tunnel interface is given the MTU of its
     egress device.
     """

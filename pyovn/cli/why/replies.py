@@ -14,10 +14,10 @@ from pyovn.diagnostics.explain.listing import passing, table_of
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.survey import SurveyTerms
 from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.fetch import typed_rows
 from pyovn.diagnostics.network.groups import is_name, single_end
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import is_complete
+from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import vswitch
 
 if TYPE_CHECKING:

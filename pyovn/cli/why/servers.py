@@ -14,7 +14,6 @@ if TYPE_CHECKING:
     from pyovn.cli.client import Client
     from pyovn.diagnostics.network.fetch import Fetch
     from pyovn.diagnostics.network.rows import RowChange
-    from pyovn.diagnostics.trace.network import Row
     from pyovn.ovsdb.row import Table
 
 GROUP, SCANS_AT_ONCE = "logical_dp_group", 4
@@ -39,7 +38,7 @@ class ServedDatabase:
         theirs = self._schema.get(table)
         return [column for column in columns if column == "_uuid" or column in theirs["columns"]] if theirs else []
 
-    def fetch(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[Row]]:
+    def fetch(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[dict[str, Any]]]:
         if len(conditions) > SCANS_AT_ONCE and all(each[:2] == [GROUP, "=="] for each in conditions):
             return self._of_groups(table, conditions, columns)
         asked = list(columns) if self._schema is None else self._known(table, columns)
@@ -54,7 +53,7 @@ class ServedDatabase:
             raise ServerError(error)
         return self.fetch(table, conditions, columns)
 
-    def _of_groups(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[Row]]:
+    def _of_groups(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[dict[str, Any]]]:
         """The flows of several datapath groups. Upstream's server scans all flows for each condition, and serves no other client until
         the request is done. So ask for a few groups at a time, or else for the flows of all groups.
         """
@@ -62,7 +61,7 @@ class ServedDatabase:
             starts = range(0, len(conditions), SCANS_AT_ONCE)
             return [rows for at in starts for rows in self.fetch(table, conditions[at : at + SCANS_AT_ONCE], columns)]
         groups = [each[2][1] for each in conditions]
-        found: dict[str, list[Row]] = {uuid: [] for uuid in groups}
+        found: dict[str, list[dict[str, Any]]] = {uuid: [] for uuid in groups}
         for row in self.fetch(table, [[GROUP, "!=", ["set", []]]], list(dict.fromkeys([*columns, GROUP])))[0]:
             found.get(row[GROUP], []).append({column: row[column] for column in columns})
         return [found[uuid] for uuid in groups]
@@ -85,9 +84,9 @@ class ServedDatabase:
         taken, self._updates = self._updates, []
         return [[self._change(table, *update) for table, rows in updates.items() for update in rows.items()] for updates in taken]
 
-    def _change(self, name: str, uuid: str, update: dict[str, Row]) -> RowChange:
+    def _change(self, name: str, uuid: str, update: dict[str, dict[str, Any]]) -> RowChange:
         """Convert a row update to a change. The update's `old` has only the columns that have changed."""
-        from pyovn.diagnostics.network.fetch import typed_rows
+        from pyovn.ovsdb.partial_rows import typed_rows
 
         table, columns = self._watched[name]
         old, new = update.get("old", {}), update.get("new", {})
@@ -95,7 +94,7 @@ class ServedDatabase:
         return table, before if "old" in update else None, after if "new" in update else None
 
 
-def _plain_rows(rows: list[Row], columns: Sequence[str]) -> list[Row]:
+def _plain_rows(rows: list[dict[str, Any]], columns: Sequence[str]) -> list[dict[str, Any]]:
     for column in columns if rows else ():
         if column not in rows[0]:
             rows = [row | {column: {} if column == "options" else []} for row in rows]

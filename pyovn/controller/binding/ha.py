@@ -9,14 +9,12 @@ from pyovn.controller.facts import CONDITIONAL, SWITCH, Conditional, Ready, Swit
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.interfaces import TUNNELS_TO, ofport, parse_tunnel_id
 from pyovn.controller.network import network_option
+from pyovn.logical.hosts import GATEWAY_TYPES, Member, by_preference
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import ChassisConfig, GlobalOptions
 from pyovn.schemas.vswitch_settings import BFDConfig, PortIds
-
-GATEWAY_TYPES = ("chassisredirect", "external")
-"""The port types that are bound to the active chassis of an HA chassis group."""
 
 TIMINGS = {
     BFDConfig.min_rx: GlobalOptions.bfd_min_rx,
@@ -160,14 +158,6 @@ BFD_DOWN = index((SESSIONS, _bfd_down))
 """Under the key "", the names of the chassis whose required BFD session is not up."""
 
 
-class Member(NamedTuple):
-    """A member of an HA chassis group. Among members of equal priority, the one whose name sorts last is preferred."""
-
-    priority: int
-    name: str
-    chassis: str
-
-
 @query
 def members_of(db: Engine, group: str) -> tuple[Member, ...]:
     """The existing chassis of a group in order of preference."""
@@ -177,7 +167,7 @@ def members_of(db: Engine, group: str) -> tuple[Member, ...]:
         chassis = db.get(sb.Chassis, member.chassis) if member and member.chassis else None
         if member and chassis:
             members.append(Member(member.priority, chassis.name, chassis.uuid))
-    return tuple(sorted(members, reverse=True))
+    return by_preference(members)
 
 
 @query

@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.binding.ha import AWAITING_FLOWS, GATEWAY_TYPES, leads
+from pyovn.controller.binding.ha import AWAITING_FLOWS, leads
 from pyovn.controller.facts import Activated, Postponed, Ready, is_copied
 from pyovn.controller.host.chassis import chassis_ref, hostname
 from pyovn.controller.host.interfaces import interface_of
-from pyovn.controller.host.settings import TUNNEL_TYPES, chassis_name, listed
+from pyovn.controller.host.settings import chassis_name
+from pyovn.logical.hosts import GATEWAY_TYPES, TUNNEL_TYPES, listed
 from pyovn.ovsdb.operation import Condition, Operation, Update, by_uuid
 from pyovn.query import Engine, each, query, some
 from pyovn.schemas import sb, vswitch

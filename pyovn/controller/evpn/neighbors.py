@@ -15,7 +15,7 @@ from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import PEERED, datapath_key, gateway_of, peer_of
 from pyovn.controller.binding.ports import VIF, is_main
 from pyovn.controller.evpn.switches import SWITCHES, config_of, switch_of
-from pyovn.controller.host.settings import listed
+from pyovn.logical.hosts import listed
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.query import Engine, each, index, query

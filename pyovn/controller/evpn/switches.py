@@ -7,9 +7,10 @@ from typing import NamedTuple
 
 from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import is_local
-from pyovn.controller.host.settings import listed, setting
+from pyovn.controller.host.settings import setting
 from pyovn.controller.lflow.names import is_switch
 from pyovn.core.number import whole_number
+from pyovn.logical.hosts import listed
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchConfig

@@ -7,8 +7,9 @@ from collections.abc import Iterator
 from pyovn.controller.host.bridge import chassis_index
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.interfaces import EVERYBODY, ofport
-from pyovn.controller.host.settings import integration_bridge, listed, setting
+from pyovn.controller.host.settings import integration_bridge, setting
 from pyovn.core.number import whole_number
+from pyovn.logical.hosts import listed
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import vswitch

@@ -11,8 +11,9 @@ from typing import NamedTuple
 from pyovn.controller.host.bridge import chassis_index
 from pyovn.controller.host.chassis import chassis_ref, own_encapsulations, set_keys
 from pyovn.controller.host.interfaces import EVERYBODY, parse_tunnel_id
-from pyovn.controller.host.settings import TUNNEL_TYPES, encap_ips, integration_bridge, is_true, setting, shares_tunnels, transport_zones
+from pyovn.controller.host.settings import encap_ips, integration_bridge, is_true, setting, shares_tunnels, transport_zones
 from pyovn.controller.network import is_encrypted, network_option
+from pyovn.logical.hosts import best_type, share_zone
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas import sb, vswitch
@@ -49,16 +50,11 @@ def tunnel_id(chassis: str, remote_ip: str, local_ip: str) -> str:
     return f"{chassis}@{remote_ip}%{local_ip}"
 
 
-def _share_a_zone(ours: tuple[str, ...], theirs: tuple[str, ...]) -> bool:
-    """Whether two chassis share a transport zone. Chassis without zones are in the default zone."""
-    return bool(set(ours) & set(theirs)) if ours and theirs else not ours and not theirs
-
-
 @query
 def is_neighbor(db: Engine, ref: str) -> bool:
     """Whether this is another chassis that shares a transport zone with this one."""
     row = db.get(sb.Chassis, ref)
-    return row is not None and chassis_ref(db) not in (None, ref) and _share_a_zone(transport_zones(db), row.transport_zones)
+    return row is not None and chassis_ref(db) not in (None, ref) and share_zone(transport_zones(db), row.transport_zones)
 
 
 @query
@@ -66,7 +62,7 @@ def common_type(db: Engine, ref: str) -> str | None:
     """The best tunnel type that a chassis shares with this one; None if there is none."""
     row = db.get(sb.Chassis, ref)
     theirs = {encap.type for encap in (db.get(sb.Encap, encap) for encap in row.encaps) if encap} if row else set()
-    return next((kind for kind in TUNNEL_TYPES if kind in theirs & {encap.type for encap in own_encapsulations(db)}), None)
+    return best_type({encap.type for encap in own_encapsulations(db)}, theirs)
 
 
 @query

@@ -11,14 +11,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from pyovn.controller.facts import LAST_SETTINGS, Fact, LastSettings, process
+from pyovn.logical.hosts import TUNNEL_TYPES, listed, parse_bridge_mappings
 from pyovn.query import Change, Engine, index, query
 from pyovn.schemas import vswitch
 from pyovn.schemas.sb_settings import EncapOptions
 from pyovn.schemas.setting import Flag
 from pyovn.schemas.vswitch_settings import HostIds
 
-TUNNEL_TYPES = ("geneve", "vxlan")
-"""The supported tunnel types, preferred ones first."""
 DEFAULT_DATAPATH = "system"
 """The default datapath type of bridges."""
 
@@ -91,11 +90,6 @@ def is_true(text: str | None, default: bool = False) -> bool:
     return default if text is None else text.lower() == "true"
 
 
-def listed(text: str | None) -> tuple[str, ...]:
-    """The distinct elements of a comma-separated setting, in order."""
-    return tuple(dict.fromkeys(part.strip() for part in (text or "").split(",") if part.strip()))
-
-
 @query
 def bridge_name(db: Engine) -> str:
     """The name of the integration bridge."""
@@ -144,8 +138,7 @@ def shares_tunnels(db: Engine) -> bool:
 @query
 def bridge_mappings(db: Engine) -> tuple[tuple[str, str], ...]:
     """The (physical network, bridge) pairs in `ovn-bridge-mappings`."""
-    pairs = (part.partition(":") for part in listed(setting(db, HostIds.ovn_bridge_mappings)))
-    return tuple((network, bridge) for network, colon, bridge in pairs if colon and network and bridge)
+    return parse_bridge_mappings(setting(db, HostIds.ovn_bridge_mappings))
 
 
 @query

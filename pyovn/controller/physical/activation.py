@@ -12,11 +12,11 @@ from collections.abc import Iterator
 from pyovn.controller.binding.additional import is_shared
 from pyovn.controller.binding.ports import is_activated, is_here, is_main
 from pyovn.controller.host.chassis import chassis_ref
-from pyovn.controller.host.settings import listed
 from pyovn.controller.physical.ports import VIF, Plug, PortKeys, enter, plug_of, port_keys
 from pyovn.controller.rule import Rule
 from pyovn.controller.tables import OUTPORT, OFTable
 from pyovn.logical.actions.userdata import Opcode
+from pyovn.logical.hosts import listed
 from pyovn.openflow.action import Controller
 from pyovn.openflow.match import Asked, Match
 from pyovn.packet.address import link_local

@@ -7,9 +7,10 @@ from collections.abc import Iterator
 from pyovn.controller.binding.ports import NOTED, is_here, is_main
 from pyovn.controller.facts import Activated, Fact
 from pyovn.controller.host.chassis import set_keys
-from pyovn.controller.host.settings import chassis_name, listed
+from pyovn.controller.host.settings import chassis_name
 from pyovn.controller.pinctrl.learning import port_by_key
 from pyovn.controller.pinctrl.request import INPORT, METADATA, Request
+from pyovn.logical.hosts import listed
 from pyovn.ovsdb.operation import Operation
 from pyovn.query import Engine
 from pyovn.schemas import sb

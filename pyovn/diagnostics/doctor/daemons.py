@@ -14,6 +14,7 @@ from pyovn.core.tls_settings import EXPIRY_WARNING_S, revocation_file, revocatio
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
 from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer, Note
 from pyovn.diagnostics.network.words import command, counted, some_of, vsctl
+from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 
@@ -40,11 +41,6 @@ def _failure(read: Callable[[], object]) -> str:
     return ""
 
 
-def _counter(node: Node, database: str, table: str, column: str) -> int:
-    """The value of a sequence number, such as `cur_cfg`, in a table that has one row."""
-    return int(sum(row[column] for row in node.rows(database, table, column)))
-
-
 def read_sequence_numbers(node: Node) -> None:
     """Read all sequence numbers now, so that the daemons' `SETTLING_S` periods overlap with each other and with other waits."""
     for database in [SWITCH] * node.is_host + [NORTHBOUND] * node.is_central + [SOUTHBOUND]:
@@ -69,10 +65,10 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
     if reason := _failure(lambda: node.switch_version):
         yield Finding("ovs-vswitchd does not answer", reason, "ovs-ctl restart")
         return
-    if any(SwitchSettings.flow_restore_wait(row["other_config"]) for row in node.rows(SWITCH, SWITCH, "other_config")):
+    if any(SwitchSettings.flow_restore_wait(row.other_config) for row in node.rows(vswitch.OpenvSwitch, "other_config")):
         fix = "ovs-vsctl remove Open_vSwitch . other_config flow-restore-wait"
         yield Finding("ovs-vswitchd waits for its flows to be restored, unless it is just restarting", "flow-restore-wait is true", fix)
-    counter = partial(_counter, node, SWITCH, SWITCH)
+    counter = partial(node.counter, SWITCH)
     if wanted := _missed_number(node, SWITCH, lambda: counter("cur_cfg")):
         evidence = f"cur_cfg is {counter('cur_cfg')}, and next_cfg is {wanted}"
         yield Finding("ovs-vswitchd has not applied the latest changes of its database", evidence, "ovs-ctl restart")
@@ -182,7 +178,7 @@ def _logs_refusal(node: Node, client: str) -> bool:
 def _has_role(node: Node, remotes: str) -> bool:
     """Whether the southbound server has a listener with an RBAC role on the port of one of the `remotes`."""
     ports = {remote.strip().rpartition(":")[2] for remote in remotes.split(",")}
-    targets = (row["target"].split(":") for row in node.rows(SOUTHBOUND, "Connection", "target role") if row["role"])
+    targets = (row.target.split(":") for row in node.rows(sb.Connection, "target role") if row.role)
     return any(method == "pssl" and not ports.isdisjoint(rest[:1]) for method, *rest in targets)
 
 
@@ -210,17 +206,17 @@ def _is_paused(node: Node) -> bool:
 def all_controllers(node: Node) -> Iterator[Finding]:
     """Check that every other host has reported the current `nb_cfg`. The reason for a delay shows only on that host."""
     own = HostIds.system_id(node.settings) if node.is_host else ""
-    others = [row["name"] for row in node.all_chassis if row["name"] != own and "is-remote" not in row["other_config"]]
+    others = [row.name for row in node.all_chassis if row.name != own and "is-remote" not in row.other_config]
     return _late_hosts(node, others, "pyovn doctor")
 
 
 def _progress(node: Node, names: list[str]) -> dict[str, int]:
-    return {row["name"]: row["nb_cfg"] for row in node.rows(SOUTHBOUND, "Chassis_Private", "name nb_cfg") if row["name"] in names}
+    return {row.name: row.nb_cfg for row in node.rows(sb.ChassisPrivate, "name nb_cfg") if row.name in names}
 
 
 def are_all_behind(node: Node, names: list[str]) -> bool:
     """Whether these hosts report their progress, and none of them has applied the latest changes."""
-    reports = any(GlobalOptions.enable_chassis_nb_cfg_update(top["options"]) for top in node.rows(SOUTHBOUND, "SB_Global", "options"))
+    reports = any(GlobalOptions.enable_chassis_nb_cfg_update(top.options) for top in node.rows(sb.SBGlobal, "options"))
     return reports and bool(_missed_number(node, SOUTHBOUND, lambda: max(_progress(node, names).values(), default=math.inf)))
 
 
@@ -229,11 +225,11 @@ def _late_hosts(node: Node, names: list[str], fix: str = "ovn-ctl restart_contro
 
     def ahead() -> list[str]:
         # Read the hosts' `nb_cfg` values first, because `nb_cfg` may rise between the two reads.
-        numbers, current = progress(), _counter(node, SOUTHBOUND, "SB_Global", "nb_cfg")
+        numbers, current = progress(), node.counter(SOUTHBOUND, "nb_cfg")
         return [name for name, reached in numbers.items() if reached > current]
 
-    for top in node.rows(SOUTHBOUND, "SB_Global", "options"):
-        if not GlobalOptions.enable_chassis_nb_cfg_update(top["options"]):
+    for top in node.rows(sb.SBGlobal, "options"):
+        if not GlobalOptions.enable_chassis_nb_cfg_update(top.options):
             raise CannotCheck("hosts do not report their progress, because enable_chassis_nb_cfg_update is false")
         if wanted := _missed_number(node, SOUTHBOUND, lambda: min(progress().values(), default=math.inf)):
             yield _not_applied([name for name, reached in progress().items() if reached < wanted], f"below {wanted}", fix)
@@ -251,10 +247,10 @@ def _not_applied(names: list[str], comparison: str, fix: str) -> Finding:
 
 def central_daemons(node: Node) -> Iterator[Finding]:
     """Check both databases and `ovn-northd`."""
-    for database, table, short in ((NORTHBOUND, "NB_Global", "nb"), (SOUTHBOUND, "SB_Global", "sb")):
-        if reason := _failure(lambda database=database, table=table: node.rows(database, table, "")):  # type: ignore[misc]
+    for database, short in ((NORTHBOUND, "nb"), (SOUTHBOUND, "sb")):
+        if reason := _failure(partial(node.counter, database, "nb_cfg")):
             yield Finding(f"the database {database} does not answer", reason, f"ovn-ctl restart_{short}_ovsdb")
-    counter = partial(_counter, node, NORTHBOUND, "NB_Global")
+    counter = partial(node.counter, NORTHBOUND)
     if node.expects_northd and (finding := local_northd(node)):
         yield finding
     elif wanted := _missed_number(node, NORTHBOUND, lambda: counter("sb_cfg")):
@@ -330,9 +326,9 @@ def _relay_files(node: Node) -> dict[str, str]:
     """The relay's TLS files. Its table SSL is a copy of the source's, so the files that it names need not exist on this machine."""
     rows = []
     with suppress(CannotCheck):
-        rows = node.relay_rows(SOUTHBOUND, "SSL", " ".join(TLS_OPTIONS.values()))
-    files = {option: row[column] for row in rows for option, column in TLS_OPTIONS.items() if node.system.exists(row[column])}
-    return files | node.tls_options(RELAY)
+        rows = node.relay_rows(sb.SSL, " ".join(TLS_OPTIONS.values()))
+    files = {option: getattr(row, column) for row in rows for option, column in TLS_OPTIONS.items()}
+    return {option: path for option, path in files.items() if node.system.exists(path)} | node.tls_options(RELAY)
 
 
 def certificates(node: Node) -> Iterator[Finding]:

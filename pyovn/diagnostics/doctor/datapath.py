@@ -7,10 +7,11 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
-from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.network.words import nbctl, set_port
 from pyovn.diagnostics.trace.network import named_datapath
+from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DatapathIds
 
 NEARLY_FULL = 0.95
@@ -77,14 +78,14 @@ def _full_zone(node: Node, datapath: str, zone: Zone) -> Finding:
     number, owner, count, limit = zone
     problem, evidence = f"the conntrack zone of {owner or number} is full", f"zone {number} has {count} of {limit} connections"
     with suppress(CannotCheck):
-        if owner in node.plugged or any(row["logical_port"] == owner and not row["type"] for row in node.bound_ports):
+        if owner in node.plugged or any(row.logical_port == owner and not row.type for row in node.bound_ports):
             return Finding(problem, evidence, set_port(owner, "options:ct-zone-limit", str(2 * limit)), owner)
-        rows = node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key external_ids")
+        rows = node.rows(sb.DatapathBinding, "tunnel_key external_ids")
         routers = (
             each
             for row in rows
-            if DatapathIds.ct_zone_limit in row["external_ids"]
-            and (each := named_datapath(row["_uuid"], row["tunnel_key"], row["external_ids"])).is_router
+            if DatapathIds.ct_zone_limit in row.external_ids
+            and (each := named_datapath(row.uuid, row.tunnel_key, row.external_ids)).is_router
         )
         if router := next((each for each in routers if owner in (f"{each.name}_snat", f"{each.name}_dnat")), None):
             return Finding(problem, evidence, nbctl("set", "Logical_Router", router.name, f"options:ct-zone-limit={2 * limit}"))

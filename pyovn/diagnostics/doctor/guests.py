@@ -10,8 +10,7 @@ from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.routing import Link, have_ipv6, redirected_vms
 from pyovn.diagnostics.doctor.system import Device
 from pyovn.diagnostics.network.addresses import addresses_in
-from pyovn.diagnostics.network.rows import only
-from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.schemas import sb
 
 _EVERYWHERE = "0.0.0.0/0"
 _TAGGED_HEADER = 18
@@ -35,10 +34,10 @@ class Guest(NamedTuple):
     """The port whose `gateway_mtu` would limit its packets on the path."""
 
 
-def guests(node: Node, ports: Sequence[Row], above: int) -> list[Guest]:
+def guests(node: Node, ports: Sequence[sb.PortBinding], above: int) -> list[Guest]:
     """The VMs of these ports whose MTU exceeds `above`. A guest is taken to follow DHCP, unless its own setting can be read."""
-    plugged = (row for row in ports if row["logical_port"] in node.plugged)
-    large = [(row, guest, is_own) for row in plugged for guest, is_own in [_by_device(node, row["logical_port"])] if guest.mtu > above]
+    plugged = (row for row in ports if row.logical_port in node.plugged)
+    large = [(row, guest, is_own) for row in plugged for guest, is_own in [_by_device(node, row.logical_port)] if guest.mtu > above]
     asking = [row for row, _, is_own in large if not is_own]
     offered = {port: int(mtu) for port, offer in _offers(node, asking).items() for mtu in re.findall(r"\bmtu = (\d+)", offer)}
     mtus = ((guest, offered.get(guest.port, guest.mtu)) for _, guest, _ in large)
@@ -49,44 +48,44 @@ def _by_device(node: Node, port: str) -> tuple[Guest, bool]:
     """A VM with the MTU of its device (0 if unknown), and whether that is the guest's own setting, as in a container's network namespace.
     A veth pair carries only the packets that fit both of its ends.
     """
-    device, mtu = node.plugged[port]["name"], only(node.plugged[port]["mtu"]) or 0
+    device, mtu = node.plugged[port].name, node.plugged[port].mtu or 0
     if isinstance(end := node.other_end(device), Device):
         return Guest(port, min(mtu, end.mtu), 0), "link_netnsid" in node.devices[device]
     return Guest(port, mtu, 0, doubt=str(end or "")), False
 
 
-def _offers(node: Node, ports: Sequence[Row]) -> dict[str, str]:
+def _offers(node: Node, ports: Sequence[sb.PortBinding]) -> dict[str, str]:
     """The actions of the flow that answers DHCPv4, for each of these ports that has one."""
     names, flows = (
-        {row["logical_port"] for row in ports},
-        node.flows("ls_in_dhcp_options", "actions tags", {row["datapath"] for row in ports}),
+        {row.logical_port for row in ports},
+        node.flows("ls_in_dhcp_options", "actions tags", {row.datapath for row in ports}),
     )
-    offers = (flow for flow in flows if "put_dhcp_opts(" in flow["actions"])
-    return {port: flow["actions"] for flow in offers if (port := dict(flow["tags"]).get("in_out_port", "")) in names}
+    offers = (flow for flow in flows if "put_dhcp_opts(" in flow.actions)
+    return {port: flow.actions for flow in offers if (port := dict(flow.tags).get("in_out_port", "")) in names}
 
 
 def tunneled_guests(node: Node, above: int) -> list[Guest]:
     """Like `guests`, for the VMs that use tunnels: on a switch without a localnet port, or on their way to a gateway."""
-    bridged = {row["logical_port"] for row in node.bound_ports if row["datapath"] in node.localnets}
+    bridged = {row.logical_port for row in node.bound_ports if row.datapath in node.localnets}
     if bridged and node.always_tunnels:
         reason = "NB_Global has options:always_tunnel"
         return [each._replace(reason=reason * (each.port in bridged)) for each in guests(node, node.bound_ports, above)]
     routes = list(redirected_vms(node))
-    ports = [*(row for row in node.bound_ports if row["logical_port"] not in bridged), *(vm for vm, _, _ in routes)]
+    ports = [*(row for row in node.bound_ports if row.logical_port not in bridged), *(vm for vm, _, _ in routes)]
     found = {guest.port: guest for guest in guests(node, ports, above)}
-    routes = [route for route in routes if route[0]["logical_port"] in found]
+    routes = [route for route in routes if route[0].logical_port in found]
     return [*(guest for port, guest in found.items() if port not in bridged), *_redirected(node, routes, found)]
 
 
-def _redirected(node: Node, routes: list[tuple[Row, Link, Link]], found: dict[str, Guest]) -> Iterator[Guest]:
+def _redirected(node: Node, routes: list[tuple[sb.PortBinding, Link, Link]], found: dict[str, Guest]) -> Iterator[Guest]:
     """The guests on `routes` to gateways, except those that DHCP sends to other routers."""
     offers = _offers(node, [vm for vm, _, _ in routes])
-    limits = _gateway_mtus(node, {entry.port["datapath"] for _, entry, _ in routes})
+    limits = _gateway_mtus(node, {entry.port.datapath for _, entry, _ in routes})
     for vm, entry, gateway in routes:
-        inside, outside = entry.port["logical_port"], gateway.port["logical_port"]
+        inside, outside = entry.port.logical_port, gateway.port.logical_port
         reason = f"{inside} sends its packets through a tunnel to the gateway of {outside}, which lacks redirect-type=bridged"
-        guest = found[vm["logical_port"]]._replace(reason=reason, router_port=inside)
-        hops, own = _next_hops(offers.get(guest.port, "")), set(map(str, addresses_in(tuple(as_list(entry.port["mac"])))))
+        guest = found[vm.logical_port]._replace(reason=reason, router_port=inside)
+        hops, own = _next_hops(offers.get(guest.port, "")), set(map(str, addresses_in(entry.port.mac)))
         if hops.get(_EVERYWHERE) in own:
             limit, port = min((limits.get(name, guest.mtu), name) for name in (inside, outside))
             condition = f"path MTU discovery fails, because {port} has a gateway_mtu" * (limit < guest.mtu)
@@ -104,6 +103,6 @@ def _next_hops(offer: str) -> dict[str, str]:
 
 def _gateway_mtus(node: Node, routers: set[str]) -> dict[str, int]:
     """The `gateway_mtu` of the routers' ports, or up to 4 bytes less. The southbound database has it only in the flows."""
-    texts = (f"{flow['match']}: {flow['actions']}" for flow in node.flows("lr_in_chk_pkt_len", "match actions", routers))
+    texts = (f"{flow.match}: {flow.actions}" for flow in node.flows("lr_in_chk_pkt_len", "match actions", routers))
     found = (re.match(r'outport == "(.*?)": .*check_pkt_larger\((\d+)\)', text) for text in texts)
     return {each[1]: int(each[2]) - _TAGGED_HEADER for each in found if each}

@@ -12,13 +12,14 @@ from contextlib import suppress
 
 from pyovn.core.remote import RemoteError, parse_remote
 from pyovn.diagnostics.doctor.daemons import are_all_behind
-from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SERVERS, SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.node import RELAY, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster
 from pyovn.diagnostics.doctor.sockets import Listener, ip_versions, is_foreign, listeners_of, loopback_sessions
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.network.chassis import Host
 from pyovn.diagnostics.network.words import command, some_of
-from pyovn.diagnostics.trace.network import Row
 from pyovn.packet.address_list import is_loopback
+from pyovn.schemas import nb
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import HostIds
 
@@ -30,7 +31,7 @@ def southbound_listeners(node: Node) -> Iterator[Finding]:
     if (status := node.settled_clusters.get(SOUTHBOUND)) and conflicting_cluster(node, SOUTHBOUND, status):
         raise CannotCheck("hosts must not connect to this server while it forms a second cluster")
     listeners, local = listeners_of(node, SERVERS[SOUTHBOUND]), _local_names(node)
-    others = sorted(row["name"] for row in node.all_chassis if row["name"] not in local and "is-remote" not in row["other_config"])
+    others = sorted(row.name for row in node.all_chassis if row.name not in local and "is-remote" not in row.other_config)
     closed = [each for each in listeners if each.failure]
     # Only one member of a cluster can have an address that they share.
     targets = [each.target for each in listeners if not each.failure or (status and is_foreign(node, each.address))]
@@ -84,26 +85,26 @@ def _local_names(node: Node) -> set[str]:
     own = {HostIds.system_id(node.settings)} if node.is_host else set()
     addresses = {info["local"] for device in node.devices.values() for info in device["addr_info"]}
 
-    def is_local(row: Row) -> bool:
-        return row["name"] in own or any(address in addresses or is_loopback(address) for address in row["ips"])
+    def is_local(row: Host) -> bool:
+        return row.name in own or any(address in addresses or is_loopback(address) for address in row.ips)
 
-    return own | {name for row in node.all_chassis if is_local(row) for name in (row["name"], row["hostname"])}
+    return own | {name for row in node.all_chassis if is_local(row) for name in (row.name, row.hostname)}
 
 
 def _evidence_of_hosts(node: Node, local: set[str]) -> str:
     """The reason to expect hosts that are not registered; empty if there is none."""
     if invited := sorted(_certified_names(node) - local):
         return f"the hosts' CA has issued certificates to {some_of(invited)}"
-    zones = {name for row in node.all_chassis for name in (row["name"], row["hostname"])}
+    zones = {name for row in node.all_chassis for name in (row.name, row.hostname)}
     named = sorted(set(_configured_names(node)) - local - zones - {""})
     return f"the northbound database names the chassis {some_of(named)}" if named else ""
 
 
 def _configured_names(node: Node) -> Iterator[str]:
-    for table in ("Gateway_Chassis", "HA_Chassis"):
-        yield from (row["chassis_name"] for row in node.rows(NORTHBOUND, table, "chassis_name"))
-    for row in (row for row in node.bindings("chassis", [["set", []]]) if row["type"] != "remote"):
-        yield from (*PortOptions.requested_chassis(row["options"]).split(","), PortOptions.l3gateway_chassis(row["options"]))
+    yield from (row.chassis_name for row in node.rows(nb.GatewayChassis, "chassis_name"))
+    yield from (row.chassis_name for row in node.rows(nb.HAChassis, "chassis_name"))
+    for row in (row for row in node.bindings("chassis", [["set", []]]) if row.type != "remote"):
+        yield from (*PortOptions.requested_chassis(row.options).split(","), PortOptions.l3gateway_chassis(row.options))
 
 
 def _certified_names(node: Node) -> set[str]:

@@ -8,13 +8,12 @@ from functools import cache, partial
 from typing import NamedTuple
 
 from pyovn.diagnostics.doctor.guests import Guest, guests, tunneled_guests
-from pyovn.diagnostics.doctor.node import SWITCH, Node
+from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, uplinks_of, wire_vlan
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, overhead, tunnels, underlay_device
-from pyovn.diagnostics.network.rows import only
 from pyovn.diagnostics.network.words import command, vsctl
-from pyovn.diagnostics.trace.network import Row
+from pyovn.schemas import sb, vswitch
 
 
 class Hop(NamedTuple):
@@ -44,18 +43,18 @@ def mtus(node: Node) -> Iterator[Finding]:
     """Check that the VMs' largest packets fit through the tunnels, or through the uplinks of their physical network."""
     for (bridge, way), ports in _ports_by_uplinks(node).items():
         yield from _too_large(guests(node, ports, way.fits), way, f"the uplink of {bridge}")
-    if tunnels(node) and any(only(row["mtu"]) for row in node.plugged.values()):
+    if tunnels(node) and any(row.mtu for row in node.plugged.values()):
         devices = [(underlay_device(node, tunnel), overhead(tunnel)) for tunnel in tunnels(node)[:MAX_PEERS]]
         distinct = sorted({(device["ifname"], device["mtu"], extra) for device, extra in devices})
         way = min((_underlay(node, name, mtu)._replace(overhead=extra) for name, mtu, extra in distinct), key=lambda way: way.fits)
         yield from _too_large(tunneled_guests(node, way.fits), way, "the tunnels")
 
 
-def _ports_by_uplinks(node: Node) -> dict[tuple[str, Way], list[Row]]:
+def _ports_by_uplinks(node: Node) -> dict[tuple[str, Way], list[sb.PortBinding]]:
     """The host's ports on physical networks, by their provider bridge and the uplinks that carry their VLAN."""
-    bridges, uplinks, found = mapped_bridges(node), cache(partial(_uplinks, node)), dict[tuple[str, Way], list[Row]]()
+    bridges, uplinks, found = mapped_bridges(node), cache(partial(_uplinks, node)), dict[tuple[str, Way], list[sb.PortBinding]]()
     for row in node.bound_ports if bridges and node.plugged else ():
-        for localnet in node.localnets.get(row["datapath"], ()):
+        for localnet in node.localnets.get(row.datapath, ()):
             bridge = bridges.get(network_of(localnet), "")
             if bridge in node.bridges and (way := uplinks(bridge, bridge_vlan(node, bridge, localnet))).hops:
                 found.setdefault((bridge, way), []).append(row)
@@ -64,30 +63,29 @@ def _ports_by_uplinks(node: Node) -> dict[tuple[str, Way], list[Row]]:
 
 def _uplinks(node: Node, bridge: str, vlan: int) -> Way:
     """The working uplinks that carry a VLAN. A bond may use any of its members, but of several ports, only one need lead to the network."""
-    rows = [row for row in uplinks_of(node, bridge) if only(row["link_state"]) != "down" and wire_vlan(row, vlan) is not None]
+    rows = [row for row in uplinks_of(node, bridge) if row.link_state != "down" and wire_vlan(node.port_of[row.name], vlan) is not None]
     ports = dict[str, list[float]]()
     for row in rows:
-        ports.setdefault(row["port"]["name"], []).append(only(row["mtu"]) or math.inf)
+        ports.setdefault(node.port_of[row.name].name, []).append(row.mtu or math.inf)
     return Way(_hops(rows), max(map(min, ports.values()), default=math.inf))
 
 
-def _hops(interfaces: list[Row]) -> tuple[Hop, ...]:
-    known = (row for row in interfaces if only(row["mtu"]))
-    return tuple(Hop(only(row["mtu"]), row["name"], bool(only(row["mtu_request"])) or row["type"].startswith("dpdk")) for row in known)
+def _hops(interfaces: list[vswitch.Interface]) -> tuple[Hop, ...]:
+    return tuple(Hop(row.mtu, row.name, bool(row.mtu_request) or row.type.startswith("dpdk")) for row in interfaces if row.mtu)
 
 
 def _underlay(node: Node, device: str, mtu: int) -> Way:
     """The way through the device by which a tunnel's packets leave, and through its bridge if it is an internal port."""
-    found = ((bridge, row) for bridge, rows in node.bridges.items() for row in rows if row["name"] == device and row["type"] == "internal")
+    found = ((bridge, row) for bridge, rows in node.bridges.items() for row in rows if row.name == device and row.type == "internal")
     bridge, own = next(found, ("", None))
     if own is None:
         return Way((Hop(mtu, device),), mtu)
-    uplinks, is_pinned = _uplinks(node, bridge, only(own["port"]["tag"]) or 0), bool(only(own["mtu_request"]))
+    uplinks, is_pinned = _uplinks(node, bridge, node.port_of[own.name].tag or 0), bool(own.mtu_request)
     # Without mtu_request, ovs-vswitchd gives an internal port the smallest MTU of the bridge's other devices, even of unused ones.
     members = () if is_pinned else _hops(uplinks_of(node, bridge))
     hops = members if members and min(members).mtu == mtu else (Hop(mtu, device, is_pinned), *uplinks.hops)
     # The userspace datapath sends a tunnel's packets straight to the uplinks.
-    in_userspace = {row["name"] for row in node.rows(SWITCH, "Bridge", "name datapath_type") if row["datapath_type"] == "netdev"}
+    in_userspace = {row.name for row in node.rows(vswitch.Bridge, "name datapath_type") if row.datapath_type == "netdev"}
     return Way(hops, uplinks.sure_mtu if node.integration_bridge in in_userspace else min(mtu, uplinks.sure_mtu))
 
 

@@ -10,11 +10,13 @@ from functools import cached_property, partial
 from typing import Any, TypeVar
 
 from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
-from pyovn.diagnostics.doctor.system import CannotCheck, Device, System
-from pyovn.diagnostics.network.fetch import PlainFetch
-from pyovn.diagnostics.network.rows import only
-from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.diagnostics.doctor.system import CannotCheck, Device, IpObject, System
+from pyovn.diagnostics.network.chassis import Host, hosts_of
+from pyovn.diagnostics.network.fetch import Fetch, typed
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, parse_cluster_status
+from pyovn.ovsdb.row import Table
+from pyovn.schemas import nb, sb, vswitch
+from pyovn.schemas import server as server_schema
 from pyovn.schemas.sb_settings import GlobalOptions, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 
@@ -28,13 +30,17 @@ FEW_DATAPATHS = 8
 """The number of datapaths whose flows are read one by one. Upstream's server scans all flows for each of them."""
 CONTROLLER_PROTOCOL = "OpenFlow15"
 UNREGISTERED = "this host has no Chassis row"
+T = TypeVar("T", bound=Table)
 _State = TypeVar("_State")
 TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert"}
 """Maps each TLS command-line option to its column in the SSL table."""
 _CLUSTER_FILE = "OVSDB CLUSTER"
 """The beginning of a cluster member's database file."""
 _SHORT_TLS_OPTIONS = {"-p": "private-key", "-c": "certificate", "-C": "ca-cert"}
-_SEQUENCE_NUMBERS = {SWITCH: (SWITCH, "next_cfg"), NORTHBOUND: ("NB_Global", "nb_cfg"), SOUTHBOUND: ("SB_Global", "nb_cfg")}
+_DATABASES = {schema.__name__: schema.SCHEMA for schema in (nb, sb, server_schema, vswitch)}
+ROOTS: dict[str, type[Table]] = {SWITCH: vswitch.OpenvSwitch, NORTHBOUND: nb.NBGlobal, SOUTHBOUND: sb.SBGlobal}
+"""The table of each database that has one row."""
+_SSL: dict[str, type[Table]] = {SWITCH: vswitch.SSL, NORTHBOUND: nb.SSL, SOUTHBOUND: sb.SSL}
 _BINDING = "logical_port type datapath tunnel_key chassis additional_chassis ha_chassis_group options mac nat_addresses tag up parent_port"
 _INTERFACE = "name type ofport error admin_state link_state mtu mtu_request options external_ids bfd_status"
 
@@ -73,11 +79,13 @@ class Node:
         self.ovn_directory = f"{paths_of('ovn-', env).sysconfdir}/ovn"
         self._database_directory = paths_of("ovn-", env).dbdir
         self._switch_database_file = f"{ovs_paths(env).dbdir}/conf.db"
-        self._connections: dict[tuple[str, str], PlainFetch | CannotCheck] = {}
+        self._connections: dict[tuple[str, str], Fetch | CannotCheck] = {}
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
         self._outputs: dict[tuple[str, ...], str | CannotCheck] = {}
-        self._ports_on: dict[str, list[Row]] = {}
-        self._flows: dict[tuple[str, str], dict[str, list[Row]]] = {}
+        self._ports_on: dict[str, list[sb.PortBinding]] = {}
+        self._flows: dict[tuple[str, str], dict[str, list[sb.LogicalFlow]]] = {}
+        self.port_of: dict[str, vswitch.Port] = {}
+        """The Port row of each interface of `bridges`, by the interface's name."""
         self._other_ends: dict[str, Device | CannotCheck | None] = {}
 
     @cached_property
@@ -195,9 +203,12 @@ class Node:
         """Whether a relay of the southbound database runs here, or has crashed."""
         return self.system.exists(self.control_socket(RELAY))
 
-    def relay_rows(self, database: str, table: str, columns: str, column: str = "", values: Iterable[Any] = ()) -> list[Row]:
+    def relay_rows(self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()) -> list[T]:
         """Like `rows`, from the local relay."""
-        return self._rows_at(f"unix:{self._ovn_rundir}/{RELAY}.sock", database, table, columns, _conditions(column, values))
+        return self._rows_at(f"unix:{self._ovn_rundir}/{RELAY}.sock", table, columns, _conditions(column, values))
+
+    def is_relay_connected(self) -> bool:
+        return any(row.connected for row in self.relay_rows(server_schema.Database, "connected", "name", [SOUTHBOUND]))
 
     def clusters(self) -> dict[str, ClusterStatus]:
         """The current status of each local server that is a cluster member and answers, keyed by its database."""
@@ -269,26 +280,30 @@ class Node:
             return given
         return HostIds.ovn_remote(self.settings) if self.is_host and not self.has_northbound_server else self._default_southbound
 
-    def rows(self, database: str, table: str, columns: str, column: str = "", values: Iterable[Any] = ()) -> list[Row]:
+    def rows(self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()) -> list[T]:
         """All rows of a table, or those that have one of the values in `column`."""
-        return self._rows_at(self.remote(database), database, table, columns, _conditions(column, values))
+        return self._rows_at(self.remote(_DATABASES[table.__module__]), table, columns, _conditions(column, values))
+
+    def with_uuids(self, table: type[T], columns: str, uuids: Iterable[str | None]) -> list[T]:
+        return self.rows(table, columns, "_uuid", [["uuid", uuid] for uuid in sorted(set(filter(None, uuids)))])
 
     def first_requests(self) -> list[Callable[[], object]]:
         """One request to each socket that a daemon of this machine can have, and to each database that an option names."""
         daemons = ("ovsdb-server", "ovs-vswitchd", "ovs-monitor-ipsec", "ovn-controller", "ovn-northd", *SERVERS.values(), RELAY)
         requests: list[Callable[[], object]] = [partial(self.system.ask, daemon, "version") for daemon in daemons]
-        requests += [partial(self.rows, SWITCH, SWITCH, ""), partial(self.rows, NORTHBOUND, "NB_Global", "")]
+        requests += [partial(self.rows, vswitch.OpenvSwitch, ""), partial(self.rows, nb.NBGlobal, "")]
         requests.append(partial(self.try_southbound, self._options.get("sb") or self._default_southbound))
-        return [*requests, partial(self.relay_rows, "_Server", "Database", "")]
+        return [*requests, self.is_relay_connected]
 
     def try_southbound(self, remote: str) -> None:
         """Raise `CannotCheck` if the southbound database does not answer at `remote`."""
-        self._rows_at(remote, SOUTHBOUND, "SB_Global", "", [[]])
+        self._rows_at(remote, sb.SBGlobal, "", [[]])
 
-    def _rows_at(self, remote: str, database: str, table: str, columns: str, conditions: list[list[Any]]) -> list[Row]:
+    def _rows_at(self, remote: str, table: type[T], columns: str, conditions: list[list[Any]]) -> list[T]:
+        database = _DATABASES[table.__module__]
         if (key := (remote, database)) not in self._connections:
             try:
-                self._connections[key] = self.system.database(database, remote, self.client_tls_files() if "ssl:" in remote else {})
+                self._connections[key] = typed(self.system.database(database, remote, self.client_tls_files() if "ssl:" in remote else {}))
             except CannotCheck as error:
                 self._connections[key] = error
         if isinstance(fetch := self._connections[key], CannotCheck):
@@ -299,11 +314,15 @@ class Node:
             self._connections[key] = error
             raise
 
+    def counter(self, database: str, column: str) -> int:
+        """The current value of a sequence number, such as `cur_cfg`."""
+        return sum(getattr(row, column) for row in self.rows(ROOTS[database], column))
+
     def sequence_number(self, database: str) -> tuple[int, float]:
         """The database's `nb_cfg` or `next_cfg`, which its daemons must catch up with, and the time at which it was read."""
         if database not in self._sequence_numbers:
-            table, column = _SEQUENCE_NUMBERS[database]
-            self._sequence_numbers[database] = sum(row[column] for row in self.rows(database, table, column)), self.system.now()
+            column = "next_cfg" if database == SWITCH else "nb_cfg"
+            self._sequence_numbers[database] = self.counter(database, column), self.system.now()
         return self._sequence_numbers[database]
 
     def client_tls_files(self) -> dict[str, str]:
@@ -313,8 +332,8 @@ class Node:
 
     def tls_files(self, daemon: str, database: str) -> dict[str, str]:
         """The TLS files in a database's table SSL, and those on a daemon's command line, which take precedence."""
-        rows = self.rows(database, "SSL", " ".join(TLS_OPTIONS.values())) if database != SWITCH or self.has_switch else []
-        files = {option: row[column] for row in rows for option, column in TLS_OPTIONS.items() if row[column]}
+        rows = self.rows(_SSL[database], " ".join(TLS_OPTIONS.values())) if database != SWITCH or self.has_switch else []
+        files = {option: getattr(row, column) for row in rows for option, column in TLS_OPTIONS.items() if getattr(row, column)}
         return files | self.tls_options(daemon)
 
     def tls_options(self, daemon: str) -> dict[str, str]:
@@ -335,18 +354,20 @@ class Node:
     @cached_property
     def settings(self) -> dict[str, str]:
         """The `external_ids` of the Open_vSwitch row."""
-        return next((row["external_ids"] for row in self.rows(SWITCH, SWITCH, "external_ids")), {})
+        return next((row.external_ids for row in self.rows(vswitch.OpenvSwitch, "external_ids")), {})
 
     @cached_property
-    def bridges(self) -> dict[str, list[Row]]:
-        """The interfaces of each bridge, each with its Port row added as `port`."""
-        interfaces = {row["_uuid"]: row for row in self.rows(SWITCH, "Interface", _INTERFACE)}
-        ports = {
-            row["_uuid"]: [interfaces[uuid] | {"port": row} for uuid in as_list(row["interfaces"]) if uuid in interfaces]
-            for row in self.rows(SWITCH, "Port", "name interfaces tag trunks vlan_mode")
-        }
-        members = {row["name"]: as_list(row["ports"]) for row in self.rows(SWITCH, "Bridge", "name ports")}
-        return {name: [row for port in own for row in ports.get(port, ())] for name, own in members.items()}
+    def bridges(self) -> dict[str, list[vswitch.Interface]]:
+        """The interfaces of each bridge."""
+        interfaces = {row.uuid: row for row in self.rows(vswitch.Interface, _INTERFACE)}
+        members = {}
+        for port in self.rows(vswitch.Port, "name interfaces tag trunks vlan_mode"):
+            members[port.uuid] = [interfaces[uuid] for uuid in port.interfaces if uuid in interfaces]
+            self.port_of.update((row.name, port) for row in members[port.uuid])
+        bridges = {}
+        for bridge in self.rows(vswitch.Bridge, "name ports"):
+            bridges[bridge.name] = [row for uuid in bridge.ports for row in members.get(uuid, ())]
+        return bridges
 
     @property
     def integration_bridge(self) -> str:
@@ -355,7 +376,7 @@ class Node:
     @cached_property
     def protocols(self) -> dict[str, list[str]]:
         """The OpenFlow versions to which each bridge is restricted; empty if it is not."""
-        return {row["name"]: sorted(as_list(row["protocols"])) for row in self.rows(SWITCH, "Bridge", "name protocols")}
+        return {row.name: sorted(row.protocols) for row in self.rows(vswitch.Bridge, "name protocols")}
 
     def speaks(self, bridge: str, version: str) -> bool:
         """Whether a bridge accepts connections with an OpenFlow version."""
@@ -371,13 +392,13 @@ class Node:
         return ("ovs-ofctl",) if self.speaks(bridge, "OpenFlow10") else ("ovs-ofctl", "-O", self.protocols[bridge][-1])
 
     @cached_property
-    def plugged(self) -> dict[str, Row]:
+    def plugged(self) -> dict[str, vswitch.Interface]:
         """The interfaces of the integration bridge, keyed by `iface-id`."""
         interfaces = self.bridges.get(self.integration_bridge, ())
-        return {name: row for row in interfaces if (name := InterfaceIds.iface_id(row["external_ids"]))}
+        return {name: row for row in interfaces if (name := InterfaceIds.iface_id(row.external_ids))}
 
     @cached_property
-    def devices(self) -> dict[str, Row]:
+    def devices(self) -> dict[str, IpObject]:
         """The kernel's network devices, as `ip -j address` describes them."""
         if self._is_outside_switch_namespace:
             raise CannotCheck("ovs-vswitchd runs in another network namespace; run pyovn doctor there")
@@ -404,101 +425,97 @@ class Node:
     # Cached rows of the southbound database
 
     @cached_property
-    def all_chassis(self) -> list[Row]:
-        """All `Chassis` rows, each with its tunnel endpoints added as `ips` and its tunnel types as `types`."""
-        encaps = {row["_uuid"]: row for row in self.rows(SOUTHBOUND, "Encap", "ip type")}
-        rows = self.rows(SOUTHBOUND, "Chassis", "name hostname encaps other_config")
-        both = ((row, [encaps[uuid] for uuid in as_list(row["encaps"]) if uuid in encaps]) for row in rows)
-        return [row | {"ips": {encap["ip"] for encap in own}, "types": {encap["type"] for encap in own}} for row, own in both]
+    def all_chassis(self) -> list[Host]:
+        return hosts_of(self.rows(sb.Chassis, "name hostname encaps other_config transport_zones"), self.rows(sb.Encap, "ip type"))
 
     @cached_property
-    def chassis(self) -> Row:
+    def chassis(self) -> Host:
         """This host's `Chassis` row."""
         name = HostIds.system_id(self.settings)
-        if (row := next((row for row in self.all_chassis if row["name"] == name), None)) is None:
+        if (row := next((row for row in self.all_chassis if row.name == name), None)) is None:
             raise CannotCheck(UNREGISTERED)
         return row
 
     @property
     def is_unregistered(self) -> bool:
         """Whether this machine is a host that has no `Chassis` row."""
-        return self.is_host and all(row["name"] != HostIds.system_id(self.settings) for row in self.all_chassis)
+        return self.is_host and all(row.name != HostIds.system_id(self.settings) for row in self.all_chassis)
 
-    def bindings(self, column: str, values: Iterable[Any]) -> list[Row]:
+    def bindings(self, column: str, values: Iterable[Any]) -> list[sb.PortBinding]:
         """The port bindings that have one of the values in a column."""
-        return self.rows(SOUTHBOUND, "Port_Binding", _BINDING, column, values)
+        return self.rows(sb.PortBinding, _BINDING, column, values)
 
-    def ports_on(self, datapaths: Iterable[str]) -> list[Row]:
+    def ports_on(self, datapaths: Iterable[str]) -> list[sb.PortBinding]:
         """The port bindings of the switches or routers with these datapath UUIDs."""
         wanted = sorted(set(datapaths))
-        new: dict[str, list[Row]] = {uuid: [] for uuid in wanted if uuid not in self._ports_on}
+        new: dict[str, list[sb.PortBinding]] = {uuid: [] for uuid in wanted if uuid not in self._ports_on}
         for row in self.bindings("datapath", (["uuid", uuid] for uuid in new)):
-            new[row["datapath"]].append(row)
+            new[row.datapath].append(row)
         self._ports_on |= new
         return [row for uuid in wanted for row in self._ports_on[uuid]]
 
-    def flows(self, stage: str, columns: str, datapaths: Collection[str]) -> list[Row]:
+    def flows(self, stage: str, columns: str, datapaths: Collection[str]) -> list[sb.LogicalFlow]:
         """Logical flows that include those of a stage which belong to only one of these datapaths."""
         conditions: dict[str, list[Any]] = {uuid: ["logical_datapath", "==", ["uuid", uuid]] for uuid in datapaths}
         known = self._flows.setdefault((stage, columns), {})
         if len(datapaths) > FEW_DATAPATHS or stage in known:
             conditions = {stage: ["external_ids", "includes", ["map", [["stage-name", stage]]]]}
         for key in conditions.keys() - known.keys():
-            known[key] = self._rows_at(self.remote(SOUTHBOUND), SOUTHBOUND, "Logical_Flow", columns, [conditions[key]])
+            known[key] = self._rows_at(self.remote(SOUTHBOUND), sb.LogicalFlow, columns, [conditions[key]])
         return [row for key in conditions for row in known[key]]
 
     @cached_property
     def always_tunnels(self) -> bool:
-        return any(GlobalOptions.always_tunnel(row["options"]) for row in self.rows(SOUTHBOUND, "SB_Global", "options"))
+        return any(GlobalOptions.always_tunnel(row.options) for row in self.rows(sb.SBGlobal, "options"))
 
     @cached_property
-    def bound_ports(self) -> list[Row]:
+    def bound_ports(self) -> list[sb.PortBinding]:
         """The port bindings of this host."""
-        return self.bindings("chassis", [["uuid", self.chassis["_uuid"]]])
+        return self.bindings("chassis", [["uuid", self.chassis.uuid]])
 
     @cached_property
-    def localnets(self) -> dict[str, list[Row]]:
+    def localnets(self) -> dict[str, list[sb.PortBinding]]:
         """The localnet ports, keyed by the UUID of their logical switch's datapath."""
-        found: dict[str, list[Row]] = {}
+        found: dict[str, list[sb.PortBinding]] = {}
         for row in self.bindings("type", ["localnet"]):
-            found.setdefault(row["datapath"], []).append(row)
+            found.setdefault(row.datapath, []).append(row)
         return found
 
     @cached_property
-    def unbound_ports(self) -> list[Row]:
+    def unbound_ports(self) -> list[sb.PortBinding]:
         """The VM ports that no host has bound."""
-        rows = self.rows(SOUTHBOUND, "Port_Binding", "logical_port type parent_port options mac", "chassis", [["set", []]])
-        return [row for row in rows if not row["type"]]
+        rows = self.rows(sb.PortBinding, "logical_port type parent_port options mac", "chassis", [["set", []]])
+        return [row for row in rows if not row.type]
 
     @cached_property
-    def redirect_ports(self) -> list[Row]:
+    def redirect_ports(self) -> list[sb.PortBinding]:
         return self.bindings("type", ["chassisredirect"])
 
     @cached_property
-    def router_ports(self) -> dict[str, Row]:
+    def router_ports(self) -> dict[str, sb.PortBinding]:
         """The ports of distributed routers, their peers and their chassisredirect ports, keyed and sorted by name."""
-        return dict(sorted((row["logical_port"], row) for row in (*self.bindings("type", ["patch"]), *self.redirect_ports)))
+        return dict(sorted((row.logical_port, row) for row in (*self.bindings("type", ["patch"]), *self.redirect_ports)))
 
     @cached_property
-    def gateway_ports(self) -> list[tuple[Row, list[Row]]]:
+    def gateway_ports(self) -> list[tuple[sb.PortBinding, list[sb.PortBinding]]]:
         """The router ports on physical networks for which this host is the gateway, each with the localnet ports of its peer switch."""
         return self._on_physical_networks(self.bound_ports)
 
     @cached_property
-    def standby_ports(self) -> list[tuple[Row, list[Row]]]:
+    def standby_ports(self) -> list[tuple[sb.PortBinding, list[sb.PortBinding]]]:
         """Like `gateway_ports`, for the ports whose HA chassis group has this host."""
-        own = {row["_uuid"] for row in self.rows(SOUTHBOUND, "HA_Chassis", "chassis", "chassis", [["uuid", self.chassis["_uuid"]]])}
-        groups = self.rows(SOUTHBOUND, "HA_Chassis_Group", "ha_chassis") if own else []
-        asked = (["uuid", row["_uuid"]] for row in groups if not own.isdisjoint(as_list(row["ha_chassis"])))
+        own = {row.uuid for row in self.rows(sb.HAChassis, "chassis", "chassis", [["uuid", self.chassis.uuid]])}
+        groups = self.rows(sb.HAChassisGroup, "ha_chassis") if own else []
+        asked = (["uuid", row.uuid] for row in groups if not own.isdisjoint(row.ha_chassis))
         return self._on_physical_networks(self.bindings("ha_chassis_group", asked))
 
-    def _on_physical_networks(self, bindings: list[Row]) -> list[tuple[Row, list[Row]]]:
-        redirected = (PortOptions.distributed_port(row["options"]) for row in bindings if row["type"] == "chassisredirect")
-        ports = [*self.bindings("logical_port", redirected), *(row for row in bindings if row["type"] == "l3gateway")]
-        peers = self.bindings("logical_port", (PortOptions.peer(row["options"]) for row in ports))
-        switches = {row["logical_port"]: row["datapath"] for row in peers}
-        return [(row, found) for row in ports if (found := self.localnets.get(switches.get(PortOptions.peer(row["options"]), "")))]
+    def _on_physical_networks(self, bindings: list[sb.PortBinding]) -> list[tuple[sb.PortBinding, list[sb.PortBinding]]]:
+        redirected = (PortOptions.distributed_port(row.options) for row in bindings if row.type == "chassisredirect")
+        ports = [*self.bindings("logical_port", redirected), *(row for row in bindings if row.type == "l3gateway")]
+        peers = self.bindings("logical_port", (PortOptions.peer(row.options) for row in ports))
+        switches = {row.logical_port: row.datapath for row in peers}
+        return [(row, found) for row in ports if (found := self.localnets.get(switches.get(PortOptions.peer(row.options), "")))]
 
-    def host_name(self, uuid: Any) -> str:
+    def host_name(self, uuid: str | None) -> str:
         """The name of the chassis that an optional reference column points to; empty if there is none."""
-        return next((str(row["name"]) for row in self.all_chassis if row["_uuid"] == only(uuid)), "")
+        return next((row.name for row in self.all_chassis if row.uuid == uuid), "")

@@ -29,7 +29,7 @@ def interconnection(node: Node) -> Iterator[Finding]:
 
 def ipsec(node: Node) -> Iterator[Finding]:
     """Check that `ovs-monitor-ipsec` can configure strongSwan, if a tunnel asks for IPsec. Upstream's monitor lists no problems."""
-    if all(row["options"].keys().isdisjoint(_IPSEC_OPTIONS) for rows in node.bridges.values() for row in rows):
+    if all(row.options.keys().isdisjoint(_IPSEC_OPTIONS) for rows in node.bridges.values() for row in rows):
         return
     try:
         problems = node.system.ask("ovs-monitor-ipsec", IPSEC_PROBLEMS).splitlines()

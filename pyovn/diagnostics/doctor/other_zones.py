@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
-from pyovn.diagnostics.network.hosts import share_zone
-from pyovn.diagnostics.network.rows import only
-from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.network.chassis import Host
+from pyovn.diagnostics.network.fetch import present
+from pyovn.logical.hosts import share_zone
+from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
 
 DISTRIBUTED_HOPS = 2
@@ -18,49 +19,43 @@ DISTRIBUTED_HOPS = 2
 class Peer(NamedTuple):
     """A remote chassis, and a port of this host whose packets need the tunnel to it."""
 
-    chassis: Row
+    chassis: Host
     port: str
 
 
-def needed_peers(node: Node, remote: list[Row]) -> list[Peer]:
+def needed_peers(node: Node, remote: list[Host]) -> list[Peer]:
     """Those of the `remote` chassis to which this host needs a tunnel, by name. Chassis in other transport zones are apart on purpose."""
     if not remote:
         return []
-    zones = {row["_uuid"]: row for row in node.rows(SOUTHBOUND, "Chassis", "transport_zones")}
-    own = zones.get(node.chassis["_uuid"])
-    chassis = {
-        row["_uuid"]: row
-        for row in remote
-        if own and row["_uuid"] in zones and share_zone(as_list(own["transport_zones"]), as_list(zones[row["_uuid"]]["transport_zones"]))
-    }
-    ports = [row for row in node.bindings("type", ["remote"]) if only(row["chassis"]) in chassis and row["datapath"] not in node.localnets]
+    chassis: dict[str, Host] = {row.uuid: row for row in remote if share_zone(node.chassis.transport_zones, row.transport_zones)}
+    ports = [row for row in node.bindings("type", ["remote"]) if row.chassis in chassis and row.datapath not in node.localnets]
     # With ovn-ic, a distributed router on a transit switch needs a gateway chassis instead, which the central node's check reports.
-    placed_by_cms = [row for row in ports if PortOptions.requested_chassis(row["options"])]
+    placed_by_cms = [row for row in ports if PortOptions.requested_chassis(row.options)]
     senders = dict([*_senders(node, placed_by_cms, DISTRIBUTED_HOPS), *_senders(node, ports, 0)])
-    return sorted((Peer(chassis[uuid], port) for uuid, port in senders.items()), key=lambda peer: peer.chassis["name"])
+    return sorted((Peer(chassis[uuid], port) for uuid, port in senders.items()), key=lambda peer: peer.chassis.name)
 
 
-def _senders(node: Node, ports: list[Row], hops: int) -> Iterator[tuple[str, str]]:
+def _senders(node: Node, ports: list[sb.PortBinding], hops: int) -> Iterator[tuple[str, str]]:
     """The chassis UUIDs of those remote `ports` that a local port reaches without passing another host, each with that local port.
 
     The search goes backward from the remote ports, over at most `hops` links that every host has.
     """
-    local = {row["datapath"]: row["logical_port"] for row in node.bound_ports}
-    bound = {row["logical_port"] for row in node.bound_ports}
+    local: dict[str, str] = {row.datapath: row.logical_port for row in node.bound_ports}
+    bound = {row.logical_port for row in node.bound_ports}
     behind: dict[str, set[str]] = {}
     for row in ports:
-        behind.setdefault(row["datapath"], set()).add(only(row["chassis"]))
+        behind.setdefault(row.datapath, set()).update(present(row.chassis))
     for left in range(hops, -1, -1):
         yield from ((uuid, local[datapath]) for datapath in sorted(behind.keys() & local) for uuid in behind[datapath])
         if hops and not left:
             # Do not read the ports of the VMs' switches, which can be many.
             return
-        sides = [row for row in node.ports_on(behind.keys() - local) if row["type"] == "patch"]
-        peers = {row["logical_port"]: row for row in node.bindings("logical_port", (PortOptions.peer(row["options"]) for row in sides))}
+        sides = [row for row in node.ports_on(behind.keys() - local) if row.type == "patch"]
+        peers = {row.logical_port: row for row in node.bindings("logical_port", (PortOptions.peer(row.options) for row in sides))}
         further: dict[str, set[str]] = {}
-        for side, peer in ((side, peer) for side in sides if (peer := peers.get(PortOptions.peer(side["options"])))):
-            redirects = {PortOptions.chassis_redirect_port(row["options"]) for row in (side, peer)} - {""}
-            yield from ((uuid, port) for port in redirects & bound for uuid in behind[side["datapath"]])
+        for side, peer in ((side, peer) for side in sides if (peer := peers.get(PortOptions.peer(side.options)))):
+            redirects = {PortOptions.chassis_redirect_port(row.options) for row in (side, peer)} - {""}
+            yield from ((uuid, port) for port in redirects & bound for uuid in behind[side.datapath])
             if not redirects:
-                further.setdefault(peer["datapath"], set()).update(behind[side["datapath"]])
+                further.setdefault(peer.datapath, set()).update(behind[side.datapath])
         behind = further

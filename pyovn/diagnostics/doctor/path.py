@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.daemons import local_northd
-from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.explain.result import Answer
-from pyovn.diagnostics.network.rows import only
+from pyovn.schemas import sb
 
 CHECKS = (
     "switch",
@@ -75,8 +75,8 @@ def _subports(node: Node, parents: Collection[str]) -> dict[str, list[str]]:
     """The nested ports and virtual ports of each VM."""
     found: dict[str, list[str]] = {}
     for column in ("parent_port", "virtual_parent") if parents else ():
-        for row in node.rows(SOUTHBOUND, "Port_Binding", f"logical_port {column}", column, parents):
-            found.setdefault(only(row[column]), []).append(row["logical_port"])
+        for row in node.rows(sb.PortBinding, f"logical_port {column}", column, parents):
+            found.setdefault(getattr(row, column), []).append(row.logical_port)
     return found
 
 
@@ -87,7 +87,7 @@ def _host_name(node: Node) -> str:
     from pyovn.diagnostics.doctor.tunnels import rivals
 
     row = next(iter(rivals(node)), None) or node.chassis
-    return str(row["hostname"] or row["name"])
+    return str(row.hostname or row.name)
 
 
 def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:

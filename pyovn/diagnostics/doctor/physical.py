@@ -4,20 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
 
-from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.routing import bridged_redirects, centralized_ports, routed_switches
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 from pyovn.diagnostics.doctor.tunnels import tunnels
 from pyovn.diagnostics.network.addresses import addresses_in, parse_address
-from pyovn.diagnostics.network.fetch import typed_rows
-from pyovn.diagnostics.network.rows import only
 from pyovn.diagnostics.network.view import bridge_mappings
 from pyovn.diagnostics.network.words import command, nearest, some_of, vsctl
 from pyovn.diagnostics.reach.walk import RESIDENT
-from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_mac_mappings
-from pyovn.schemas import sb
+from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 
@@ -26,37 +24,36 @@ _SINGLE_VLAN_MODES = ("access", "dot1q-tunnel")
 
 def mapped_bridges(node: Node) -> dict[str, str]:
     """The bridge of each physical network."""
-    return bridge_mappings(sb.Chassis(other_config=node.settings))
+    return dict(parse_bridge_mappings(HostIds.ovn_bridge_mappings(node.settings)))
 
 
-def network_of(localnet: Row) -> str:
+def network_of(localnet: sb.PortBinding) -> str:
     """The name of a localnet port's physical network."""
-    return str(PortOptions.network_name(localnet["options"]))
+    return str(PortOptions.network_name(localnet.options))
 
 
-def uplinks_of(node: Node, bridge: str) -> list[Row]:
+def uplinks_of(node: Node, bridge: str) -> list[vswitch.Interface]:
     """The interfaces by which frames can leave a provider bridge, other than to OVN."""
-    to_ovn = {row["name"] for row in node.bridges.get(node.integration_bridge, ())}
-    return [row for row in node.bridges[bridge] if row["type"] != "internal" and InterfaceOptions.peer(row["options"]) not in to_ovn]
+    to_ovn = {row.name for row in node.bridges.get(node.integration_bridge, ())}
+    return [row for row in node.bridges[bridge] if row.type != "internal" and InterfaceOptions.peer(row.options) not in to_ovn]
 
 
-def wire_vlan(uplink: Row, vlan: int) -> int | None:
+def wire_vlan(port: vswitch.Port, vlan: int) -> int | None:
     """The VLAN tag with which an uplink sends its bridge's frames of `vlan`: 0 for no tag, and None if its port drops them."""
-    port = uplink["port"]
-    native, trunks, mode = only(port["tag"]) or 0, as_list(port["trunks"]), _vlan_mode(port)
+    native, trunks, mode = port.tag or 0, port.trunks, _vlan_mode(port)
     if vlan == native and mode != "trunk":
         return vlan if mode == "native-tagged" else 0
     return vlan if mode not in _SINGLE_VLAN_MODES and (not trunks or vlan in trunks) else None
 
 
-def _vlan_mode(port: Row) -> str:
-    return only(port["vlan_mode"]) or ("access" if as_list(port["tag"]) else "trunk")
+def _vlan_mode(port: vswitch.Port) -> str:
+    return port.vlan_mode or ("access" if port.tag is not None else "trunk")
 
 
-def bridge_vlan(node: Node, bridge: str, localnet: Row) -> int:
+def bridge_vlan(node: Node, bridge: str, localnet: sb.PortBinding) -> int:
     """The VLAN of a localnet port's frames in the provider bridge: their tag, or else the tag of the patch port by which they enter."""
-    name = f"patch-{localnet['logical_port']}-to-{node.integration_bridge}"
-    return only(localnet["tag"]) or next((only(row["port"]["tag"]) or 0 for row in node.bridges[bridge] if row["name"] == name), 0)
+    name = f"patch-{localnet.logical_port}-to-{node.integration_bridge}"
+    return localnet.tag or next((node.port_of[row.name].tag or 0 for row in node.bridges[bridge] if row.name == name), 0)
 
 
 def _has_address(node: Node, bridge: str) -> bool:
@@ -74,30 +71,29 @@ def uplinks(node: Node, *, with_underlay: bool = True) -> Iterator[Finding]:
 
 def _dropped_vlans(node: Node) -> Iterator[Finding]:
     mapped = {network: bridge for network, bridge in mapped_bridges(node).items() if bridge in node.bridges and uplinks_of(node, bridge)}
-    if not any(as_list(row["port"]["tag"]) or as_list(row["port"]["trunks"]) for each in mapped.values() for row in uplinks_of(node, each)):
+    ports = [node.port_of[row.name] for bridge in mapped.values() for row in uplinks_of(node, bridge)]
+    if all(port.tag is None and not port.trunks for port in ports):
         return
 
-    def dropped(localnets: list[Row]) -> Iterator[tuple[str, int]]:
+    def dropped(localnets: list[sb.PortBinding]) -> Iterator[tuple[str, int]]:
         for localnet in (row for row in localnets if network_of(row) in mapped):
             bridge = mapped[network_of(localnet)]
             vlan = bridge_vlan(node, bridge, localnet)
-            if all(wire_vlan(row, vlan) is None for row in uplinks_of(node, bridge)) and (vlan or not _has_address(node, bridge)):
+            if all(wire_vlan(node.port_of[row.name], vlan) is None for row in uplinks_of(node, bridge)) and (
+                vlan or not _has_address(node, bridge)
+            ):
                 yield bridge, vlan
 
     found = dict[tuple[str, int], str]()
     for localnets, reason in _needed_localnets(node, lambda rows: any(dropped(rows))):
         found |= {each: reason for each in dropped(localnets) if each not in found}
     for (bridge, vlan), reason in found.items():
-        port = uplinks_of(node, bridge)[0]["port"]
+        port = node.port_of[uplinks_of(node, bridge)[0].name]
         is_single = _vlan_mode(port) in _SINGLE_VLAN_MODES
-        setting = f"tag={only(port['tag']) or 0}" if is_single else f"trunks={','.join(map(str, sorted(as_list(port['trunks']))))}"
-        fix = (
-            vsctl("clear", "Port", port["name"], "tag", "vlan_mode")
-            if is_single
-            else vsctl("add", "Port", port["name"], "trunks", str(vlan))
-        )
+        setting = f"tag={port.tag or 0}" if is_single else f"trunks={','.join(map(str, sorted(port.trunks)))}"
+        fix = vsctl("clear", "Port", port.name, "tag", "vlan_mode") if is_single else vsctl("add", "Port", port.name, "trunks", str(vlan))
         problem = f"the uplink of the bridge {bridge} does not carry {f'VLAN {vlan}' if vlan else 'untagged frames'}"
-        yield Finding(problem, f"{port['name']} has {setting}, and this host needs that network: {reason}", fix)
+        yield Finding(problem, f"{port.name} has {setting}, and this host needs that network: {reason}", fix)
 
 
 def _missing_uplinks(node: Node) -> Iterator[Finding]:
@@ -112,7 +108,7 @@ def _missing_uplinks(node: Node) -> Iterator[Finding]:
             continue
         findings = list(_down_uplinks(node, bridge))
         if not uplinks_of(node, bridge) and not _has_address(node, bridge):
-            evidence = f"its interfaces are {some_of(sorted(row['name'] for row in node.bridges[bridge]))}"
+            evidence = f"its interfaces are {some_of(sorted(row.name for row in node.bridges[bridge]))}"
             findings = [Finding(f"the bridge {bridge} has no uplink to the physical network {network}", evidence, vsctl(*add_port))]
         for finding in findings:
             note = Note(f"{finding.problem}, but this host does not need that network now", finding.evidence, finding.fix)
@@ -122,13 +118,13 @@ def _missing_uplinks(node: Node) -> Iterator[Finding]:
 def _may_need(node: Node, network: str, bridge: str) -> bool:
     """Whether the host may use a provider bridge: for its own addresses, for its ports, or as a standby gateway."""
 
-    def is_on_network(localnets: list[Row]) -> bool:
+    def is_on_network(localnets: list[sb.PortBinding]) -> bool:
         return network in map(network_of, localnets)
 
-    if any(_has_address(node, name) for name in (bridge, *(row["name"] for row in node.bridges[bridge]))):
+    if any(_has_address(node, name) for name in (bridge, *(row.name for row in node.bridges[bridge]))):
         return True
     try:
-        is_bound = any(row["type"] in ("l2gateway", "external") for row in node.bound_ports)
+        is_bound = any(row.type in ("l2gateway", "external") for row in node.bound_ports)
         return is_bound or any(_needed_localnets(node, is_on_network)) or any(is_on_network(rows) for _, rows in node.standby_ports)
     except CannotCheck:
         # The dead uplink may be the reason why the southbound database does not answer.
@@ -144,8 +140,8 @@ def has_live_uplink(node: Node, bridge: str) -> bool:
 
 def _down_uplinks(node: Node, bridge: str) -> Iterator[Finding]:
     links = uplinks_of(node, bridge)
-    if links and all(only(row["error"]) or only(row["link_state"]) == "down" for row in links):
-        yield _down(node, f"the uplink of the bridge {bridge} is down", links[0]["name"], only(links[0]["error"]))
+    if links and all(row.error or row.link_state == "down" for row in links):
+        yield _down(node, f"the uplink of the bridge {bridge} is down", links[0].name, links[0].error)
 
 
 def _down(node: Node, problem: str, device: str, error: str | None = None) -> Finding:
@@ -193,8 +189,8 @@ def _sharing_mac(node: Node, bridge: str) -> Iterator[str]:
     own = node.devices.get(bridge, {}).get("address")
     for row, localnets in node.gateway_ports:
         is_on_bridge = any(mapped_bridges(node).get(network_of(localnet)) == bridge for localnet in localnets)
-        if row["type"] == "l3gateway" and is_on_bridge and any(text.lower().split()[:1] == [own] for text in as_list(row["mac"])):
-            yield row["logical_port"]
+        if row.type == "l3gateway" and is_on_bridge and any(text.lower().split()[:1] == [own] for text in row.mac):
+            yield row.logical_port
 
 
 def _mapping(node: Node, network: str, bridge: str) -> str:
@@ -216,9 +212,7 @@ def mappings(node: Node) -> Iterator[Finding]:
             yield Finding(f"this host maps no bridge to any of the physical networks {some_of(networks)}", reason, fix)
             continue
         (network,) = networks
-        bridge = next(
-            (other[network] for other in map(bridge_mappings, typed_rows(sb.Chassis, node.all_chassis)) if network in other), "BRIDGE"
-        )
+        bridge = next((other[network] for other in map(bridge_mappings, node.all_chassis) if network in other), "BRIDGE")
         # Do not suggest a bridge that is already mapped, because it would join two physical networks.
         fix = _mapping(node, network, "BRIDGE" if bridge in mapped.values() else bridge)
         yield Finding(f"this host maps no bridge to the physical network {network}", reason, fix)
@@ -246,19 +240,19 @@ def _mapped_switches(node: Node) -> dict[str, str]:
     return {switch: network_of(row) for switch, rows in node.localnets.items() for row in rows if network_of(row) in mapped}
 
 
-def _needed_localnets(node: Node, is_cut_off: Callable[[list[Row]], bool]) -> Iterator[tuple[list[Row], str]]:
+def _needed_localnets(node: Node, is_cut_off: Callable[[list[sb.PortBinding]], bool]) -> Iterator[tuple[list[sb.PortBinding], str]]:
     """The localnet ports of each logical switch that this host needs although `is_cut_off` holds for them, with the reason."""
-    yield from ((rows, f"it is the gateway of {port['logical_port']}") for port, rows in node.gateway_ports if is_cut_off(rows))
+    yield from ((rows, f"it is the gateway of {port.logical_port}") for port, rows in node.gateway_ports if is_cut_off(rows))
     cut_off = {switch: rows for switch, rows in node.localnets.items() if is_cut_off(rows)}
-    vms = {row["logical_port"]: row["datapath"] for row in node.bound_ports if not row["type"]}
+    vms = {row.logical_port: row.datapath for row in node.bound_ports if not row.type}
     # Require only networks that some host maps. If no host maps a logical switch's network, its VMs use the tunnels.
-    elsewhere = {network for row in node.all_chassis for network in bridge_mappings(sb.Chassis(other_config=row["other_config"]))}
+    elsewhere = {network for row in node.all_chassis for network in bridge_mappings(row)}
     for name, switch in vms.items():
         if any(network_of(row) in elsewhere for row in cut_off.get(switch, ())):
             yield node.localnets[switch], f"the switch of {name} is on that network"
-    for row in (row for row in node.router_ports.values() if row["datapath"] in cut_off) if vms and cut_off else ():
-        for name in (name for text in as_list(row["nat_addresses"]) for name in RESIDENT.findall(text) if name in vms):
-            yield node.localnets[row["datapath"]], f"{name} has a distributed floating IP there"
+    for row in (row for row in node.router_ports.values() if row.datapath in cut_off) if vms and cut_off else ():
+        for name in (name for text in row.nat_addresses for name in RESIDENT.findall(text) if name in vms):
+            yield node.localnets[row.datapath], f"{name} has a distributed floating IP there"
     yield from ((cut_off[switch], reason) for switch, reason in bridged_redirects(node, cut_off))
     # A host that does not map a switch's network sends the packets that it routes there through tunnels.
     yield from ((cut_off[switch], reason) for switch, reason in routed_switches(node, cut_off.keys() & _mapped_switches(node)))
@@ -266,21 +260,21 @@ def _needed_localnets(node: Node, is_cut_off: Callable[[list[Row]], bool]) -> It
 
 def mac_bindings(node: Node) -> Iterator[Finding]:
     """Check that routers have the right MAC addresses for the floating IPs and VMs of their physical networks."""
-    switches = node.localnets if node.is_central else [row["datapath"] for _, localnets in node.gateway_ports for row in localnets]
+    switches = node.localnets if node.is_central else [row.datapath for _, localnets in node.gateway_ports for row in localnets]
     ports = node.ports_on(switches)
     owners: dict[tuple[str, str], set[int]] = {}
     # Leave out virtual ports and unbound ones, because another VM may hold their addresses with its own MAC address.
-    for row in (row for row in ports if row["type"] != "virtual" and (row["type"] or as_list(row["chassis"]))):
-        for address in addresses_in(tuple(RESIDENT.sub("", text) for text in (*as_list(row["nat_addresses"]), *as_list(row["mac"])))):
-            owners.setdefault((row["datapath"], str(address)), set()).add(address.mac)
-    switch_of = {PortOptions.peer(row["options"]): row["datapath"] for row in ports}
-    for row in node.rows(SOUTHBOUND, "MAC_Binding", "logical_port ip mac") if owners else ():
-        macs = owners.get((switch_of.get(row["logical_port"], ""), str(parse_address(row["ip"]))))
-        if macs and parse_mac(row["mac"]) not in macs:
-            yield stale(row, f"the southbound database gives that address to {format_mac(min(macs))}")
+    for row in (row for row in ports if row.type != "virtual" and (row.type or row.chassis)):
+        for address in addresses_in(tuple(RESIDENT.sub("", text) for text in (*row.nat_addresses, *row.mac))):
+            owners.setdefault((row.datapath, str(address)), set()).add(address.mac)
+    switch_of = {PortOptions.peer(row.options): row.datapath for row in ports}
+    for learned in node.rows(sb.MACBinding, "logical_port ip mac") if owners else ():
+        macs = owners.get((switch_of.get(learned.logical_port, ""), str(parse_address(learned.ip))))
+        if macs and parse_mac(learned.mac) not in macs:
+            yield stale(learned, f"the southbound database gives that address to {format_mac(min(macs))}")
 
 
-def stale(binding: Row, evidence: str) -> Finding:
+def stale(binding: sb.MACBinding, evidence: str) -> Finding:
     """The finding for a MAC binding with a wrong address."""
-    problem = f"the MAC binding of {binding['logical_port']} for {binding['ip']} is stale: it has {binding['mac']}"
-    return Finding(problem, evidence, f"ovn-sbctl destroy MAC_Binding {binding['_uuid']}", binding["logical_port"])
+    problem = f"the MAC binding of {binding.logical_port} for {binding.ip} is stale: it has {binding.mac}"
+    return Finding(problem, evidence, f"ovn-sbctl destroy MAC_Binding {binding.uuid}", binding.logical_port)

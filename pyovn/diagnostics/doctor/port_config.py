@@ -9,10 +9,9 @@ from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.physical import mapped_bridges, underlay_addresses, uplinks_of
 from pyovn.diagnostics.doctor.system import Finding
 from pyovn.diagnostics.doctor.tunnels import UDP_PORTS
-from pyovn.diagnostics.network.rows import only
 from pyovn.diagnostics.network.words import command
-from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.openflow.ports import LOCAL
+from pyovn.schemas import vswitch
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
 _DROPPING = {"NO_FWD": "forward", "NO_RECV": "receive"}
@@ -25,10 +24,10 @@ def dropping_ports(node: Node) -> Iterator[Finding]:
     _ = node.switch_version
     underlay = {name for name, _ in underlay_addresses(node)}
     for bridge, interfaces in sorted(node.bridges.items()):
-        is_used = bridge in (node.integration_bridge, *mapped_bridges(node).values()) or any(row["name"] in underlay for row in interfaces)
+        is_used = bridge in (node.integration_bridge, *mapped_bridges(node).values()) or any(row.name in underlay for row in interfaces)
         if is_used and (actions := _clearing_actions(node, bridge)):
-            needed = [row for row in interfaces if row["name"] in underlay] + _needed(node, bridge, set(actions))
-            yield from (_dropping(node, bridge, row, action) for row in needed for action in actions.get(only(row["ofport"]), ()))
+            needed = [row for row in interfaces if row.name in underlay] + _needed(node, bridge, set(actions))
+            yield from (_dropping(node, bridge, row, action) for row in needed for action in actions.get(row.ofport or 0, ()))
 
 
 def _clearing_actions(node: Node, bridge: str) -> dict[int, list[str]]:
@@ -38,23 +37,23 @@ def _clearing_actions(node: Node, bridge: str) -> dict[int, list[str]]:
     return {number: actions for number, own in flags.items() if (actions := [_DROPPING[flag] for flag in own if flag in _DROPPING])}
 
 
-def _needed(node: Node, bridge: str, dropping: set[int]) -> list[Row]:
+def _needed(node: Node, bridge: str, dropping: set[int]) -> list[vswitch.Interface]:
     """The interfaces of a bridge that OVN's packets have to pass. One of several uplinks may be blocked to prevent a loop, but a
     bond does not avoid a blocked member.
     """
     interfaces = node.bridges[bridge]
     if bridge == node.integration_bridge:
-        return [row for row in interfaces if row["type"] in ("patch", *UDP_PORTS) or InterfaceIds.iface_id(row["external_ids"])]
+        return [row for row in interfaces if row.type in ("patch", *UDP_PORTS) or InterfaceIds.iface_id(row.external_ids)]
     uplinks = uplinks_of(node, bridge)
-    to_ovn = [row for row in interfaces if row["type"] == "patch" and row not in uplinks]
-    live = [row for row in uplinks if only(row["link_state"]) != "down"]
-    is_cut_off = all(only(row["ofport"]) in dropping for row in live)
-    return to_ovn + [row for row in live if is_cut_off or len(as_list(row["port"]["interfaces"])) > 1]
+    to_ovn = [row for row in interfaces if row.type == "patch" and row not in uplinks]
+    live = [row for row in uplinks if row.link_state != "down"]
+    is_cut_off = all(row.ofport in dropping for row in live)
+    return to_ovn + [row for row in live if is_cut_off or len(node.port_of[row.name].interfaces) > 1]
 
 
-def _dropping(node: Node, bridge: str, interface: Row, action: str) -> Finding:
-    number, port = only(interface["ofport"]), InterfaceIds.iface_id(interface["external_ids"])
-    problem = f"{bridge} drops all packets {'to' if action == 'forward' else 'from'} {interface['name']}"
+def _dropping(node: Node, bridge: str, interface: vswitch.Interface, action: str) -> Finding:
+    number, port = interface.ofport, InterfaceIds.iface_id(interface.external_ids)
+    problem = f"{bridge} drops all packets {'to' if action == 'forward' else 'from'} {interface.name}"
     # Use the number, because OpenFlow truncates names. Upstream's `mod-port` finds the local port only by its name.
     fix = command(*node.ofctl(bridge), "mod-port", bridge, bridge if number == LOCAL else number, action)
     return Finding(problem, f"its OpenFlow port has the setting no-{action}", fix, port)

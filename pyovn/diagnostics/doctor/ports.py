@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.diagnostics.checks.vm_mac import mac_mismatch
-from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding, Note
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
-from pyovn.diagnostics.network.rows import only
 from pyovn.diagnostics.network.words import atom, command, nearest, set_port, some_of, vsctl
-from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.packet.address import format_mac, parse_mac
+from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
@@ -19,89 +18,89 @@ from pyovn.schemas.vswitch_settings import InterfaceIds
 def devices(node: Node) -> Iterator[Finding]:
     """Check that the device of each VM exists, is up, is on the integration bridge, and has its port's MAC address."""
     for port, row in node.plugged.items():
-        name = row["name"]
-        if error := only(row["error"]):
+        name = row.name
+        if error := row.error:
             fix = vsctl("del-port", name) + "  # if its VM is gone"
-            if _is_from_nova(row) and row["type"] in ("", "system") and name not in node.devices:
+            if _is_from_nova(row) and row.type in ("", "system") and name not in node.devices:
                 yield Note(f"the device {name} of {port} is missing, which is normal if its instance is shut off", error, fix, port)
             else:
                 yield Finding(f"the device {name} of {port} cannot be used", error, fix, port)
         elif _is_down(node, row):
             yield Finding(f"the device {name} of {port} is down", "it lacks the flag UP", command("ip", "link", "set", name, "up"), port)
-        elif row["type"] != "internal" and only(row["link_state"]) == "down":
+        elif row.type != "internal" and row.link_state == "down":
             yield Finding(
                 f"the device {name} of {port} is down", "it has no carrier", "ip link set DEVICE up  # in the VM or container", port
             )
     usable: dict[str, list[str]] = {}
-    for row in (row for row in node.bridges.get(node.integration_bridge, ()) if not only(row["error"])):
-        usable.setdefault(InterfaceIds.iface_id(row["external_ids"]), []).append(row["name"])
+    for row in (row for row in node.bridges.get(node.integration_bridge, ()) if not row.error):
+        usable.setdefault(InterfaceIds.iface_id(row.external_ids), []).append(row.name)
     for port, names in ((port, names) for port, names in usable.items() if port and len(names) > 1):
         fix = "ovs-vsctl del-port DEVICE  # the one that the VM does not use"
         yield Finding(f"{some_of(sorted(names))} have the iface-id {port}", "only one of them gets the port's packets", fix, port)
     for bridge, row in ((bridge, row) for bridge, rows in node.bridges.items() for row in rows if bridge != node.integration_bridge):
-        if (port := InterfaceIds.iface_id(row["external_ids"])) and port not in node.plugged:
+        if (port := InterfaceIds.iface_id(row.external_ids)) and port not in node.plugged:
             plug = (
                 "add-port",
                 node.integration_bridge,
-                row["name"],
+                row.name,
                 "--",
                 "set",
                 "Interface",
-                row["name"],
+                row.name,
                 f"external_ids:iface-id={atom(port)}",
             )
-            fix = vsctl("del-port", row["name"], "--", *plug)
-            yield Finding(f"the device {row['name']} of {port} is not on {node.integration_bridge}", f"it is on {bridge}", fix, port)
+            fix = vsctl("del-port", row.name, "--", *plug)
+            yield Finding(f"the device {row.name} of {port} is not on {node.integration_bridge}", f"it is on {bridge}", fix, port)
     yield from _wrong_macs(node)
 
 
-def _is_from_nova(interface: Row) -> bool:
+def _is_from_nova(interface: vswitch.Interface) -> bool:
     """Whether OpenStack has plugged an interface. It leaves it on the bridge while the instance is shut off."""
-    return "vm-uuid" in interface["external_ids"]
+    return "vm-uuid" in interface.external_ids
 
 
 def _wrong_macs(node: Node) -> Iterator[Finding]:
     """Findings for VMs whose MAC address is in neither the `addresses` nor the `port_security` of their port."""
-    for row in node.rows(SOUTHBOUND, "Port_Binding", "logical_port type mac port_security", "logical_port", node.plugged):
-        port, entries = row["logical_port"], tuple(as_list(row["mac"]))
-        if row["type"] or only(node.plugged[port]["error"]):
+    for row in node.rows(sb.PortBinding, "logical_port type mac port_security", "logical_port", node.plugged):
+        port, entries = row.logical_port, row.mac
+        if row.type or node.plugged[port].error:
             continue
         mac, evidence = _mac_of_vm(node, node.plugged[port], entries)
-        if found := mac_mismatch(port, entries, as_list(row["port_security"]), mac):
+        if found := mac_mismatch(port, entries, row.port_security, mac):
             yield Finding(found[0], evidence, f"{found[1]}  # or give the VM {format_mac(macs_in(entries)[0])}", port)
 
 
-def _mac_of_vm(node: Node, interface: Row, entries: tuple[str, ...]) -> tuple[int | None, str]:
+def _mac_of_vm(node: Node, interface: vswitch.Interface, entries: tuple[str, ...]) -> tuple[int | None, str]:
     """The MAC address of an interface's VM, if known, and the evidence for it. `entries` are the addresses of its port.
 
     A device counts as the VM's own only if it has one of those addresses. Otherwise it may just lead to the VM, as a tap device or the
     port of a bridge does.
     """
-    name, ips = interface["name"], set(map(str, addresses_in(entries)))
+    name, ips = interface.name, set(map(str, addresses_in(entries)))
     if isinstance(end := node.other_end(name), Device) and (end.mac in macs_in(entries) or ips & end.ips):
         return end.mac, f"the other end of the veth pair {name} has that address"
-    device = node.devices.get(name, {}) if interface["type"] == "internal" else {}
+    device = node.devices.get(name, {}) if interface.type == "internal" else {}
     if any(info["local"] in ips for info in device.get("addr_info", ())):
         return parse_mac(device.get("address", "")), f"the internal port {name} has that address"
-    return parse_mac(InterfaceIds.attached_mac(interface["external_ids"])), f"that is the attached-mac of {name}"
+    return parse_mac(InterfaceIds.attached_mac(interface.external_ids)), f"that is the attached-mac of {name}"
 
 
-def _is_down(node: Node, interface: Row) -> bool:
+def _is_down(node: Node, interface: vswitch.Interface) -> bool:
     """Whether an interface's device lacks the flag UP. An internal port starts that way, so it counts only once it has an address."""
-    device = node.devices.get(interface["name"])
-    return device is not None and "UP" not in device["flags"] and (interface["type"] != "internal" or bool(device["addr_info"]))
+    device = node.devices.get(interface.name)
+    return device is not None and "UP" not in device["flags"] and (interface.type != "internal" or bool(device["addr_info"]))
 
 
 def bindings(node: Node) -> Iterator[Finding]:
     """Check that each `iface-id` names a logical port that this host has bound."""
-    rows = {row["logical_port"]: row for row in node.bindings("logical_port", node.plugged)}
+    rows = {row.logical_port: row for row in node.bindings("logical_port", node.plugged)}
     for port, interface in node.plugged.items():
         row = rows.get(port)
-        if only(interface["error"]):
+        if interface.error:
             continue
         if row is None:
             yield _unknown_port(node, port, interface)
-        elif not row["type"] and (finding := _unbound(node, row, interface)):
+        elif not row.type and (finding := _unbound(node, row, interface)):
             yield finding
     yield from _unnamed_devices(node)
     yield from _misplaced_subports(node)
@@ -109,56 +108,56 @@ def bindings(node: Node) -> Iterator[Finding]:
 
 def _misplaced_subports(node: Node) -> Iterator[Finding]:
     """Findings for unbound nested ports that request another host than the one that has their parent."""
-    parents = {row["logical_port"] for row in node.bound_ports if not as_list(row["additional_chassis"])}
+    parents = {row.logical_port for row in node.bound_ports if not row.additional_chassis}
     for row in node.unbound_ports if parents else ():
-        if (parent := only(row["parent_port"])) in parents and (finding := _requested_elsewhere(node, row)):
-            yield finding._replace(problem=f"{finding.problem}, which has its parent {parent}", port=row["logical_port"])
+        if (parent := row.parent_port) in parents and (finding := _requested_elsewhere(node, row)):
+            yield finding._replace(problem=f"{finding.problem}, which has its parent {parent}", port=row.logical_port)
 
 
-def _requested_elsewhere(node: Node, row: Row) -> Finding | None:
+def _requested_elsewhere(node: Node, row: sb.PortBinding) -> Finding | None:
     """The finding if a port's `requested-chassis` excludes this host."""
-    port, requested, ours = row["logical_port"], PortOptions.requested_chassis(row["options"]), node.chassis
-    if not requested or not {ours["name"], ours["hostname"]}.isdisjoint(requested.split(",")):
+    port, requested, ours = row.logical_port, PortOptions.requested_chassis(row.options), node.chassis
+    if not requested or not {ours.name, ours.hostname}.isdisjoint(requested.split(",")):
         return None
-    evidence = f"its requested-chassis is {requested}; this host has the system-id {ours['name']} and the hostname {ours['hostname']}"
-    return Finding(f"{port} may not be bound to this host", evidence, set_port(port, "options:requested-chassis", ours["name"]))
+    evidence = f"its requested-chassis is {requested}; this host has the system-id {ours.name} and the hostname {ours.hostname}"
+    return Finding(f"{port} may not be bound to this host", evidence, set_port(port, "options:requested-chassis", ours.name))
 
 
 def _unnamed_devices(node: Node) -> Iterator[Finding]:
     """Findings for devices that have no `iface-id` but have the MAC address of an unbound port. Other devices without an `iface-id` are
     ignored: they may serve mirrors or scripts.
     """
-    interfaces = (row for row in node.bridges.get(node.integration_bridge, ()) if not InterfaceIds.iface_id(row["external_ids"]))
-    macs = {mac: row["name"] for row in interfaces if (mac := InterfaceIds.attached_mac(row["external_ids"]).lower())}
+    interfaces = (row for row in node.bridges.get(node.integration_bridge, ()) if not InterfaceIds.iface_id(row.external_ids))
+    macs = {mac: row.name for row in interfaces if (mac := InterfaceIds.attached_mac(row.external_ids).lower())}
     for row in node.unbound_ports if macs else ():
-        for mac in macs.keys() & {text.partition(" ")[0].lower() for text in as_list(row["mac"])}:
-            port = row["logical_port"]
+        for mac in macs.keys() & {text.partition(" ")[0].lower() for text in row.mac}:
+            port = row.logical_port
             evidence = f"its attached-mac is that of {port}, which no host has bound"
             yield Finding(f"the device {macs[mac]} has no iface-id", evidence, _set_id(macs[mac], "iface-id", port), port)
 
 
-def _unknown_port(node: Node, port: str, interface: Row) -> Finding:
-    device = interface["name"]
-    container, network = (interface["external_ids"].get(key) for key in ("cni-container", "cni-network"))
+def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Finding:
+    device = interface.name
+    container, network = (interface.external_ids.get(key) for key in ("cni-container", "cni-network"))
     if container and network:
         fix = command("podman", "restart", container) + "  # or restart it with its own runtime; the CNI plugin then creates a port"
     elif container:
         fix = command("ip", "link", "del", device) + "  # this is a host gateway; the CNI plugin creates it again for the next container"
     else:
-        unbound = [row["logical_port"] for row in node.unbound_ports]
+        unbound = [row.logical_port for row in node.unbound_ports]
         fix = _set_id(device, "iface-id", [*nearest(port, unbound, 0.6), "PORT"][0])
     evidence = "no such port is in the southbound database; if it is in the northbound database, check ovn-northd"
     return Finding(f"the iface-id {port} of {device} names no logical port", evidence, fix)
 
 
-def _unbound(node: Node, row: Row, interface: Row) -> Finding | None:
-    port, device, ours = row["logical_port"], interface["name"], node.chassis
-    version, given = PortOptions.iface_id_ver(row["options"]), InterfaceIds.iface_id_ver(interface["external_ids"])
-    holder = node.host_name(row["chassis"])
+def _unbound(node: Node, row: sb.PortBinding, interface: vswitch.Interface) -> Finding | None:
+    port, device, ours = row.logical_port, interface.name, node.chassis
+    version, given = PortOptions.iface_id_ver(row.options), InterfaceIds.iface_id_ver(interface.external_ids)
+    holder = node.host_name(row.chassis)
     if version and version != given:
         evidence = f"the port has {version}, and {device} has {given or 'none'}"
         return Finding(f"the iface-id-ver of {device} is not that of {port}", evidence, _set_id(device, "iface-id-ver", version))
-    if ours["_uuid"] in (only(row["chassis"]), *as_list(row["additional_chassis"])):
+    if ours.uuid in (row.chassis, *row.additional_chassis):
         return None
     if finding := _requested_elsewhere(node, row):
         if holder and _is_from_nova(interface):

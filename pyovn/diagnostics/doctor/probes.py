@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 
 from pyovn.diagnostics.doctor.guests import tunneled_guests
-from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, stale, uplinks_of, wire_vlan
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.doctor.tunnels import (
@@ -22,12 +22,11 @@ from pyovn.diagnostics.doctor.tunnels import (
 )
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in
 from pyovn.diagnostics.network.endpoints import plain_address
-from pyovn.diagnostics.network.rows import only
 from pyovn.diagnostics.network.words import command, some_of
-from pyovn.diagnostics.trace.network import Row, as_list
 from pyovn.packet import ethernet, icmp4, ipv4
 from pyovn.packet.address import parse_mac
 from pyovn.packet.flow import ICMP
+from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import PortOptions
 
 MAX_SWITCHES, MAX_ROUTERS = 8, 8
@@ -46,20 +45,20 @@ def tunnel_traffic(node: Node) -> Iterator[Finding]:
     """
     # BFD is a probe of its own, but its state is up to date only while ovs-vswitchd runs.
     _ = node.switch_version
-    broken = [tunnel for tunnel in _to_probe(node) if only(tunnel["error"]) or tunnel["bfd_status"].get("state", "up") != "up"]
-    wanted = [tunnel for tunnel in tunnels(node) if not tunnel["bfd_status"] and tunnel not in broken]
+    broken = [tunnel for tunnel in _to_probe(node) if tunnel.error or tunnel.bfd_status.get("state", "up") != "up"]
+    wanted = [tunnel for tunnel in tunnels(node) if not tunnel.bfd_status and tunnel not in broken]
     pings = dict(_pings(node, wanted)) if wanted else {}
-    silent = [tunnel for tunnel in wanted if tunnel["name"] in pings][:MAX_PEERS]
+    silent = [tunnel for tunnel in wanted if tunnel.name in pings][:MAX_PEERS]
     unprobed = [remote_of(tunnel) for tunnel in wanted if tunnel not in silent]
     before = _received(node) if silent else {}
     for _ in range(TRIES):
         for tunnel in silent:
-            node.system.run(*_OFCTL, "packet-out", node.integration_bridge, pings[tunnel["name"]])
+            node.system.run(*_OFCTL, "packet-out", node.integration_bridge, pings[tunnel.name])
         if silent:
             node.system.sleep(INTERVAL_S)
             after = _received(node)
-            silent = [tunnel for tunnel in silent if after.get(only(tunnel["ofport"])) == before.get(only(tunnel["ofport"]))]
-    yield from (blocked(tunnel, f"{TRIES} pings through {tunnel['name']} got no reply") for tunnel in silent)
+            silent = [tunnel for tunnel in silent if after.get(tunnel.ofport) == before.get(tunnel.ofport)]
+    yield from (blocked(tunnel, f"{TRIES} pings through {tunnel.name} got no reply") for tunnel in silent)
     if unprobed:
         raise CannotCheck(
             f"{some_of(unprobed)}: a probe needs a routed switch with VMs on both hosts, and at most {MAX_PEERS} hosts get one"
@@ -68,40 +67,40 @@ def tunnel_traffic(node: Node) -> Iterator[Finding]:
         raise CannotCheck(f"{some_of([remote_of(tunnel) for tunnel in broken])}: a tunnel that is down is not probed")
 
 
-def _to_probe(node: Node) -> list[Row]:
+def _to_probe(node: Node) -> list[vswitch.Interface]:
     """The tunnels to other hosts. Raises `CannotCheck` if one interface serves all of them, if they may be missing or outdated because
     the host is not known to be registered, or if ovs-vswitchd is down, which may cut off the tunnel endpoint too.
     """
     _ = node.chassis, node.switch_version
     found = tunnels(node)
-    if not found and any(row["type"] in UDP_PORTS and remote_of(row) == "flow" for row in node.bridges.get(node.integration_bridge, ())):
+    if not found and any(row.type in UDP_PORTS and remote_of(row) == "flow" for row in node.bridges.get(node.integration_bridge, ())):
         raise CannotCheck("flow-based tunnels are not probed")
     return found
 
 
-def _received(node: Node) -> dict[int, int]:
+def _received(node: Node) -> dict[int | None, int]:
     found = re.findall(r"port +(\d+): rx pkts=(\d+)", node.system.run(*_OFCTL, "dump-ports", node.integration_bridge))
     return {int(port): int(count) for port, count in found}
 
 
-def _pings(node: Node, wanted: list[Row]) -> Iterator[tuple[str, str]]:
+def _pings(node: Node, wanted: list[vswitch.Interface]) -> Iterator[tuple[str, str]]:
     """For each tunnel that can be probed, the argument of `ovs-ofctl packet-out`."""
-    vms = {row["datapath"]: row for row in node.bound_ports if not row["type"] and _ipv4(row) and row["datapath"] not in node.localnets}
-    ips = {row["_uuid"]: row["ips"] for row in node.all_chassis}
+    vms = {row.datapath: row for row in node.bound_ports if not row.type and _ipv4(row) and row.datapath not in node.localnets}
+    ips: dict[str | None, frozenset[str]] = {row.uuid: row.ips for row in node.all_chassis}
     for switch, vm in list(vms.items())[:MAX_SWITCHES]:
         ports = node.ports_on([switch])
-        sides = {PortOptions.peer(row["options"]): row for row in ports if row["type"] == "patch"}
+        sides = {PortOptions.peer(row.options): row for row in ports if row.type == "patch"}
         router = next((row for row in node.bindings("logical_port", sides) if _ipv4(row)), None)
-        hosts = {ip for row in ports for ip in ips.get(only(row["chassis"]), ())}
-        for datapath in node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key", "_uuid", [["uuid", switch]]) if router else ():
+        hosts = {ip for row in ports for ip in ips.get(row.chassis, ())}
+        for datapath in node.rows(sb.DatapathBinding, "tunnel_key", "_uuid", [["uuid", switch]]) if router else ():
             assert router is not None
-            keys = datapath["tunnel_key"], vm["tunnel_key"], sides[router["logical_port"]]["tunnel_key"]
+            keys = datapath.tunnel_key, vm.tunnel_key, sides[router.logical_port].tunnel_key
             frame = _echo_request(_ipv4(vm)[0], _ipv4(router)[0])
-            yield from ((tunnel["name"], _packet_out(tunnel, frame, keys)) for tunnel in wanted if remote_of(tunnel) in hosts)
+            yield from ((tunnel.name, _packet_out(tunnel, frame, keys)) for tunnel in wanted if remote_of(tunnel) in hosts)
 
 
-def _ipv4(binding: Row) -> list[PortAddress]:
-    return [address for address in addresses_in(tuple(as_list(binding["mac"]))) if not address.ipv6]
+def _ipv4(binding: sb.PortBinding) -> list[PortAddress]:
+    return [address for address in addresses_in(binding.mac) if not address.ipv6]
 
 
 def _echo_request(source: PortAddress, target: PortAddress) -> bytes:
@@ -109,14 +108,14 @@ def _echo_request(source: PortAddress, target: PortAddress) -> bytes:
     return ethernet.build(ethernet.Ethernet(target.mac, source.mac, ethernet.TYPE_IPV4, ipv4.build(packet)))
 
 
-def _packet_out(tunnel: Row, frame: bytes, keys: tuple[int, int, int]) -> str:
+def _packet_out(tunnel: vswitch.Interface, frame: bytes, keys: tuple[int, int, int]) -> str:
     """The `packet-out` argument that sends a frame into a tunnel, with the tunnel keys encoded as in ovn-architecture(7)."""
     datapath, inport, outport = keys
-    if tunnel["type"] == "vxlan":
+    if tunnel.type == "vxlan":
         fields = f"set_field:{outport << 12 | datapath}->tun_id"
     else:
         fields = f"set_field:{datapath}->tun_id,set_field:{inport << 16 | outport:#x}->tun_metadata0"
-    return f"in_port=controller packet={frame.hex()} actions={fields},output:{only(tunnel['ofport'])}"
+    return f"in_port=controller packet={frame.hex()} actions={fields},output:{tunnel.ofport}"
 
 
 def path_mtus(node: Node) -> Iterator[Finding]:
@@ -145,7 +144,7 @@ def path_mtus(node: Node) -> Iterator[Finding]:
         raise CannotCheck(f"no reply to pings from {some_of(unanswered)}")
 
 
-def _absent_neighbor(node: Node, tunnel: Row) -> Finding | None:
+def _absent_neighbor(node: Node, tunnel: vswitch.Interface) -> Finding | None:
     """The finding if a peer on the local link has just been pinged, and did not even answer ARP or ND. A firewall may drop only pings."""
     peer, route = remote_of(tunnel), route_of(node, tunnel)
     if route.keys() & {"gateway", "via"}:
@@ -153,7 +152,7 @@ def _absent_neighbor(node: Node, tunnel: Row) -> Finding | None:
     neighbors = json.loads(node.system.run("ip", "-j", "neighbor", "show", "to", peer, "dev", route["dev"]))
     if all({"FAILED", "INCOMPLETE"}.isdisjoint(row.get("state", ())) for row in neighbors):
         return None
-    host = next((row["name"] for row in node.all_chassis if peer in row["ips"]), "that host")
+    host = next((row.name for row in node.all_chassis if peer in row.ips), "that host")
     evidence = f"{'neighbor solicitations' if ':' in peer else 'ARP requests'} for it on {route['dev']} get no reply"
     fix = f"pyovn doctor  # on {host}; if it is healthy, compare its ovn-encap-ip with this address, and check the link between the hosts"
     return Finding(f"the tunnel peer {peer} is absent: its host is down, is cut off, or has another address", evidence, fix)
@@ -183,37 +182,37 @@ def next_hops(node: Node) -> Iterator[Finding]:
     """
     answers: dict[tuple[str, int, str], str] = {}
     for port, localnets in node.gateway_ports[:MAX_ROUTERS]:
-        flows = node.rows(SOUTHBOUND, "Logical_Flow", "actions", "logical_datapath", [["uuid", port["datapath"]]])
-        hops = {found[1] for flow in flows if (found := _NEXT_HOP.search(flow["actions"])) and found[2] == port["logical_port"]}
+        flows = node.rows(sb.LogicalFlow, "actions", "logical_datapath", [["uuid", port.datapath]])
+        hops = {found[1] for flow in flows if (found := _NEXT_HOP.search(flow.actions)) and found[2] == port.logical_port}
         bindings = {
-            row["ip"]: row
-            for row in node.rows(SOUTHBOUND, "MAC_Binding", "logical_port ip mac", "ip", sorted(hops))
-            if row["logical_port"] == port["logical_port"]
+            row.ip: row
+            for row in node.rows(sb.MACBinding, "logical_port ip mac", "ip", sorted(hops))
+            if row.logical_port == port.logical_port
         }
-        ports = node.ports_on([localnets[0]["datapath"]]) if hops else []
-        inside = {str(address) for row in ports for address in addresses_in(tuple(as_list(row["mac"])))}
-        static = node.rows(SOUTHBOUND, "Static_MAC_Binding", "ip", "logical_port", [port["logical_port"]]) if hops else []
-        for hop in sorted(hops - inside - {plain_address(row["ip"]) for row in static}):
+        ports = node.ports_on([localnets[0].datapath]) if hops else []
+        inside = {str(address) for row in ports for address in addresses_in(row.mac)}
+        static = node.rows(sb.StaticMACBinding, "ip", "logical_port", [port.logical_port]) if hops else []
+        for hop in sorted(hops - inside - {plain_address(row.ip) for row in static}):
             asked = *_uplink(node, localnets), hop
             article, request, protocol = ("a", "neighbor solicitation", "icmp6") if ":" in hop else ("an", "ARP request", "arp")
             if asked not in answers and not answers.setdefault(asked, node.system.ask_for_mac(*asked)):
-                problem = f"the next hop {hop} of {port['logical_port']} does not answer"
+                problem = f"the next hop {hop} of {port.logical_port} does not answer"
                 evidence = f"{article} {request} on {asked[0]} got no reply"
                 yield Finding(problem, evidence, command("tcpdump", "-eni", asked[0], protocol))
-            if answers[asked] and hop in bindings and parse_mac(bindings[hop]["mac"]) != parse_mac(answers[asked]):
+            if answers[asked] and hop in bindings and parse_mac(bindings[hop].mac) != parse_mac(answers[asked]):
                 yield stale(bindings[hop], f"{answers[asked]} answers {request}s for that address")
     if len(node.gateway_ports) > MAX_ROUTERS:
         raise CannotCheck(f"only {MAX_ROUTERS} of this host's {len(node.gateway_ports)} gateway ports were probed")
 
 
-def _uplink(node: Node, localnets: list[Row]) -> tuple[str, int]:
+def _uplink(node: Node, localnets: list[sb.PortBinding]) -> tuple[str, int]:
     """The device and VLAN by which frames from these localnet ports leave this host."""
     for localnet in localnets:
         bridge = mapped_bridges(node).get(network_of(localnet), "")
         for row in uplinks_of(node, bridge) if bridge in node.bridges else ():
-            vlan = wire_vlan(row, bridge_vlan(node, bridge, localnet))
-            if row["name"] in node.devices and only(row["link_state"]) != "down" and vlan is not None:
-                return row["name"], vlan
+            vlan = wire_vlan(node.port_of[row.name], bridge_vlan(node, bridge, localnet))
+            if row.name in node.devices and row.link_state != "down" and vlan is not None:
+                return row.name, vlan
     networks = sorted(set(map(network_of, localnets)))
     own = [network for network in networks if network in mapped_bridges(node)]
     raise CannotCheck(f"the physical network {' or '.join(own or networks)} has no working uplink device")

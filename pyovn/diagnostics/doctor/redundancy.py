@@ -94,8 +94,7 @@ def copies(node: Node) -> list[Copy]:
                 found.append(Copy(daemon, database, "" if state[1].startswith("replicating") else f"its sync-status is `{state[1]}`"))
     if node.has_relay:
         with suppress(CannotCheck):
-            is_connected = any(row["connected"] for row in node.relay_rows("_Server", "Database", "connected", "name", [SOUTHBOUND]))
-            found.append(Copy(RELAY, SOUTHBOUND, "" if is_connected else "its row in _Server has connected=false"))
+            found.append(Copy(RELAY, SOUTHBOUND, "" if node.is_relay_connected() else "its row in _Server has connected=false"))
     return found
 
 

@@ -17,8 +17,8 @@ from pyovn.diagnostics.doctor.node import RELAY, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.words import atom, command, some_of
-from pyovn.diagnostics.trace.network import Row
 from pyovn.packet.address_list import is_loopback
+from pyovn.schemas import sb
 
 FROM_TABLE = f"db:{SOUTHBOUND},SB_Global,connections"
 _ANY_ADDRESS = ("", "*", "0.0.0.0", "::")
@@ -77,9 +77,9 @@ def listeners_of(node: Node, server: str) -> list[Listener]:
     remotes = node.system.ask(server, "ovsdb-server/list-remotes").split()
     reads_table = any(remote.startswith(f"db:{SOUTHBOUND},") for remote in remotes)
     read = node.relay_rows if server == RELAY else node.rows
-    rows = read(SOUTHBOUND, "Connection", "target status read_only") if reads_table or server != RELAY else []
+    rows = read(sb.Connection, "target status read_only") if reads_table or server != RELAY else []
     # A relay's rows have the status of its source.
-    wanted = [(_listener_of(row, is_requested=reads_table), {} if server == RELAY else row["status"]) for row in rows]
+    wanted = [(_listener_of(row, is_requested=reads_table), {} if server == RELAY else row.status) for row in rows]
     found = []
     for listener, status in (*wanted, *((Listener(remote), {}) for remote in remotes)):
         if listener.target.startswith(("tcp:", "ssl:")) and status.get("state") in ("ACTIVE", "IDLE"):
@@ -90,12 +90,12 @@ def listeners_of(node: Node, server: str) -> list[Listener]:
     return found
 
 
-def _listener_of(row: Row, *, is_requested: bool) -> Listener:
+def _listener_of(row: sb.Connection, *, is_requested: bool) -> Listener:
     """The listener of a Connection row, with its failure if the row itself makes it useless to hosts."""
-    listener, change = Listener(row["target"], row["_uuid"], is_requested), ("ovn-sbctl", "set", "Connection", row["_uuid"])
-    if row["read_only"]:
+    listener, change = Listener(row.target, row.uuid, is_requested), ("ovn-sbctl", "set", "Connection", row.uuid)
+    if row.read_only:
         return listener._replace(failure="it is read-only, and hosts must write", fix=command(*change, "read_only=false"))
-    if found := re.fullmatch(r"(ptcp|pssl):(.*[.:].*):(\d+)", row["target"]):
+    if found := re.fullmatch(r"(ptcp|pssl):(.*[.:].*):(\d+)", row.target):
         target = f"{found[1]}:{found[3]}:{found[2]}"
         return listener._replace(failure="its port must come before its address", fix=command(*change, f"target={atom(target)}"))
     return listener
@@ -103,9 +103,9 @@ def _listener_of(row: Row, *, is_requested: bool) -> Listener:
 
 def loopback_sessions(node: Node) -> int:
     """The number of clients at the southbound server's loopback listeners, as far as the table Connection shows."""
-    rows = (row for row in node.rows(SOUTHBOUND, "Connection", "target status is_connected") if row["is_connected"])
-    local = (row for row in rows if row["target"].startswith(("ptcp:", "pssl:")) and is_loopback(Listener(row["target"]).address))
-    return sum(whole_number(row["status"].get("n_connections", "")) or 1 for row in local)
+    rows = (row for row in node.rows(sb.Connection, "target status is_connected") if row.is_connected)
+    local = (row for row in rows if row.target.startswith(("ptcp:", "pssl:")) and is_loopback(Listener(row.target).address))
+    return sum(whole_number(row.status.get("n_connections", "")) or 1 for row in local)
 
 
 def _sockets(node: Node, server: str) -> list[_Socket] | None:
@@ -120,7 +120,7 @@ def _sockets(node: Node, server: str) -> list[_Socket] | None:
     return None
 
 
-def _examined(node: Node, server: str, listener: Listener, status: Row) -> Listener:
+def _examined(node: Node, server: str, listener: Listener, status: dict[str, str]) -> Listener:
     """The listener, with its failure and fix if it is closed. It counts as open if another one of the server has its port, unless
     that accepts only IPv4 and this one is for IPv6.
     """

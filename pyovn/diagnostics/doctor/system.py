@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol, TypeAlias
 
 from pyovn.diagnostics.network.fetch import PlainFetch
 
+IpObject: TypeAlias = dict[str, Any]
+"""A device or route, as `ip -j` describes it."""
 UNUSABLE_TLS_FILES = "cannot load the TLS files"
 """The beginning of the error of `System.database` if a key or certificate is missing, damaged or mismatched."""
 

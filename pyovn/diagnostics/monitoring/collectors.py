@@ -9,13 +9,13 @@ from contextlib import suppress
 from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, IPSEC_PROBLEMS, LEFT_OUT
 from pyovn.diagnostics.doctor.daemons import certificate_files, free_bytes
 from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
-from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SOUTHBOUND, SWITCH, Node
+from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, ROOTS, SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.doctor.physical import down_underlay, has_live_uplink, mapped_bridges
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster, copies
 from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime
 from pyovn.diagnostics.doctor.tunnels import remote_of, wrong_endpoints
 from pyovn.diagnostics.map.metrics import Metric, Samples, configuration_numbers, connections, exposition, host_progress, traffic
-from pyovn.diagnostics.network.rows import only
+from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import SwitchSettings
 
@@ -71,15 +71,14 @@ def databases(node: Node) -> Iterator[Metric]:
     """
     cut_off = {database for database, status in node.clusters().items() if status.fault}
 
-    def answers(database: str, table: str) -> bool:
+    def answers(database: str) -> bool:
         with suppress(CannotCheck):
-            node.rows(database, table, "")
+            node.rows(ROOTS[database], "")
             return database not in cut_off
         return False
 
-    of_ovn = (NORTHBOUND, "NB_Global"), (SOUTHBOUND, "SB_Global")
-    tables = [(SWITCH, SWITCH)] * node.has_switch + [each for each in of_ovn if node.is_central or each[0] in node.servers]
-    yield connections({database: answers(database, table) for database, table in tables})
+    names = [SWITCH] * node.has_switch + [name for name in (NORTHBOUND, SOUTHBOUND) if node.is_central or name in node.servers]
+    yield connections({database: answers(database) for database in names})
 
 
 def disk_space(node: Node) -> Iterator[Metric]:
@@ -113,7 +112,7 @@ def certificates(node: Node) -> Iterator[Metric]:
 
 def _ipsec_files(node: Node) -> list[str]:
     """The certificate files for IPsec. `ipsec` reports those that are missing."""
-    configs = (row["other_config"] for row in node.rows(SWITCH, SWITCH, "other_config")) if node.has_ipsec_monitor else ()
+    configs = (row.other_config for row in node.rows(vswitch.OpenvSwitch, "other_config")) if node.has_ipsec_monitor else ()
     paths = (setting(config) for config in configs for setting in (SwitchSettings.certificate, SwitchSettings.ca_cert))
     return [path for path in paths if path and node.system.exists(path)]
 
@@ -146,15 +145,15 @@ def tunnel_bfd(node: Node) -> Iterator[Metric]:
     """The state of the switch's BFD sessions, which OVN runs on the tunnels to and from gateways that have a standby."""
     # Raise `CannotCheck` unless ovs-vswitchd answers, because `bfd_status` is up to date only while it runs.
     _ = node.switch_version
-    sessions = [row for interfaces in node.bridges.values() for row in interfaces if "state" in row["bfd_status"]]
-    samples = [({"interface": row["name"], "peer": remote_of(row)}, row["bfd_status"]["state"] == "up") for row in sessions]
+    sessions = [row for interfaces in node.bridges.values() for row in interfaces if "state" in row.bfd_status]
+    samples = [({"interface": row.name, "peer": remote_of(row)}, row.bfd_status["state"] == "up") for row in sessions]
     yield Metric("ovs_bfd_up", "gauge", "Whether the BFD session of an interface is up.", samples)
 
 
 def route_bfd(node: Node) -> Iterator[Metric]:
     """The state of the logical routers' BFD sessions with their next hops. Sessions that no route uses are omitted."""
-    sessions = [row for row in node.rows(SOUTHBOUND, "BFD", "logical_port dst_ip status") if only(row["status"]) != "admin_down"]
-    samples = [({"port": row["logical_port"], "peer": row["dst_ip"]}, only(row["status"]) == "up") for row in sessions]
+    sessions = [row for row in node.rows(sb.BFD, "logical_port dst_ip status") if row.status != "admin_down"]
+    samples = [({"port": row.logical_port, "peer": row.dst_ip}, row.status == "up") for row in sessions]
     yield Metric("ovn_route_bfd_up", "gauge", "Whether the BFD session of a logical router with a next hop is up.", samples)
 
 
@@ -197,18 +196,18 @@ def conntrack_zones(node: Node) -> Iterator[Metric]:
 
 def interfaces(node: Node) -> Iterator[Metric]:
     """The traffic counters of the local Open vSwitch interfaces."""
-    rows = node.rows(SWITCH, "Interface", "name external_ids statistics")
-    return traffic({row["name"]: (row["external_ids"], row["statistics"]) for row in rows})
+    rows = node.rows(vswitch.Interface, "name external_ids statistics")
+    return traffic({row.name: (row.external_ids, row.statistics) for row in rows})
 
 
 def progress(node: Node) -> Iterator[Metric]:
     """The configuration numbers that the central node and the hosts have reached. Hosts are omitted if their reports are disabled."""
-    for row in node.rows(NORTHBOUND, "NB_Global", "nb_cfg sb_cfg hv_cfg"):
-        yield configuration_numbers(row["nb_cfg"], row["sb_cfg"], row["hv_cfg"])
-    if all(GlobalOptions.enable_chassis_nb_cfg_update(row["options"]) for row in node.rows(SOUTHBOUND, "SB_Global", "options")):
-        local = {row["name"] for row in node.rows(SOUTHBOUND, "Chassis", "name other_config") if "is-remote" not in row["other_config"]}
-        rows = node.rows(SOUTHBOUND, "Chassis_Private", "name nb_cfg nb_cfg_timestamp")
-        yield from host_progress({row["name"]: (row["nb_cfg"], row["nb_cfg_timestamp"]) for row in rows if row["name"] in local})
+    for row in node.rows(nb.NBGlobal, "nb_cfg sb_cfg hv_cfg"):
+        yield configuration_numbers(row.nb_cfg, row.sb_cfg, row.hv_cfg)
+    if all(GlobalOptions.enable_chassis_nb_cfg_update(row.options) for row in node.rows(sb.SBGlobal, "options")):
+        local = {row.name for row in node.rows(sb.Chassis, "name other_config") if "is-remote" not in row.other_config}
+        rows = node.rows(sb.ChassisPrivate, "name nb_cfg nb_cfg_timestamp")
+        yield from host_progress({row.name: (row.nb_cfg, row.nb_cfg_timestamp) for row in rows if row.name in local})
 
 
 def _collectors(node: Node) -> Iterator[Collector]:

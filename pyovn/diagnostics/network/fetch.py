@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from itertools import chain, islice, repeat
-from typing import Any, NoReturn, Protocol, TypeAlias, TypeVar
+from collections.abc import Callable, Collection, Iterable, Sequence
+from itertools import chain, islice
+from typing import Any, Protocol, TypeAlias, TypeVar
 
 from pyovn.diagnostics.network.memory import RowListCache
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.data.plain import plain
-from pyovn.ovsdb.row import Table, defaults_of, make
+from pyovn.ovsdb.partial_rows import typed_rows
+from pyovn.ovsdb.row import Table
 from pyovn.ovsdb.store import Store
 
 T = TypeVar("T", bound=Table)
@@ -23,34 +24,6 @@ MANY_CONDITIONS = 50
 class Fetch(Protocol):
     def __call__(self, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str], /) -> list[list[T]]:
         """For each `[column, function, value]`, the rows that meet it; for `[]`, all rows. Only `columns` may be read from them."""
-
-
-class _NotFetched:
-    """The value of a column that was not requested. Any use raises an error, because a default value would give a wrong answer."""
-
-    def _refuse(self, *arguments: object) -> NoReturn:
-        raise TypeError("this column was not fetched")
-
-    __bool__ = __eq__ = __hash__ = __str__ = _refuse
-
-
-def typed_rows(table: type[T], rows: Sequence[Mapping[str, Any]]) -> list[T]:
-    """Convert rows that have the same columns, with sets as lists or as their only element."""
-    if not rows:
-        return []
-    columns: list[Iterable[object]] = []
-    for name, default in defaults_of(table).items():
-        if name not in rows[0]:
-            columns.append(repeat(_NotFetched()))
-            continue
-        values = [row[name] for row in rows]
-        if isinstance(default, tuple):
-            values = [tuple(value) if type(value) is list else (value,) for value in values]
-        elif default is None or values[0] == []:
-            # A column that an older server lacks is empty too.
-            values = [value if type(value) is not list else value[0] if value else default for value in values]
-        columns.append(values)
-    return [make(table, row.get("_uuid", ""), values) for row, values in zip(rows, zip(*columns))]
 
 
 def typed(plain_fetch: PlainFetch) -> Fetch:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, ReadNetwork, bridge_mappings
 from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.logical.hosts import share_zone
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import ChassisReports, PortOptions
 
@@ -43,11 +44,6 @@ def behind(network: ReadNetwork) -> frozenset[int]:
 def is_compiled(network: ReadNetwork) -> bool:
     """Whether `sb_cfg` has caught up with `nb_cfg`."""
     return all(row.sb_cfg >= row.nb_cfg for row in network.northbound.where(nb.NBGlobal))
-
-
-def share_zone(near: Collection[str], far: Collection[str]) -> bool:
-    """Whether two chassis with these transport zones have one in common, or both have none."""
-    return set(near) == set(far) or not set(near).isdisjoint(far)
 
 
 def share_family(near: Iterable[str], far: Iterable[str]) -> bool:

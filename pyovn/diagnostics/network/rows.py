@@ -7,7 +7,6 @@ from typing import Any, TypeAlias, TypeVar
 
 from pyovn.diagnostics.network.fetch import Fetch, elements
 from pyovn.diagnostics.network.memory import ResultCache
-from pyovn.diagnostics.trace.network import as_list
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
 
@@ -190,9 +189,3 @@ class FetchedRows:
         for table, old, new in changes:
             stale += [(lookups, value) for lookups in self._lookups[table].values() for value in lookups.change(old, new)]
         self._memory.forget(stale)
-
-
-def only(value: Any) -> Any:
-    """The value of an optional column, or None."""
-    found = as_list(value)
-    return found[0] if found else None

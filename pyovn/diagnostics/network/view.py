@@ -7,10 +7,12 @@ from operator import attrgetter
 from typing import Any
 
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, parse_address
+from pyovn.diagnostics.network.chassis import Host
 from pyovn.diagnostics.network.fetch import Fetch, present
 from pyovn.diagnostics.network.memory import ResultCache, RowListCache, remembered
 from pyovn.diagnostics.network.rows import NORTHBOUND, SOUTHBOUND, FetchedRows
-from pyovn.diagnostics.trace.network import Datapath, LogicalPort, named_datapath
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort, named_datapath, port_of
+from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.packet.address import parse_mac
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
@@ -98,10 +100,7 @@ class ReadNetwork:
     def port(self, name: str) -> LogicalPort | None:
         """Look up a port by name. Returns the same object until the port changes."""
         row = self.southbound.one(sb.PortBinding, "logical_port", name) if name else None
-        if row is None:
-            return None
-        identity = row.uuid, name, row.external_ids.get("name", ""), row.type, row.tunnel_key, row.datapath
-        return LogicalPort(*identity, row.options, row.port_security, row.chassis or "", self.addresses(row))
+        return port_of(row, self.addresses(row)) if row else None
 
     def addresses(self, binding: sb.PortBinding) -> tuple[str, ...]:
         """The address entries of a Port_Binding row. Only the northbound database has the addresses that ovn-northd has assigned."""
@@ -245,10 +244,9 @@ def segment_of(binding: sb.PortBinding) -> tuple[str, int]:
     return PortOptions.network_name(binding.options), binding.tag or 0
 
 
-def bridge_mappings(chassis: sb.Chassis | None) -> dict[str, str]:
+def bridge_mappings(chassis: sb.Chassis | Host | None) -> dict[str, str]:
     """The bridge of each physical network of a host."""
-    mappings = MAPPINGS(chassis.other_config) if chassis else ""
-    return {name: bridge for name, _, bridge in (each.partition(":") for each in mappings.split(",")) if name}
+    return dict(parse_bridge_mappings(MAPPINGS(chassis.other_config))) if chassis else {}
 
 
 def datapath_of(row: sb.DatapathBinding) -> Datapath:

@@ -179,7 +179,7 @@ def _parse(step: Step, flow: LogicalFlow) -> Parsed:
 def _dhcp_options(network: Network) -> tuple[dict[str, Option], dict[str, Option]]:
     """The DHCPv4 and DHCPv6 options by name. As in `ovn-controller`, the database's rows add to the built-in list, or change it."""
     dhcpv4, dhcpv6 = (
-        {row["name"]: Option(row["name"], row["code"], row["type"]) for row in rows if row["type"] in kinds}
+        {row.name: Option(row.name, row.code, row.type) for row in rows if row.type in kinds}
         for rows, kinds in zip(network.dhcp_options, (DHCPV4_ENCODERS, DHCPV6_ENCODERS))
     )
     return DHCPV4_OPTIONS | dhcpv4, DHCPV6_OPTIONS | dhcpv6

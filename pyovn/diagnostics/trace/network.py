@@ -1,17 +1,19 @@
-"""The southbound rows that a trace needs, fetched when the packet gets there and cached. A row is a dict of columns with sets as lists and
-maps as dicts."""
+"""The southbound rows that a trace needs, fetched when the packet gets there and cached."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property
-from typing import Any, TypeAlias
+from typing import Any, TypeAlias, TypeVar
 
 from pyovn.core.value import Value
 from pyovn.logical.tables import Pipeline
+from pyovn.ovsdb.partial_rows import typed_rows
+from pyovn.ovsdb.row import Table
+from pyovn.schemas import sb
 
-Row: TypeAlias = dict[str, Any]
-Select: TypeAlias = Callable[[str, Sequence[list[Any]], Sequence[str]], list[Row]]
+T = TypeVar("T", bound=Table)
+Select: TypeAlias = Callable[[str, Sequence[list[Any]], Sequence[str]], list[dict[str, Any]]]
 """(table, where, columns): the rows for which every [column, function, value] holds."""
 
 
@@ -63,25 +65,15 @@ class LogicalFlow(Value, frozen=True, eq=False):
     """The first eight digits of the northbound row's uuid."""
 
 
-def as_list(value: Any) -> list[Any]:
-    """Convert an OVSDB set to a list. The protocol encodes a one-element set as the bare element."""
-    return value if isinstance(value, list) else [value]
-
-
 def named_datapath(uuid: str, key: int, ids: Mapping[str, str]) -> Datapath:
     """The datapath of a Datapath_Binding row with these `external_ids`."""
     northbound = ids.get("logical-switch") or ids.get("logical-router") or uuid
     return Datapath(uuid, key, northbound, ids.get("name", northbound), ids.get("name2", ""), "logical-router" in ids)
 
 
-def port_of(row: Row) -> LogicalPort:
-    """Convert a Port_Binding row."""
-    friendly = row["external_ids"].get("name", "")
-    security, chassis = tuple(as_list(row["port_security"])), "".join(as_list(row["chassis"]))
-    return LogicalPort(
-        row["_uuid"], row["logical_port"], friendly, row["type"], row["tunnel_key"], row["datapath"], row["options"], security, chassis,
-        tuple(as_list(row["mac"])),
-    )  # fmt: skip
+def port_of(row: sb.PortBinding, addresses: tuple[str, ...]) -> LogicalPort:
+    identity = row.uuid, row.logical_port, row.external_ids.get("name", ""), row.type, row.tunnel_key, row.datapath
+    return LogicalPort(*identity, row.options, row.port_security, row.chassis or "", addresses)
 
 
 _PORT_COLUMNS = ("_uuid", "logical_port", "type", "tunnel_key", "datapath", "options", "external_ids", "port_security", "chassis", "mac")
@@ -92,7 +84,7 @@ class Network:
     """A southbound database as seen by a trace."""
 
     def __init__(self, select: Select) -> None:
-        self._select = select
+        self._plain_select = select
         self._ports: dict[str, LogicalPort | None] = {}
         self._of_datapath: dict[str, dict[int, LogicalPort]] = {}
         self._groups: dict[str, dict[int, tuple[str, tuple[str, ...]]]] = {}
@@ -100,13 +92,15 @@ class Network:
         self._sets: dict[tuple[str, str], tuple[str, ...] | None] = {}
         self._macs: dict[str, dict[tuple[str, str], str]] = {}
 
+    def _select(self, table: type[T], where: Sequence[list[Any]], columns: Sequence[str]) -> list[T]:
+        return typed_rows(table, self._plain_select(table.__table__, where, columns))
+
     @cached_property
     def datapaths(self) -> dict[str, Datapath]:
         """Every datapath by uuid."""
         columns = ("_uuid", "tunnel_key", "external_ids")
         return {
-            row["_uuid"]: named_datapath(row["_uuid"], row["tunnel_key"], row["external_ids"])
-            for row in self._select("Datapath_Binding", [], columns)
+            row.uuid: named_datapath(row.uuid, row.tunnel_key, row.external_ids) for row in self._select(sb.DatapathBinding, [], columns)
         }
 
     def find_datapath(self, name: str) -> Datapath:
@@ -122,15 +116,15 @@ class Network:
     def port(self, name: str) -> LogicalPort | None:
         """A port by name, on any datapath."""
         if name not in self._ports:
-            rows = self._select("Port_Binding", [["logical_port", "==", name]], _PORT_COLUMNS)
-            self._ports[name] = port_of(rows[0]) if rows else None
+            rows = self._select(sb.PortBinding, [["logical_port", "==", name]], _PORT_COLUMNS)
+            self._ports[name] = port_of(rows[0], rows[0].mac) if rows else None
         return self._ports[name]
 
     def ports(self, datapath: Datapath) -> dict[int, LogicalPort]:
         """The ports of a datapath by key."""
         if datapath.uuid not in self._of_datapath:
-            rows = self._select("Port_Binding", [["datapath", "==", ["uuid", datapath.uuid]]], _PORT_COLUMNS)
-            ports = [port_of(row) for row in rows]
+            rows = self._select(sb.PortBinding, [["datapath", "==", ["uuid", datapath.uuid]]], _PORT_COLUMNS)
+            ports = [port_of(row, row.mac) for row in rows]
             self._of_datapath[datapath.uuid] = {port.key: port for port in ports}
             self._ports.update((port.name, port) for port in ports)
         return self._of_datapath[datapath.uuid]
@@ -138,8 +132,8 @@ class Network:
     def multicast_groups(self, datapath: Datapath) -> dict[int, tuple[str, tuple[str, ...]]]:
         """Maps the key of each multicast group of a datapath to the group's name and the UUIDs of its ports."""
         if datapath.uuid not in self._groups:
-            rows = self._select("Multicast_Group", [["datapath", "==", ["uuid", datapath.uuid]]], ("name", "tunnel_key", "ports"))
-            self._groups[datapath.uuid] = {row["tunnel_key"]: (row["name"], tuple(as_list(row["ports"]))) for row in rows}
+            rows = self._select(sb.MulticastGroup, [["datapath", "==", ["uuid", datapath.uuid]]], ("name", "tunnel_key", "ports"))
+            self._groups[datapath.uuid] = {row.tunnel_key: (row.name, row.ports) for row in rows}
         return self._groups[datapath.uuid]
 
     def port_key(self, datapath: Datapath, name: str) -> int | None:
@@ -162,57 +156,56 @@ class Network:
 
     def _read_flows(self, datapath: Datapath) -> dict[tuple[Pipeline, int], list[LogicalFlow]]:
         reference = ["uuid", datapath.uuid]
-        rows = self._select("Logical_Flow", [["logical_datapath", "==", reference]], _FLOW_COLUMNS)
-        for group in self._select("Logical_DP_Group", [["datapaths", "includes", reference]], ("_uuid",)):
-            rows += self._select("Logical_Flow", [["logical_dp_group", "==", ["uuid", group["_uuid"]]]], _FLOW_COLUMNS)
+        rows = self._select(sb.LogicalFlow, [["logical_datapath", "==", reference]], _FLOW_COLUMNS)
+        for group in self._select(sb.LogicalDPGroup, [["datapaths", "includes", reference]], ("_uuid",)):
+            rows += self._select(sb.LogicalFlow, [["logical_dp_group", "==", ["uuid", group.uuid]]], _FLOW_COLUMNS)
         tables: dict[tuple[Pipeline, int], list[LogicalFlow]] = {}
         for row in rows:
-            ids = row["external_ids"]
+            ids = row.external_ids
             origin = ids.get("stage-name", ""), ids.get("source", ""), ids.get("stage-hint", "")
-            flow = LogicalFlow(row["_uuid"], row["table_id"], row["priority"], row["match"], row["actions"], *origin)
-            tables.setdefault((Pipeline[row["pipeline"].upper()], row["table_id"]), []).append(flow)
+            flow = LogicalFlow(row.uuid, row.table_id, row.priority, row.match, row.actions, *origin)
+            tables.setdefault((Pipeline[row.pipeline.upper()], row.table_id), []).append(flow)
         for flows in tables.values():
             # OVN does not define which of two matching flows with the same priority applies. Like upstream, choose the lower UUID.
             flows.sort(key=lambda flow: (-flow.priority, flow.uuid))
         return tables
 
-    def _members(self, table: str, column: str, name: str) -> tuple[str, ...] | None:
-        key = (table, name)
+    def _members(self, table: type[Table], column: str, name: str) -> tuple[str, ...] | None:
+        key = (column, name)
         if key not in self._sets:
             rows = self._select(table, [["name", "==", name]], (column,))
-            self._sets[key] = tuple(as_list(rows[0][column])) if rows else None
+            self._sets[key] = getattr(rows[0], column) if rows else None
         return self._sets[key]
 
     def macs(self, port: LogicalPort) -> dict[tuple[str, str], str]:
         """MAC bindings by (port, IP address)."""
         if port.datapath not in self._macs:
-            found: dict[tuple[str, str], str] = {}
-            for table in ("MAC_Binding", "Static_MAC_Binding"):
-                rows = self._select(table, [["datapath", "==", ["uuid", port.datapath]]], ("logical_port", "ip", "mac"))
-                found.update(((row["logical_port"], row["ip"]), row["mac"]) for row in rows)
-            self._macs[port.datapath] = found
+            query = [["datapath", "==", ["uuid", port.datapath]]], ("logical_port", "ip", "mac")
+            rows = self._select(sb.MACBinding, *query) + self._select(sb.StaticMACBinding, *query)
+            self._macs[port.datapath] = {(row.logical_port, row.ip): row.mac for row in rows}
         return self._macs[port.datapath]
 
     def fdb(self, datapath: Datapath, mac: str) -> int | None:
         """The key of the port where a MAC address was learned."""
-        rows = self._select("FDB", [["dp_key", "==", datapath.key], ["mac", "==", mac]], ("port_key",))
-        return rows[0]["port_key"] if rows else None
+        rows = self._select(sb.FDB, [["dp_key", "==", datapath.key], ["mac", "==", mac]], ("port_key",))
+        return rows[0].port_key if rows else None
 
     @cached_property
-    def dhcp_options(self) -> list[list[Row]]:
+    def dhcp_options(self) -> list[Sequence[sb.DHCPOptions | sb.DHCPv6Options]]:
         """The DHCPv4 and the DHCPv6 options that `ovn-northd` has published."""
-        return [self._select(table, [], ("name", "code", "type")) for table in ("DHCP_Options", "DHCPv6_Options")]
+        columns = "name", "code", "type"
+        return [self._select(sb.DHCPOptions, [], columns), self._select(sb.DHCPv6Options, [], columns)]
 
     @property
     def address_sets(self) -> Mapping[str, tuple[str, ...]]:
         """The address sets, `$name`."""
-        return _Members(lambda name: self._members("Address_Set", "addresses", name))
+        return _Members(lambda name: self._members(sb.AddressSet, "addresses", name))
 
     def port_groups(self, datapath: Datapath) -> Mapping[str, tuple[str, ...]]:
         """The port groups, `@name`, with their members on this datapath. A group has a southbound row only for the datapaths on
         which it has members.
         """
-        return _Members(lambda name: self._members("Port_Group", "ports", f"{datapath.key}_{name}") or ())
+        return _Members(lambda name: self._members(sb.PortGroup, "ports", f"{datapath.key}_{name}") or ())
 
 
 class _Members(Mapping[str, tuple[str, ...]]):

@@ -7,17 +7,16 @@ import re
 from collections.abc import Collection
 from functools import cached_property
 
-from pyovn.diagnostics.doctor.node import SOUTHBOUND, SWITCH, Node
+from pyovn.diagnostics.doctor.node import SWITCH, Node
 from pyovn.diagnostics.doctor.system import CannotCheck
-from pyovn.diagnostics.network.rows import only
-from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.logical.hosts import GATEWAY_TYPES, Member, by_preference
 from pyovn.programs.client.local_system import LocalSystem
+from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import PortIds
 
 __all__ = ["CannotCheck", "Gateways"]
 
 TIMEOUT_S = 5
-GATEWAY_TYPES = ("chassisredirect", "external")
 
 
 class Gateways:
@@ -32,21 +31,21 @@ class Gateways:
         if not self._live_tunnels:
             return []
         node = self._node
-        names = {row["_uuid"]: row["name"] for row in node.all_chassis}
+        names = {row.uuid: row.name for row in node.all_chassis}
         tunnels = {chassis: self._live_tunnels[name] for chassis, name in names.items() if name in self._live_tunnels}
-        members = {row["_uuid"]: row for row in node.rows(SOUTHBOUND, "HA_Chassis", "chassis priority")}
+        members = {row.uuid: row for row in node.rows(sb.HAChassis, "chassis priority")}
         found = set()
-        for group in node.rows(SOUTHBOUND, "HA_Chassis_Group", "ha_chassis ref_chassis"):
-            rows = [members[uuid] for uuid in as_list(group["ha_chassis"]) if uuid in members]
-            priorities = {only(row["chassis"]): row["priority"] for row in rows}
+        for group in node.rows(sb.HAChassisGroup, "ha_chassis ref_chassis"):
+            rows = [members[uuid] for uuid in group.ha_chassis if uuid in members]
+            priorities = {row.chassis: row.priority for row in rows}
             # A group with one member does not depend on BFD.
-            if node.chassis["_uuid"] not in priorities or len(rows) < 2:
+            if node.chassis.uuid not in priorities or len(rows) < 2:
                 continue
-            standbys = [(priority, names[chassis], chassis) for chassis, priority in priorities.items() if chassis in tunnels]
+            standbys = [Member(priority, names[chassis], chassis) for chassis, priority in priorities.items() if chassis in tunnels]
             # A gateway without any BFD session considers itself isolated, so the standby needs a third host.
-            if not standbys or len(tunnels.keys() & {*priorities, *as_list(group["ref_chassis"])}) < 2:
+            if not standbys or len(tunnels.keys() & {*priorities, *group.ref_chassis}) < 2:
                 return []
-            found.add(tunnels[max(standbys)[-1]])
+            found.add(tunnels[by_preference(standbys)[0].chassis])
         return sorted(found)
 
     @cached_property
@@ -55,25 +54,25 @@ class Gateways:
         # Ask the switch, because `bfd_status` is empty for a moment after a restart of the database server.
         working = re.findall(r"---- (\S+) ----\s+Forwarding: true", self._node.system.ask("ovs-vswitchd", "bfd/show"))
         # ovn-controller gives a tunnel's port and interface the same name.
-        ports = self._node.rows(SWITCH, "Port", "name external_ids", "name", working) if working else []
-        ids = {port["name"]: PortIds.ovn_chassis_id(port["external_ids"]) for port in ports}
+        ports = self._node.rows(vswitch.Port, "name external_ids", "name", working) if working else []
+        ids = {port.name: PortIds.ovn_chassis_id(port.external_ids) for port in ports}
         return {tunnel_id.rpartition("@")[0]: name for name, tunnel_id in ids.items() if tunnel_id}
 
     def own_ports(self) -> list[str]:
         """The ports that are bound here, and that another gateway can claim."""
-        groups = self._node.rows(SOUTHBOUND, "HA_Chassis_Group", "ha_chassis")
-        shared = {group["_uuid"] for group in groups if len(as_list(group["ha_chassis"])) > 1}
-        bound_here = [port for port in self._ports() if only(port["chassis"]) == self._node.chassis["_uuid"]]
-        return [port["logical_port"] for port in bound_here if only(port["ha_chassis_group"]) in shared]
+        groups = self._node.rows(sb.HAChassisGroup, "ha_chassis")
+        shared = {group.uuid for group in groups if len(group.ha_chassis) > 1}
+        bound_here = [port for port in self._ports() if port.chassis == self._node.chassis.uuid]
+        return [port.logical_port for port in bound_here if port.ha_chassis_group in shared]
 
     def are_bound_elsewhere(self, names: Collection[str]) -> bool:
         """Whether other hosts have claimed those of the ports that still exist."""
         wanted = set(names)
-        owners = [only(port["chassis"]) for port in self._ports() if port["logical_port"] in wanted]
-        return all(owners) and self._node.chassis["_uuid"] not in owners
+        owners = [port.chassis for port in self._ports() if port.logical_port in wanted]
+        return all(owners) and self._node.chassis.uuid not in owners
 
-    def _ports(self) -> list[Row]:
-        return self._node.rows(SOUTHBOUND, "Port_Binding", "logical_port chassis ha_chassis_group", "type", GATEWAY_TYPES)
+    def _ports(self) -> list[sb.PortBinding]:
+        return self._node.rows(sb.PortBinding, "logical_port chassis ha_chassis_group", "type", GATEWAY_TYPES)
 
     def ask_controller(self, command: str) -> str:
         return self._node.system.ask("ovn-controller", command)

@@ -9,7 +9,7 @@ from pyovn.cli import doctor
 from pyovn.diagnostics.doctor import physical, ports, probes
 from pyovn.diagnostics.doctor.report import result_of
 from pyovn.diagnostics.doctor.system import CannotCheck
-from tests.diagnostics.doctor.test_kubernetes_node import DEVICE, node_with
+from tests.diagnostics.doctor.test_kubernetes_node import DEVICE, fill, node_with
 
 SEGMENTS = [{"datapath": "routed", "options": {"network_name": name}} for name in ("seg1", "seg2")]
 NOVA = {"vm-uuid": "5d1e"}
@@ -40,7 +40,7 @@ def test_host_without_a_segment_gets_all_of_them_as_alternatives():
 
 def test_probe_blames_the_segment_that_the_host_maps():
     with pytest.raises(CannotCheck, match="the physical network seg2 has no working uplink"):
-        probes._uplink(on_segments("seg2:br-ex"), SEGMENTS)
+        probes._uplink(on_segments("seg2:br-ex"), on_segments("").localnets["routed"])
 
 
 def with_interface(ids, error, devices, state=None, **cached):
@@ -87,7 +87,8 @@ def test_provider_bridge_that_the_host_does_not_need_is_only_a_note(bridges, nee
         "HA_Chassis": [{"_uuid": "member", "chassis": "h1" if need == "standby" else "h2"}],
         "HA_Chassis_Group": [{"_uuid": "group", "ha_chassis": "member"}],
     }
-    vars(node).update(bridges=bridges, devices={}, bound_ports=node.bound_ports * (need == "vm"), chassis={"_uuid": "h1"})
+    node.bound_ports *= need == "vm"
+    fill(node, bridges=bridges, devices={}, chassis={"_uuid": "h1"})
     if need == "unknown":
         del node.chassis
         node.all_chassis = []

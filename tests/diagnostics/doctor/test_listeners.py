@@ -57,12 +57,14 @@ class Central:
         self.state = {"ip -j address": json.dumps(address)} | remotes(FROM_TABLE) | state
 
     def database(self, name, remote, tls):
-        return lambda table, conditions, columns: [self._rows(table, each) for each in conditions]
+        return lambda table, conditions, columns: [self._rows(table, each, columns) for each in conditions]
 
-    def _rows(self, table, condition):
-        return [
-            row for row in self.state.get(table, []) if not condition or condition[2] in (row[condition[0]], ["uuid", row[condition[0]]])
-        ]
+    def _rows(self, table, condition, columns):
+        rows = self.state.get(table, [])
+        if condition:
+            column, _, value = condition
+            rows = [row for row in rows if value in (row[column], ["uuid", row[column]])]
+        return [{name: [] for name in columns[1:]} | row for row in rows]
 
     def read(self, key):
         if key not in self.state:

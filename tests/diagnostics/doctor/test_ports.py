@@ -71,7 +71,7 @@ def test_blocked_uplink_is_a_fault_in_a_bond_or_beside_a_dead_one(members, link,
     common = {"type": "", "options": {}, "external_ids": {}, "port": {"interfaces": members}}
     uplinks = [common | {"name": "eth1", "ofport": 1, "link_state": "up"}, common | {"name": "eth2", "ofport": 2, "link_state": link}]
     node = node_with({}, bridges={"br-ex": uplinks}, settings={})
-    assert ("eth1" in [row["name"] for row in port_config._needed(node, "br-ex", {1})]) == is_fault
+    assert ("eth1" in [row.name for row in port_config._needed(node, "br-ex", {1})]) == is_fault
 
 
 def inside(mac, *ips):

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from pyovn.cli import doctor
-from pyovn.cli.why.servers import fetch_through
+from pyovn.cli.why.servers import ServedDatabase
 from pyovn.diagnostics.doctor import redundancy
 from pyovn.diagnostics.doctor.daemons import SETTLING_S, central_daemons, certificates, local_northd
 from pyovn.diagnostics.doctor.node import Node
@@ -16,6 +16,7 @@ from pyovn.diagnostics.doctor.probes import next_hops, path_mtus, tunnel_traffic
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, NoAnswer
 from pyovn.diagnostics.doctor.tunnels import blocked
 from pyovn.ovsdb.client.cluster_status import parse_cluster_status
+from pyovn.schemas import vswitch
 from tests.diagnostics.why.small_network import in_lab
 
 DEVICES = [{"ifname": "ens3", "mtu": 9000, "flags": ["UP"], "addr_info": [{"local": "192.168.0.2", "scope": "global"}]}]
@@ -37,7 +38,7 @@ class LabSystem:
         if "ovnsb_db.sock" in remote:
             raise CannotCheck(f"{remote}: No such file or directory")
         server = self.lab.nodes["node2"].databases if name == "Open_vSwitch" else self.lab.nodes["node1"].central.databases
-        return fetch_through(server.connect("doctor"), name)
+        return ServedDatabase(server.connect("doctor"), name).fetch
 
     def run(self, *words):
         if words[0] == "ovs-ofctl":
@@ -468,7 +469,7 @@ def test_next_hops_of_both_families_are_probed():
 
 
 def test_silent_tunnel_with_ipsec_points_to_ipsec_instead_of_the_tunnel_port():
-    finding = blocked({"type": "geneve", "options": {"remote_ip": "192.0.2.2", "remote_name": "host2"}}, "no reply")
+    finding = blocked(vswitch.Interface(type="geneve", options={"remote_ip": "192.0.2.2", "remote_name": "host2"}), "no reply")
     assert "IPsec" in finding.problem and "tunnels/show" in finding.fix and "6081" not in finding.fix
 
 

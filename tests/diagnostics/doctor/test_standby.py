@@ -3,6 +3,7 @@
 import pytest
 
 from pyovn.diagnostics.doctor.tunnels import _gateway_on_standby
+from pyovn.schemas import vswitch
 
 ON_PURPOSE = "Administratively Down"
 
@@ -18,4 +19,4 @@ ON_PURPOSE = "Administratively Down"
     ],
 )
 def test_standby_is_recognized_only_while_the_tunnel_works(status, gateway):
-    assert _gateway_on_standby({"bfd_status": status, "options": {"remote_ip": "192.0.2.1"}}) == gateway
+    assert _gateway_on_standby(vswitch.Interface(bfd_status=status, options={"remote_ip": "192.0.2.1"})) == gateway

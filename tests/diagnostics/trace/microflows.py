@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass, field
 from random import Random
 
-from pyovn.diagnostics.trace.network import Row, Select
+from pyovn.diagnostics.trace.network import Select
 
 _MAC = re.compile(r"\b(?:[0-9a-f]{2}:){5}[0-9a-f]{2}\b")
 _IPV4 = re.compile(r"(?<![\d./])(?:\d{1,3}\.){3}\d{1,3}(?![\d./])")
@@ -48,7 +48,7 @@ def words_of(select: Select) -> Words:
     return words
 
 
-def _strings(row: Row, column: str) -> list[str]:
+def _strings(row: dict[str, object], column: str) -> list[str]:
     value = row[column]
     return value if isinstance(value, list) else [value]
 

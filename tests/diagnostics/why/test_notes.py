@@ -7,7 +7,7 @@ import json
 from pyovn.diagnostics.explain.answer import explain
 from pyovn.diagnostics.explain.question import PacketKind, Question
 from pyovn.diagnostics.network.endpoints import INTERNET, find_end
-from pyovn.diagnostics.network.fetch import typed_rows
+from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import vswitch
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.small_network import in_lab, type_in

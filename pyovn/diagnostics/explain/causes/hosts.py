@@ -13,13 +13,14 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.endpoints import owners
 from pyovn.diagnostics.network.fetch import present
-from pyovn.diagnostics.network.hosts import is_bfd_down, is_mapped, share_family, share_zone
+from pyovn.diagnostics.network.hosts import is_bfd_down, is_mapped, share_family
 from pyovn.diagnostics.network.view import ANY_HOST, MAPPINGS, PHYSICAL, bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, on_host, place, set_port, some_of, vsctl
 from pyovn.diagnostics.reach.physical import is_vxlan
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.logical.hosts import share_zone
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet.address_list import is_loopback
 from pyovn.schemas import nb, sb, vswitch

@@ -1,0 +1,39 @@
+"""Turns the results of `select` operations, which have only some columns, into instances of the schema classes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import repeat
+from typing import Any, NoReturn, TypeVar
+
+from pyovn.ovsdb.row import Table, defaults_of, make
+
+T = TypeVar("T", bound=Table)
+
+
+class _NotFetched:
+    """The value of a column that was not requested. Any use raises an error, because a default value would give a wrong answer."""
+
+    def _refuse(self, *arguments: object) -> NoReturn:
+        raise TypeError("this column was not fetched")
+
+    __bool__ = __eq__ = __hash__ = __str__ = _refuse
+
+
+def typed_rows(table: type[T], rows: Sequence[Mapping[str, Any]]) -> list[T]:
+    """Convert rows that have the same columns, with sets as lists or as their only element."""
+    if not rows:
+        return []
+    columns: list[Iterable[object]] = []
+    for name, default in defaults_of(table).items():
+        if name not in rows[0]:
+            columns.append(repeat(_NotFetched()))
+            continue
+        values = [row[name] for row in rows]
+        if isinstance(default, tuple):
+            values = [tuple(value) if type(value) is list else (value,) for value in values]
+        elif default is None or values[0] == []:
+            # A column that an older server lacks is empty too.
+            values = [value if type(value) is not list else value[0] if value else default for value in values]
+        columns.append(values)
+    return [make(table, row.get("_uuid", ""), values) for row, values in zip(rows, zip(*columns))]
