@@ -93,7 +93,7 @@ def test_no_rule_at_a_floating_ip(site, shop, operator):
 
 
 def test_no_rule_in_the_only_group_which_is_shared(shop, operator):
-    operator.repair(Connection(shop.app, shop.db.ip, "tcp/8080"), "app db tcp/8080", "security groups of db", "app → web")
+    operator.repair(Connection(shop.app, shop.db.ip, "tcp/8080"), "app db tcp/8080", "security groups of db", "the group has 3 ports")
 
 
 def test_rule_is_only_for_ipv4(shop, operator):

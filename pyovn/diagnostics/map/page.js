@@ -363,7 +363,7 @@ function showAnswer(reply) {
   const steps = reply.way.map(hop => element("li", hop.kind === "port" ? hop.title : `${hop.kind} ${hop.title}`, soft(hop.host ? ` on ${hop.host}` : "")));
   answer.replaceChildren(verdict, element("ol", "", ...steps));
   if (reply.row) answer.append(element("p", `Row: ${reply.row}`));
-  if (reply.owner.length) answer.append(element("p", `Owner: ${reply.owner[0]}`), ...reply.owner.slice(1).map(text => element("pre", text)));
+  if (reply.owner.length) answer.append(element("p", `Owner: ${reply.owner[0]}`));
   if (reply.remedy.length) {
     answer.append(element("p", "Fix:"), element("pre", reply.remedy.join("\n")), element("p", `Effect: ${reply.effect || "not tested"}`));
   }

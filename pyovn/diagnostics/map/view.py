@@ -81,7 +81,7 @@ class View:
             "reached": result.reached, "sentence": result.sentence, "way": way, "places": self._places(result.way),
             "back": self._places(result.back),
             "row": f"{result.row.table} {result.row.name}, column {result.row.column}" if result.row else "",
-            "remedy": result.remedy, "depends": result.depends, "notes": result.notes, "certain": result.certain,
+            "remedy": result.remedy, "depends": result.depends, "notes": (*result.advice, *result.notes), "certain": result.certain,
             "stop": "".join(last[-1:]), "uuid": result.row.uuid if result.row else "", "owner": result.owner, "effect": result.effect,
             "opens": result.opens, "closes": result.closes,
         }).encode()  # fmt: skip

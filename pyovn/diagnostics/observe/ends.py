@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from functools import cache
 
 from pyovn.diagnostics.clouds.known import aliases, display_name
-from pyovn.diagnostics.network.names import machine_names
+from pyovn.diagnostics.network.names import machine_names, name_in_dns, names_by_address
 from pyovn.diagnostics.observe.event import End
 from pyovn.packet.address import format_mac
 from pyovn.packet.address_list import parse_address_lists
@@ -32,6 +32,7 @@ class Directory:
     def __init__(self, db: Engine) -> None:
         self._db = db
         self._addresses = cache(self._addresses_in)
+        self._dns_names = cache(self._dns_names_in)
         self._groups = cache(self._groups_of)
 
     def datapath(self, key: int) -> sb.DatapathBinding | None:
@@ -64,14 +65,18 @@ class Directory:
         datapath = None if port is None else self._db.get(sb.DatapathBinding, port.datapath or "")
         if port is None or datapath is None:
             return End(address)
-        return End(address, port.logical_port, name_of(datapath), self._groups(port.logical_port), _names_of(port), _switch_names(datapath))
+        return End(
+            address, port.logical_port, name_of(datapath), self._groups(port.logical_port), self._names_of(port), _switch_names(datapath)
+        )
 
     def knows(self, name: str) -> bool:
         """Whether a port, VM, switch or port group has this name, with or without `switch:` or `@`."""
         datapaths = (row for ref in self._db.every(sb.DatapathBinding) if (row := self._db.get(sb.DatapathBinding, ref)))
         switches = (each for row in datapaths for each in _switch_names(row))
         groups = map(self._group_name, self._db.every(sb.PortGroup))
-        machines = (own for ref in self._db.every(sb.PortBinding) if (port := self._db.get(sb.PortBinding, ref)) for own in _names_of(port))
+        machines = (
+            own for ref in self._db.every(sb.PortBinding) if (port := self._db.get(sb.PortBinding, ref)) for own in self._names_of(port)
+        )
         return (
             self.port(name) is not None or name.removeprefix("switch:") in switches or name.removeprefix("@") in groups or name in machines
         )
@@ -84,6 +89,17 @@ class Directory:
         owners = {address: port for port in machines_last if port.type != "chassisredirect" for address in _addresses_of(port)}
         return owners, {peer.datapath for peer in peers if peer is not None and peer.datapath}
 
+    def _dns_names_in(self, datapath: str) -> dict[str, str]:
+        return names_by_address(row for ref in self._db.find(sb.DNS, "datapaths", datapath) if (row := self._db.get(sb.DNS, ref)))
+
+    def _names_of(self, port: sb.PortBinding) -> tuple[str, ...]:
+        """The names of a port's VM, the most readable first."""
+        if port.type not in ("", "virtual"):
+            return ()
+        name, ids = port.logical_port, port.external_ids
+        shown = ids.get("name") or display_name(name, ids, name_in_dns(self._dns_names(port.datapath or ""), port.mac))
+        return tuple(dict.fromkeys([shown or name, *machine_names(name, ids, port.options), *aliases(name, ids)]))
+
     def _groups_of(self, port: str) -> tuple[str, ...]:
         return tuple(sorted(set(map(self._group_name, self._db.find(sb.PortGroup, "ports", port)))))
 
@@ -91,16 +107,6 @@ class Directory:
         """The northbound name of a port group. Its southbound rows, one for each switch, are called KEY_NAME."""
         row = self._db.get(sb.PortGroup, ref)
         return "" if row is None else row.name.partition("_")[2]
-
-
-def _names_of(port: sb.PortBinding) -> tuple[str, ...]:
-    shown = port.external_ids.get("name") or display_name(port.logical_port, port.external_ids)
-    others = machine_names(port.logical_port, port.external_ids, port.options)
-    return (
-        ()
-        if port.type not in ("", "virtual")
-        else tuple(dict.fromkeys([shown or port.logical_port, *others, *aliases(port.logical_port, port.external_ids)]))
-    )
 
 
 def _addresses_of(port: sb.PortBinding) -> Iterator[str]:

@@ -7,6 +7,8 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_interface
 
+from pyovn.diagnostics.clouds.known import display_name
+from pyovn.diagnostics.network.names import name_in_dns, names_by_address
 from pyovn.diagnostics.picture.links import JOINTS, NETWORK, links
 from pyovn.diagnostics.picture.picture import Element, Picture, ShownPort, State
 from pyovn.diagnostics.picture.rules import Rules
@@ -23,8 +25,7 @@ BOUND = ("", "virtual", "external")
 """Types of ports that are bound to one host."""
 
 TITLES = {nb.LogicalSwitch: "neutron:network_name", nb.LogicalRouter: "neutron:router_name", nb.LogicalSwitchPort: "neutron:port_name"}
-"""The keys of `external_ids` under which OpenStack stores display names."""
-METADATA = "metadata service"
+"""The keys of `external_ids` under which all of OVN's tools look for display names."""
 
 Faults = Mapping[str, Sequence[Problem]]
 """Problems by the uuid of their row."""
@@ -52,10 +53,9 @@ def part(whole: Picture, *, hosts: bool) -> Picture:
     return Picture(places, () if hosts else whole.links, whole.problems)
 
 
-def title(row: nb.LogicalSwitch | nb.LogicalRouter | nb.LogicalSwitchPort) -> str:
+def title(row: nb.LogicalSwitch | nb.LogicalRouter | nb.LogicalSwitchPort, dns_name: str = "") -> str:
     """The display name of a row, or its uuid if it has none."""
-    is_metadata = row.external_ids.get("neutron:device_owner") == "network:distributed"
-    return row.external_ids.get(TITLES[type(row)]) or (METADATA if is_metadata else row.name or row.uuid)
+    return row.external_ids.get(TITLES[type(row)]) or display_name(row.name, row.external_ids, dns_name) or row.name or row.uuid
 
 
 def natural(text: str) -> list[tuple[int, str]]:
@@ -99,14 +99,15 @@ def _switches(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iter
     for row in sorted(store.rows(nb.LogicalSwitch).values(), key=lambda row: (natural(title(row)), row.uuid)):
         name = title(row)
         held = [ports[ref] for ref in row.ports if ref in ports]
-        guests = [_port(port, name, hosts, faults) for port in held if port.type not in JOINTS]
+        in_dns = names_by_address(filter(None, map(store.rows(nb.DNS).get, row.dns_records)))
+        guests = [_port(port, name, hosts, faults, in_dns) for port in held if port.type not in JOINTS]
         guests.sort(key=lambda port: natural(port.title))
         wrong = _wrong(row, faults)
         joints = [problem for port in held if port.type in JOINTS for problem in faults.get(port.uuid, ())]
         yield Element(row.uuid, "switch", name, tuple(networks[row.uuid]), tuple(guests), (*wrong, *joints), rules.of(row), (row.name,))
 
 
-def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults) -> ShownPort:
+def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults, in_dns: Mapping[str, str]) -> ShownPort:
     host = hosts.of(row.name)
     texts = [row.dynamic_addresses or ""] if any("dynamic" in text for text in row.addresses) else row.addresses
     addresses = tuple(word for text in texts for word in split_words(text)[1:])
@@ -118,7 +119,8 @@ def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults)
     else:
         state = "down" if hosts.is_known or row.up is False else "unknown"
     owners = row.external_ids.get("neutron:project_id", ""), row.external_ids.get("namespace", "")
-    return ShownPort(row.name, title(row), switch, addresses, host, state, tuple(faults.get(row.uuid, ())), *owners)
+    shown = title(row, name_in_dns(in_dns, tuple(texts)) if in_dns else "")
+    return ShownPort(row.name, shown, switch, addresses, host, state, tuple(faults.get(row.uuid, ())), *owners)
 
 
 def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iterator[Element]:

@@ -15,6 +15,7 @@ from pyovn.cli.copies import ReadOnlyClient, copy_of, scratch, without_flows
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import COMMON, TLS, Option, Options, parse_options
 from pyovn.cli.tls_variable import tls_words
+from pyovn.cli.why.readable import readable_answer
 from pyovn.cli.why.remedy import tried
 from pyovn.cli.why.servers import fetch_through
 from pyovn.core.paths import default_nb_db, default_ovs_db, default_sb_db, ovs_paths
@@ -122,12 +123,13 @@ class Questions:
             northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
             result = answer(northbound, southbound, *words, on_hosts=has_hosts)
             if not is_complete(result.remedy) or not _is_small(ReadNetwork(northbound, southbound)):
-                return result
+                return readable_answer(ReadNetwork(northbound, southbound), result)
             # `client` and `store` are those of the southbound database, which has the hosts' state.
             hosts = without_flows(client or ReadOnlyClient(copy_of(sb, store).database, where), sb) if has_hosts else []
         # Drop the cached copy, because testing a fix changes it.
         copy, self._latest = Preview(scratch(nb, rows), scratch(sb, hosts)) if has_hosts else self._compiled(rows), None
-        return tried(result, copy, lambda on_hosts: answer(*copy.fetches, *words, on_hosts=on_hosts), on_hosts=has_hosts)
+        result = tried(result, copy, lambda on_hosts: answer(*copy.fetches, *words, on_hosts=on_hosts), on_hosts=has_hosts)
+        return readable_answer(ReadNetwork(*copy.fetches), result, everything=True)
 
     def _compiled(self, rows: list[Change]) -> Preview:
         if self._latest is None or self._latest[0] != rows:

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.programs.subcommands import graph
 from pyovn.schemas import nb
 from tests.clouds.answers import Zone
 
@@ -68,3 +69,9 @@ def test_answer_is_in_the_words_of_the_cloud(zone, question, phrases):
 def test_command_of_the_cloud_is_tested_with_all_that_it_opens(zone, question, opened):
     effect, _, opens = zone.why(question).text.partition("  opens:")
     assert "the traffic passes in a test copy" in effect and opened in opens.splitlines()[0]
+
+
+@pytest.mark.parametrize(("zone", "name"), [(NEUTRON, "db1"), (KUBERNETES, "shop/web-n1"), (LXD, "backup")])
+def test_graph_shows_the_names_of_instances(zone, name, capsys):
+    graph.main([f"--nb={zone.file('nb')}", f"--sb={zone.file('sb')}"])
+    assert f" {name} " in capsys.readouterr().out
