@@ -66,10 +66,10 @@ class Operator:
         eventually(lambda: not asked.passes())
         self.site.blocks(*asked)
 
-    def repair(self, asked, question, *phrases, also=(), **placeholders):
+    def repair(self, asked, question, *phrases, also=(), effect="the traffic passes in a test copy", **placeholders):
         """Repair a connection in the cloud. `also` has the connections that a note of the answer describes."""
         self.await_failure(asked)
-        answer = self.ask(question, *phrases, "the traffic passes in a test copy")
+        answer = self.ask(question, *phrases, effect)
         before = self.open_connections(asked)
         self.apply(answer, **placeholders)
         self.site.reaches(*asked)

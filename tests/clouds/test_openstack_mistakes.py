@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from tests.clouds import probes
 from tests.clouds.openstack import services
 from tests.clouds.openstack.api import ENDPOINT
 from tests.clouds.openstack.cloud import SHOP, Instance, OpenStack
@@ -65,11 +66,15 @@ def boot(cloud, shop, operator):
     return booted
 
 
-def group_without_rules(cloud):
+@pytest.fixture
+def closed(cloud, boot):
+    """A running instance whose only group has lost its rules."""
     group = cloud.group("closed")
+    instance = boot(group)
     for rule in group["security_group_rules"]:
         cloud.api.call("DELETE", f"security-group-rules/{rule['id']}")
-    return group
+    cloud.central.sync()
+    return instance
 
 
 def has_metadata(instance):
@@ -106,14 +111,12 @@ def test_sender_is_not_in_the_remote_group_of_a_logged_group(cloud, shop, operat
     operator.repair(Connection(shop.app, shop.web.ip, "tcp/5432"), "app web tcp/5432", rule.id, f"is not in security group {shop.own.id}")
 
 
-def test_egress_rules_are_deleted(cloud, operator, boot):
-    vm = boot(group_without_rules(cloud))
-    operator.repair(Connection(vm, WORLD, "tcp/443"), f"{vm} internet tcp/443", "no egress rule", CIDR=f"{WORLD}/32")
+def test_egress_rules_are_deleted(operator, closed):
+    operator.repair(Connection(closed, WORLD, "tcp/443"), f"{closed} internet tcp/443", "no egress rule", CIDR=f"{WORLD}/32")
 
 
-def test_both_ends_lack_a_rule(cloud, shop, operator, boot):
-    vm = boot(group_without_rules(cloud))
-    operator.repair(Connection(vm, shop.web.ip, "udp/5000"), f"{vm} web udp/5000", "no egress rule", "--egress", "--ingress")
+def test_both_ends_lack_a_rule(shop, operator, closed):
+    operator.repair(Connection(closed, shop.web.ip, "udp/5000"), f"{closed} web udp/5000", "no egress rule", "--egress", "--ingress")
 
 
 def test_stateless_group_has_no_rule_for_replies(cloud, shop, operator, boot):
@@ -129,7 +132,9 @@ def test_port_is_disabled(shop, operator):
 def test_router_is_disabled(shop, operator):
     shop.router.set(admin_state_up=False)
     asked = Connection(shop.app, WORLD, "tcp/22")
-    operator.repair(asked, f"app {WORLD} tcp/22", "router shop is disabled", "openstack router set --enable")
+    operator.repair(
+        asked, f"app {WORLD} tcp/22", "router shop is disabled", "openstack router set --enable", effect="test copy allows the traffic"
+    )
 
 
 def test_snat_is_disabled(cloud, shop, operator):
@@ -166,7 +171,8 @@ def test_port_is_bound_to_another_host(site, cloud, shop, operator):
     before = operator.open_connections(asked := Connection(shop.app, shop.db.ip, "tcp/22"))
     shop.db.neutron.set(**{"binding:host_id": cloud.hosts[2].hostname})
     operator.await_failure(asked)
-    assert "ovn-nbctl" not in shop.db.host.run("pyovn doctor; pyovn problems").stdout
+    findings = shop.db.host.run("pyovn problems; pyovn doctor").stdout
+    assert "openstack port set --host" in findings and "ovn-nbctl" not in findings, findings
     operator.apply(operator.ask("app db tcp/22", f"openstack port set --host {shop.db.host.hostname}", on=shop.db.host))
     site.reaches(*asked)
     assert operator.open_connections(asked) <= before
@@ -184,18 +190,24 @@ def test_dhcp_is_disabled(site, cloud, shop, operator):
     assert operator.open_connections(asked) <= before
 
 
-def test_group_blocks_dns(site, cloud, operator, boot):
+def test_group_blocks_dhcp(operator, closed):
+    before = operator.open_connections(asked := Connection(closed, WORLD, "udp/5000"))
+    assert not closed.succeeds("timeout 5 dhclient -1 -sf /bin/true -lf /dev/null --no-pid eth0")
+    operator.apply(operator.ask(f"{closed} dhcp", "no egress rule", "--dst-port 67", "the traffic passes in a test copy"))
+    assert probes.lease(closed)["ip_address"] == closed.ip
+    assert operator.open_connections(asked) <= before
+
+
+def test_group_blocks_dns(site, operator, closed):
     site.outside.sh(f"ip address add {services.DNS_SERVER} dev lo")
-    vm = boot(group_without_rules(cloud))
-    operator.repair(Connection(vm, services.DNS_SERVER, "udp/53"), f"{vm} dns", "no egress rule", "--dst-port 53")
+    operator.repair(Connection(closed, services.DNS_SERVER, "udp/53"), f"{closed} dns", "no egress rule", "--dst-port 53")
 
 
-def test_group_blocks_metadata(cloud, operator, boot):
-    vm = boot(group_without_rules(cloud))
-    before = operator.open_connections(asked := Connection(vm, WORLD, "tcp/80"))
-    assert not has_metadata(vm)
-    operator.apply(operator.ask(f"{vm} metadata", "no egress rule", "169.254.169.254/32", on=vm.host))
-    eventually(lambda: has_metadata(vm))
+def test_group_blocks_metadata(operator, closed):
+    before = operator.open_connections(asked := Connection(closed, WORLD, "tcp/80"))
+    assert not has_metadata(closed)
+    operator.apply(operator.ask(f"{closed} metadata", "no egress rule", "169.254.169.254/32", on=closed.host))
+    eventually(lambda: has_metadata(closed))
     assert operator.open_connections(asked) <= before
 
 

@@ -62,6 +62,7 @@ class Finding:
 def _examine(nb: Rows) -> tuple[list[Finding], bool]:
     """All findings, and whether the southbound database's rows of the hosts were examined too."""
     from pyovn.cli.copies import scratch, selected, whole_tables
+    from pyovn.diagnostics.clouds.known import with_owners_fixes
     from pyovn.northd.northd import Northd
     from pyovn.northd.problems.finder import shown
     from pyovn.schemas import nb as northbound
@@ -77,10 +78,10 @@ def _examine(nb: Rows) -> tuple[list[Finding], bool]:
     northd = Northd(copy, scratch(southbound))
     northd.tick(0.0)
     found = [Finding(line) for line in left_out.splitlines()]
-    found += (Finding(problem.text, problem) for problem in northd.problems)
+    found += (Finding(problem.text, problem) for problem in with_owners_fixes(northd.problems, copy))
     if not southbound_changes:
         found += (Finding(f"Chassis {fact}") for fact in reported.splitlines())
-    found += (Finding(problem.text, problem) for problem in other_problems)
+    found += (Finding(problem.text, problem) for problem in with_owners_fixes(other_problems, copy))
     return [*found, *_of_this_host(nb)], bool(southbound_changes)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING, TypeVar
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
@@ -12,8 +13,12 @@ from pyovn.diagnostics.network.names import readable_names
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import counted
 
+if TYPE_CHECKING:
+    from pyovn.diagnostics.policy.expectations import CheckResult
+
+Listing = TypeVar("Listing", TrafficTable, "CheckResult")
 MAX_CHANGES = 6
-_SECTIONS = ("passes", "only_ipv4", "only_ipv6", "sometimes", "one_way", "unknown", "nothing")
+_SECTIONS = ("passes", "only_ipv4", "only_ipv6", "sometimes", "one_way", "unknown", "nothing", "against")
 
 
 def _renamed(texts: Iterable[str], names: Mapping[str, str]) -> tuple[str, ...]:
@@ -46,17 +51,25 @@ def readable_answer(network: ReadNetwork, answer: Answer, *, everything: bool = 
     return replace(answer, way=hops(answer.way), back=hops(answer.back), **texts, **lists)
 
 
-def readable_table(network: ReadNetwork, table: TrafficTable) -> TrafficTable:
-    sections: dict[str, tuple[TrafficLine, ...]] = {field: getattr(table, field) for field in _SECTIONS}
-    ports = set(table.on_no_host)
+def _shown_ports(lines: Iterable[TrafficLine]) -> set[str]:
+    ports = set()
+    for line in lines:
+        ports |= {*line.senders_briefly, *line.targets_briefly} & {*line.senders, *line.targets}
+    return ports
+
+
+def readable_table(network: ReadNetwork, table: Listing) -> Listing:
+    """The same for a table of `pyovn why`, or a result of `pyovn check`."""
+    sections: dict[str, tuple[TrafficLine, ...]] = {field: getattr(table, field) for field in _SECTIONS if hasattr(table, field)}
+    lists = {"on_no_host": table.on_no_host} if isinstance(table, TrafficTable) else {}
+    ports = set(lists.get("on_no_host", ()))
     for lines in sections.values():
-        for line in lines:
-            ports |= {*line.senders_briefly, *line.targets_briefly} & {*line.senders, *line.targets}
+        ports |= _shown_ports(lines)
     names = readable_names(network, ports)
 
     def renamed(line: TrafficLine) -> TrafficLine:
         return replace(line, senders_briefly=_renamed(line.senders_briefly, names), targets_briefly=_renamed(line.targets_briefly, names))
 
     sections = {field: tuple(map(renamed, lines)) for field, lines in sections.items()}
-    example = table.example and readable_answer(network, table.example)
-    return replace(table, example=example, on_no_host=_renamed(table.on_no_host, names), **sections)
+    lists = {field: _renamed(texts, names) for field, texts in lists.items()}
+    return replace(table, example=table.example and readable_answer(network, table.example), **lists, **sections)

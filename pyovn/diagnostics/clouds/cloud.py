@@ -63,6 +63,10 @@ class Cloud:
         """The DNS server of the machines that get none by DHCP."""
         return ""
 
+    def advice(self, subject: str = "") -> str:
+        """The advice for a cause that has no `Fix`."""
+        return f"correct {subject or 'this'} in {self.title}, which would revert a change in OVN"
+
     def fix(self, network: ReadNetwork, need: Need, direct: Command) -> Fix:
         """The cloud's way to meet a need. `direct` would meet it in the northbound database."""
         return Fix()

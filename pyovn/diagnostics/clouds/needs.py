@@ -58,7 +58,7 @@ class AllowAddress(Need, frozen=True):
 class Rebind(Need, frozen=True):
     """Request the host that has the port's interface."""
 
-    port: LogicalPort
+    port: str
     host: str
 
 

@@ -94,7 +94,7 @@ class OpenStack(Cloud):
                 note = f"the security groups of {called(port)} then also apply to {address}"
                 return _fix(fact, direct.words, "port set --allowed-address", f"ip-address={address}", port.name, note=note)
             case needs.Rebind(port=port, host=host) if host:
-                return _fix("", None, "port set --host", host, port.name, note="do not run this while the instance migrates")
+                return _fix("", None, "port set --host", host, port, note="do not run this while the instance migrates")
             case needs.PlugLocalPort(host=host):
                 return Fix(advice=f"restart Neutron's metadata agent (neutron-ovn-metadata-agent or neutron-ovn-agent) on {host}")
             case needs.Connect():

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.diagnostics.checks.vm_mac import mac_mismatch
+from pyovn.diagnostics.clouds.needs import Rebind
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding, Note
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
@@ -120,7 +121,8 @@ def _requested_elsewhere(node: Node, row: sb.PortBinding) -> Finding | None:
     if not requested or not {ours.name, ours.hostname}.isdisjoint(requested.split(",")):
         return None
     evidence = f"its requested-chassis is {requested}; this host has the system-id {ours.name} and the hostname {ours.hostname}"
-    return Finding(f"{port} may not be bound to this host", evidence, set_port(port, "options:requested-chassis", ours.name))
+    need = Rebind(port, ours.hostname) if any(requested in (host.name, host.hostname) for host in node.all_chassis) else None
+    return Finding(f"{port} may not be bound to this host", evidence, set_port(port, "options:requested-chassis", ours.name, need))
 
 
 def _unnamed_devices(node: Node) -> Iterator[Finding]:

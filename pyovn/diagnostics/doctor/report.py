@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from pyovn.diagnostics.doctor import daemons, datapath, listeners, mtus, optional, physical, port_config, ports, probes, redundancy, tunnels
 from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.owners import with_owners_fix
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 
 Check = Callable[[Node], Iterator[Finding]]
@@ -79,7 +80,7 @@ def result_of(name: str, check: Check, node: Node) -> Result:
             # A daemon whose socket this user may not open seems not to answer, but may well be healthy.
             if finding.evidence.endswith(_DENIED):
                 raise CannotCheck(f"{finding.evidence}; run pyovn doctor as root")
-            (notes if isinstance(finding, Note) else findings).append(finding)
+            (notes if isinstance(finding, Note) else findings).append(with_owners_fix(node, finding))
     except CannotCheck as error:
         return Result(name, findings, str(error), notes)
     return Result(name, findings, "", notes)

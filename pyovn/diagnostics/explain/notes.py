@@ -36,7 +36,9 @@ def notes(question: Question) -> Iterator[str]:
     if question.start.port is None and question.entry is not None and question.start.key != INTERNET.key:
         yield f"{question.start.name} is not a VM of this network, so its packets are assumed to enter through {question.entry.name}"
     for name in sorted(without_lease(question.network, filter(None, (question.start.port, question.goal.port)))):
-        yield f"{name} gets no DHCP reply, so its VM is assumed to have a static address; check its ACLs and `pyovn problems`"
+        row = question.northbound.named(nb.LogicalSwitchPort, name)
+        if row is None or row.enabled is not False:
+            yield f"{name} gets no DHCP reply, so its VM is assumed to have a static address; `pyovn why VM dhcp` says why"
     yield from near_miss(question)
     yield from _narrow_gateways(question)
     if question.on_hosts:

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.clouds.needs import EnableDhcp
+from pyovn.diagnostics.clouds.needs import Allow, EnableDhcp
 from pyovn.diagnostics.explain.answer import decide
 from pyovn.diagnostics.explain.causes.machines import is_plugged_here, port_faults
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path, with_safe_fix
-from pyovn.diagnostics.explain.causes.permissions import acl_behind
+from pyovn.diagnostics.explain.causes.permissions import HeldAcl, acl_above, acl_behind
 from pyovn.diagnostics.explain.notes import outdated
 from pyovn.diagnostics.explain.packet_trace import tables_passed
 from pyovn.diagnostics.explain.path import host_name
@@ -20,7 +20,7 @@ from pyovn.diagnostics.network.endpoints import End, ips_of
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.groups import single_end
 from pyovn.diagnostics.network.names import addresses_of_record, dns_rows
-from pyovn.diagnostics.network.words import called, nbctl, place
+from pyovn.diagnostics.network.words import any_address, called, nbctl, place
 from pyovn.diagnostics.outside.leases import routing_tables
 from pyovn.diagnostics.reach.packets import entering
 from pyovn.diagnostics.reach.parties import Party, PartyMember
@@ -29,6 +29,7 @@ from pyovn.diagnostics.reach.traffic import CLIENT_PORT
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.diagnostics.reach.walk import SetWalk, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.logical.lexer import quote
 from pyovn.northd.problems.dhcp import is_served
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP, UDP
@@ -146,9 +147,19 @@ def _losses(question: Question, port: LogicalPort, target: PortAddress, kind: Pa
     for step in reversed(steps):
         acl = acl_behind(question, step)
         if acl and acl.row.action in ("drop", "reject"):
-            fact = f"{acl.title} {acl.row.action}s the {'request' if step.is_ingress else 'packets'} for {kind}: {acl.row.match}"
-            yield Cause(fact, Row("ACL", f"{acl.holder} {acl.row.direction} {acl.row.priority}", "match", acl.row.uuid))
+            yield _by_acl(question, port, acl, target, kind)
     yield Cause(f"{place(packets.datapath)} does not answer {kind}" + (f": it is lost in {steps[-1].stage_name}" if steps else ""))
+
+
+def _by_acl(question: Question, port: LogicalPort, acl: HeldAcl, target: PortAddress, kind: PacketKind) -> Cause:
+    row, version = acl.row, 6 if target.ipv6 else 4
+    decided = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
+    if row.direction != "from-lport":
+        return Cause(acl.with_match(f"{acl.title} {row.action}s the packets for {kind}"), decided)
+    need = Allow(row, port, None, version, any_address(version), str(target), kind.protocol, kind.port, False)
+    match = f"inport == {quote(port.name)} && ip{version}.dst == {target} && {need.traffic}"
+    remedy = nbctl(*acl_above(question, question.network.datapath(port.datapath), acl), match, "allow", need=need)
+    return Cause(acl.with_match(f"{acl.title} {row.action}s the request to {kind}"), decided, (remedy,))
 
 
 def _dns(question: Question, port: LogicalPort) -> Answer:

@@ -74,9 +74,9 @@ def is_complete(remedy: Sequence[str]) -> bool:
     return bool(remedy) and all(isinstance(each, Command) and each.is_complete for each in remedy)
 
 
-def set_port(name: str, column: str, value: str) -> str:
+def set_port(name: str, column: str, value: str, need: Need | None = None) -> str:
     """The command that sets a column of a switch's port, or one key of it."""
-    return nbctl("set", "Logical_Switch_Port", name, f"{column}={atom(value)}")
+    return nbctl("set", "Logical_Switch_Port", name, f"{column}={atom(value)}", need=need)
 
 
 def atom(text: str) -> str:

@@ -7,7 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_interface
 
-from pyovn.diagnostics.clouds.known import display_name
+from pyovn.diagnostics.clouds.known import display_name, with_owners_fixes
 from pyovn.diagnostics.network.names import name_in_dns, names_by_address
 from pyovn.diagnostics.picture.links import JOINTS, NETWORK, links
 from pyovn.diagnostics.picture.picture import Element, Picture, ShownPort, State
@@ -33,6 +33,7 @@ Faults = Mapping[str, Sequence[Problem]]
 
 def picture(northbound: Store, southbound: Store | None, problems: Sequence[Problem] = ()) -> Picture:
     """The whole network; without a southbound database, there are no hosts."""
+    problems = list(with_owners_fixes(problems, northbound)) if problems else ()
     faults = defaultdict[str, list[Problem]](list)
     for problem in problems:
         faults[problem.uuid].append(problem)

@@ -164,3 +164,24 @@ def test_replies_from_the_internet_get_a_stateful_rule(net, ordinary_only):
     type_in(net, """acl-add db to-lport 5 'outport == "vm2" && ip' drop""")
     [fix] = asked(net, "vm2 internet tcp/80")["remedy"]
     assert fix.endswith("ip4.dst == CIDR && tcp.dst == 80' allow-related")
+
+
+@pytest.mark.parametrize(
+    ("mistake", "tool", "fix"),
+    [
+        ("options:requested-chassis=node2", "doctor", "openstack port set --host node1 vm1"),
+        ("options:requested-chassis=node2", "why vm1 vm2", "openstack port set --host node1 vm1"),
+        ("options:requested-chassis=node1.example", "why vm1 vm2", "external_ids:hostname=node1.example  # on node1"),
+        ("options:requested-chassis=gone", "problems", "correct port vm1 in Neutron"),
+        ("enabled=false", "why vm1 vm2", "openstack port set --enable vm1"),
+    ],
+)
+def test_no_tool_suggests_a_northbound_change_for_a_port_of_a_cloud(net, ordinary_only, mistake, tool, fix):
+    type_in(net, f"""set Logical_Switch_Port vm1 'external_ids:"neutron:revision_number"=1' {mistake}""")
+    output = net.sh("node1", f"pyovn {tool}").out
+    assert fix in output and "ovn-nbctl" not in output, output
+
+
+def test_disabled_router_is_the_cause_for_a_sender_outside(net):
+    type_in(net, "set Logical_Router r1 enabled=false")
+    assert asked(net, "--no-preview internet vm2")["sentence"] == "router r1 is disabled"

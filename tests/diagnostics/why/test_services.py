@@ -62,3 +62,9 @@ def test_note_names_the_one_condition_that_fails(net, rule, note):
     type_in(net, f"pg-add clients vm1 -- pg-add nobody -- acl-add web to-lport {rule}{default}")
     notes = net.sh("node1", "pyovn why --no-preview vm1 vm3 tcp/80").out.partition("note:")[2]
     assert note in notes and bool(note) == bool(notes)
+
+
+def test_fix_for_an_acl_that_drops_dhcp_works(net, ordinary_only):
+    type_in(net, f"{dhcp(LEASE)} -- acl-add web from-lport 5 udp drop")
+    output = net.sh("node1", "pyovn why vm1 dhcp").out
+    assert "ip4.dst == 255.255.255.255 && udp.dst == 67" in output and "the traffic passes in a test copy" in output

@@ -134,6 +134,14 @@ def _router_beyond(question: Question) -> str:
     return str(row.name) if row else ""
 
 
+def behind_disabled_router(question: Question, port: LogicalPort) -> Iterator[Cause]:
+    """The causes if routers of a port's switch are disabled."""
+    for side in _sides(question, port):
+        row = question.northbound.named(nb.LogicalRouterPort, SwitchPortOptions.router_port(side.options))
+        if row and (cause := disabled_router(question, row)):
+            yield cause
+
+
 def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Cause | None:
     """The cause if a router port or its router is disabled."""
     router = question.northbound.one(nb.LogicalRouter, "ports", port.uuid)

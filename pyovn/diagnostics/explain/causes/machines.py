@@ -108,7 +108,7 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
         yield from _in_vm(question, row, parent)
         return
     wanted = REQUESTED(row.options)
-    remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED, need=Rebind(port, _this_host(question)))
+    remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED, need=Rebind(port.name, _this_host(question)))
     if wanted and not is_registered(question.network, wanted.split(",")):
         yield _renamed_host(question, port, wanted) or on_absent_host(
             question, port, f"{called(port)} may only be on host", wanted.split(","), row=_of(row, "options"), correction=remedy

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.core.value import replace
+from pyovn.diagnostics.explain.causes.attachments import behind_disabled_router
 from pyovn.diagnostics.explain.causes.balancing import bypassed, hairpin, is_mistranslated, wrong_reply_source
 from pyovn.diagnostics.explain.causes.dropped import dropped
 from pyovn.diagnostics.explain.causes.floating_ips import centralized_floating_ips
@@ -105,6 +106,8 @@ def no_common_path(question: Question) -> Iterator[Cause]:
     """
     start, goal = question.start, question.goal
     if question.entry is None:
+        if goal.port:
+            yield from behind_disabled_router(question, goal.port)
         outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "
         yield Cause(f"{outside}no physical network leads to {goal.name}: no connected switch has a port of type localnet")
     elif not start.addresses or not goal.addresses:

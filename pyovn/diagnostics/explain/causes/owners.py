@@ -26,7 +26,7 @@ def with_safe_fix(question: Question, found: Answer) -> Answer:
     direct = next((each for each in remedy if isinstance(each, Command)), None)
     if cloud is not None and direct is not None:
         fix = cloud.fix(question.network, direct.need, direct) if direct.need else Fix()
-        advice = () if fix.commands else (fix.advice or f"correct this in {cloud.title}",)
+        advice = () if fix.commands else (fix.advice or cloud.advice(),)
         owner = f"{subject}, in {cloud.title}" if subject else cloud.title
         found, remedy = replace(found, sentence=fix.sentence or found.sentence, owner=(owner,), advice=advice), fix.commands
     elif cloud is not None and subject:

@@ -200,10 +200,7 @@ def _port_at(question: Question, leg: Leg, table: TraceStep) -> LogicalPort:
 
 def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
     """The command that adds an ACL for just this traffic, with a higher priority than the ACL that dropped it."""
-    acl, holder = held.row, question.record(last.datapath) if held.kind == "switch" else held.holder
-    is_ambiguous = all(question.northbound.where(table, "name", holder, columns="") for table in (nb.LogicalSwitch, nb.PortGroup))
-    options = [f"--type={held.kind.replace(' ', '-')}"] if is_ambiguous else []
-    options += [f"--tier={acl.tier}"] if acl.tier else []
+    acl = held.row
     # If a reply was dropped, allow the request with a stateful ACL at the same port instead. That does not work on router ports, which
     # have no conntrack state. Nor is it safe on a logical switch without stateful ACLs, where the first stateful ACL would let replies
     # bypass all other ACLs.
@@ -212,16 +209,25 @@ def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
     # But a stateless rule for the replies of the whole internet would be worse.
     is_tracked |= port.kind in MACHINES and question.goal.key == INTERNET.key
     is_turned = is_reply and is_tracked
-    direction = OPPOSITE[acl.direction] if is_turned else acl.direction
-    options += ["--apply-after-lb"] if ACLOptions.apply_after_lb(acl.options) and not is_turned else []
-    side, far = ("inport", "dst") if direction == "from-lport" else ("outport", "src")
+    side, far = ("inport", "dst") if (acl.direction == "from-lport") != is_turned else ("outport", "src")
     packet = last.packet.copy()
     if not is_reply and packet[slot.CT_MARK] and question.network.translates_acls():
         packet[slot.TP_DST] = packet[slot.CT_TP_DST]
     traffic = match_for(question, packet, (far,) if port.kind in MACHINES else ("src", "dst"), is_reply=is_reply, is_turned=is_turned)
     match, verdict = f"{side} == {quote(port.name)} && {traffic}", "allow-related" if is_tracked and traffic != "arp" else "allow"
-    words = *make_room("ACL", acl), *options, "acl-add", holder, direction, min(acl.priority + 1, HIGHEST)
+    words = acl_above(question, last.datapath, held, is_turned=is_turned)
     return nbctl_rule(*words, match=match, verdict=verdict, ipv6=question.ipv6, need=_need(question, leg, last, acl))
+
+
+def acl_above(question: Question, switch: Datapath, held: HeldAcl, *, is_turned: bool = False) -> tuple[object, ...]:
+    """The arguments that add an ACL just above another, up to the match. With `is_turned`, it has the opposite direction."""
+    acl, holder = held.row, question.record(switch) if held.kind == "switch" else held.holder
+    is_ambiguous = all(question.northbound.where(table, "name", holder, columns="") for table in (nb.LogicalSwitch, nb.PortGroup))
+    options = [f"--type={held.kind.replace(' ', '-')}"] if is_ambiguous else []
+    options += [f"--tier={acl.tier}"] if acl.tier else []
+    options += ["--apply-after-lb"] if ACLOptions.apply_after_lb(acl.options) and not is_turned else []
+    direction = OPPOSITE[acl.direction] if is_turned else acl.direction
+    return *make_room("ACL", acl), *options, "acl-add", holder, direction, min(acl.priority + 1, HIGHEST)
 
 
 def _in_rule(question: Question, ip: int) -> str:
