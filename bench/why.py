@@ -1,6 +1,7 @@
 """Time `pyovn why`, `pyovn check` and `ovn-nbctl --preview` on a cluster, and upstream's `ovn-trace` if `PYOVN_REFERENCE` is set.
 
     python bench/why.py [NODES [PODS [SERVICES [POLICIES]]]]
+    python bench/why.py --tenants COUNT    # a question with and without the hosts' pipeline, among tenants on one provider network
 
 The database servers and ovn-northd are separate processes. Each figure is the elapsed time of a whole command, including its waits
 for the servers. `CPU` is the CPU time of the command and the daemons together.
@@ -16,8 +17,9 @@ import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from hashlib import blake2b
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -56,25 +58,30 @@ def host(shape: Shape, number: int) -> list[dict[str, Any]]:
 
 
 def build(node: Central, shape: Shape) -> None:
-    """Write the cluster to the northbound, let ovn-northd compile it, and bind its ports."""
-    transact(node.nb, "OVN_Northbound", scattered([operation_to_json(operation) for operation in cluster(shape)]))
+    bindings = [operation for number in range(shape.nodes) for operation in host(shape, number)]
+    populate(node, scattered([operation_to_json(operation) for operation in cluster(shape)]), bindings)
+
+
+def populate(node: Central, northbound: list[Any], southbound: list[Any]) -> None:
+    """Write a network to the northbound, let ovn-northd compile it, and bind its ports."""
+    transact(node.nb, "OVN_Northbound", northbound)
     node.compile()
     # Create the pidfile and control socket through which `pyovn why` finds ovn-northd, as `ovn-ctl start_northd` would.
     (node.work / "ovn-northd.pid").write_text(str(node.running["northd"].pid))
     (node.work / f"ovn-northd.{node.running['northd'].pid}.ctl").symlink_to("northd.ctl")
     node.commit_and_wait([])
-    transact(node.sb, "OVN_Southbound", [operation for number in range(shape.nodes) for operation in host(shape, number)])
+    transact(node.sb, "OVN_Southbound", southbound)
     node.commit_and_wait([])
 
 
 @contextmanager
-def running(shape: Shape) -> Iterator[Central]:
+def running(fill: Callable[[Central], None]) -> Iterator[Central]:
     """Run the cluster's central node during the block, and set the environment variables through which child processes find it."""
     with TemporaryDirectory(prefix="bench") as work:
         node = Central(OURS, Path(work))
         os.environ.update(OVN_RUNDIR=work, OVS_RUNDIR=work, OVN_NB_DB=f"unix:{work}/nb.sock", OVN_SB_DB=f"unix:{work}/sb.sock")
         try:
-            build(node, shape)
+            fill(node)
             yield node
         finally:
             node.stop()
@@ -155,9 +162,23 @@ def watching(node: Central, shape: Shape) -> None:
     report(spent, f"--watch: an ACL more or less; at most {max(spent)[0]:.3f}")
 
 
+def among_tenants(count: int) -> None:
+    sys.path.append(str(Path(__file__).parents[1]))
+    from tests.diagnostics.map import tenants
+
+    with running(partial(populate, northbound=tenants.northbound(count), southbound=list(tenants.southbound(count, 20)))) as node:
+        print(f"{node.flows()} logical flows; seconds\n median   first     CPU   first")
+        for question in ("t7-web1 t7-db2 tcp/5432", "t7-web2 172.16.0.1 tcp/443"):
+            timed(node, [OURS / "pyovn", "why", "--no-preview", "--direct", *question.split()], "path:", 4)
+            timed(node, [OURS / "pyovn", "why", "--no-preview", "--pipeline", *question.split()], "request:", 4)
+
+
 def main() -> None:
+    if sys.argv[1:2] == ["--tenants"]:
+        among_tenants(int(sys.argv[2]))
+        return
     shape = Shape(*map(int, sys.argv[1:]))
-    with running(shape) as node:
+    with running(partial(build, shape=shape)) as node:
         print(f"{node.flows()} logical flows; seconds\n median   first     CPU   first")
         questions(node, shape)
         watching(node, shape)

@@ -51,6 +51,7 @@ OPTIONS
   --all               show all changes; write `-- --all destroy` for the option of `destroy`
   --json              print the preview as JSON
   --check=FILE        also list the lines of this `pyovn check` file that would newly fail
+  --outside=FILE      facts about physical routers, machines and guests; see `pyovn outside`
   --well-behaved      for --check, assume that senders use their own addresses and ordinary headers
 {_COMMON_HELP}
 

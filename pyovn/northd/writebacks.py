@@ -166,7 +166,7 @@ def troubles(db: Engine, ref: str) -> Iterator[WriteBack]:
     row, report = db.get(nb.NBGlobal, ref), db.get(Report, ALL) or Report()
     if row is not None:
         count = report.mistakes + len(report.left_out)
-        reported = {
+        reported: dict[str, str] = {
             REPORTED: "\n".join(_TROUBLES(db, ALL)),
             COUNT: str(count or ""),
             LEFT_OUT: "\n".join(report.left_out[:MAX_REPORTED]),

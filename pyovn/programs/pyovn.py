@@ -17,6 +17,7 @@ COMMANDS = {
     "lab": ("pyovn.programs.subcommands.lab:main", "run a simulated network: at a prompt, from a topology file, or from a tutorial page"),
     "why": ("pyovn.programs.subcommands.why:main", "explain whether one VM reaches another, and which row blocks the traffic"),
     "check": ("pyovn.programs.subcommands.why:check", "check the network against a file of required and forbidden traffic"),
+    "outside": ("pyovn.programs.subcommands.why:outside", "print the routers and machines that why and check assume outside OVN"),
     "problems": ("pyovn.programs.subcommands.inspection:problems", "list configuration errors, with commands that fix them"),
     "preview": ("pyovn.programs.subcommands.inspection:preview", "show what commands of ovn-nbctl would change, without committing them"),
     "doctor": (

@@ -23,11 +23,7 @@ from pyovn.schemas import nb
 from tests.clouds.site import UPLINK, UPLINK6
 
 RIGHT, UNKNOWN, WRONG = "right", "unknown", "wrong"
-EXPECTED_FAILURES = {
-    r" 10.0.0.200 .*stale MAC binding": "the MAC binding of a virtual IP that has just moved is taken as final",
-    r"/n\d: (k8s-|172.24.4.1 |2001:db8:4::1 )": "the gateway bridge of a Kubernetes node is not modelled",
-    r"/n2: (198.51.100.1 |2001:db8:ffff::1 |\S+ (10.96|fd00:10:96)\S+ tcp/22)": "the host's part in local gateway mode is not modelled",
-}
+EXPECTED_FAILURES = {}
 """Patterns for the descriptions of the answers that are known to be wrong, with the reasons."""
 _DEFERRED = "unless another availability zone drops it"
 

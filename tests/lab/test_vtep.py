@@ -34,3 +34,9 @@ def test_vms_and_a_server_behind_a_vtep_gateway_reach_each_other() -> None:
     net.must("node1", "ovn-nbctl --wait=hv sync")
     for source, node, target in (("vm1", "node1", 9), ("vm2", "node2", 9), ("server", "rack", 1), ("vm1", "node1", 2)):
         assert "2 received" in net.must(node, f"ip netns exec {source} ping -c 2 10.0.0.{target}"), (source, target)
+    for question in ("vm2 10.0.0.9", "10.0.0.9 vm1"):
+        assert "the connection works" in net.must("node1", f"pyovn why {question}")
+    # The logical flows stay the same if a host has no VXLAN tunnel to the gateway.
+    net.must("node2", "ovs-vsctl set open . external_ids:ovn-encap-type=geneve")
+    net.wait(2)
+    assert (net.sh("node2", "ip netns exec vm2 ping -c 2 10.0.0.9").status, net.sh("node1", "pyovn why vm2 10.0.0.9").status) == (1, 1)

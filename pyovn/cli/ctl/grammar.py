@@ -48,8 +48,28 @@ class Options:
     """The global options and their defaults."""
 
     __slots__ = (
-        "action", "bare_words", "check", "daemon", "database", "dry_run", "json", "leader_only", "oneline", "preview", "print_wait_time",
-        "retry", "shuffle", "style", "timeout_s", "tls", "verbose", "wait", "waits_for", "well_behaved",
+        "action",
+        "bare_words",
+        "check",
+        "daemon",
+        "database",
+        "dry_run",
+        "json",
+        "leader_only",
+        "oneline",
+        "outside",
+        "outside_text",
+        "preview",
+        "print_wait_time",
+        "retry",
+        "shuffle",
+        "style",
+        "timeout_s",
+        "tls",
+        "verbose",
+        "wait",
+        "waits_for",
+        "well_behaved",
     )  # fmt: skip
 
     def __init__(self, waits_for: tuple[str, ...] = ()) -> None:
@@ -69,6 +89,8 @@ class Options:
         """Print the preview as JSON."""
         self.check = ""
         """The argument of --check: a `pyovn check` file with expectations that the commands must not break."""
+        self.outside = self.outside_text = ""
+        """The name and the contents of the file of --outside."""
         self.well_behaved = False
         self.print_wait_time = False
         self.retry = False
@@ -96,6 +118,8 @@ def parse(program: Program, argv: list[str]) -> tuple[Options, list[Call]]:
     is_for_command = options.json and not options.preview
     if (is_for_command and "problems" not in words) or (options.well_behaved and not options.check):
         raise CommandError("--json goes with --preview or the command problems, and --well-behaved with --check")
+    if options.outside and not (options.check or options.preview):
+        raise CommandError("--outside goes with --check or --preview")
     if is_for_command:
         local["--json"] = True
     calls = []
@@ -287,4 +311,5 @@ VALUES: dict[str, Callable[[Options, str], None]] = {
     "no-headings": no_headings, "pretty": set_pretty, "format": lambda options, text: options.style.set_format(text),
     "data": lambda options, text: options.style.set_data(text), "bare": lambda options, _text: options.style.set_bare(),
     "verbose": lambda options, text: options.verbose.append(text or "any:any:dbg"), "preview": set_preview, "check": set_check,
+    "outside": lambda options, text: setattr(options, "outside", text),
 }  # fmt: skip

@@ -181,6 +181,7 @@ def transact(session: Session) -> tuple[Rows, str, int | None]:
     """Run the commands and commit them, retrying on conflicts. Returns the rows, the output, and the sequence number to wait for (None
     if nothing was committed).
     """
+    session.options.outside_text = session.read_file(session.options.outside) if session.options.outside else ""
     watching, checks, expectations = False, 0, session.read_file(session.options.check) if session.options.check else ""
     while True:
         db = Rows(session.client, session.schema, session.program.keys)

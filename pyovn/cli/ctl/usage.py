@@ -30,6 +30,7 @@ GLOBAL_HELP = {
     "preview": "commit nothing, but show the rows, flows and reachability that would change; =all shows all of them",
     "json": "print the preview, or the output of `problems`, as JSON",
     "check": "commit only if the change breaks no expectation in this `pyovn check` file",
+    "outside": "for --check and --preview, the corrected output of `pyovn outside`",
     "well-behaved": "for --check, assume that senders use their own addresses and ordinary headers",
     "dry-run": "do not commit the changes",
     "oneline": "print exactly one line for each command",

@@ -36,6 +36,8 @@ def foresee(db: Rows, options: Options, expected: str) -> Foresight:
         "tables": tables, "operations": operations, "preview": options.preview, "check": options.check, "expected": expected,
         "json": options.json, "well_behaved": options.well_behaved,
     }  # fmt: skip
+    if options.outside:
+        trial |= {"outside": options.outside, "outside_text": options.outside_text}
     text, refusal = _by_compiler(db, trial) or _here(db, trial)
     return Foresight(text, refusal, () if options.preview else _unchanged(tables))
 

@@ -74,7 +74,7 @@ def _why(call: QuestionRun) -> int:
         raise CommandError("--pipeline needs the hosts of a southbound database")
     interfaces = [] if "no-hosts" in options else _interfaces(call)
     request = [[call.remote(NORTHBOUND), call.remote(SOUTHBOUND)], words, list(options), interfaces]
-    reply = None if "direct" in options or "pipeline" in options else call.host.ask_compiler(text_of(request))
+    reply = None if options.keys() & {"direct", "pipeline", "outside"} else call.host.ask_compiler(text_of(request))
     result = value_at(reply)[0] if reply else None
     # Use ovn-northd's answer if there is one. Compute the answer here if there is none, or if `pyovn doctor` finds faults on this host
     # that must be added to it.

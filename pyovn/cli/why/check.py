@@ -13,6 +13,7 @@ from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_li
 from pyovn.diagnostics.network import rows
 from pyovn.diagnostics.network.fetch import typed
 from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.outside.model import DEFAULTS, Outside
 from pyovn.diagnostics.policy.expectations import FAILED, OK, UNCLEAR, CheckResult, Expectation, check, parse_expectations
 from pyovn.diagnostics.reach.passage import take_southbound
 
@@ -72,7 +73,7 @@ def _check(call: QuestionRun) -> int:
     while True:
         servers = [call.open(database, retry=bool(report.results)) for database in (NORTHBOUND, SOUTHBOUND)]
         try:
-            return _watch(report, WatchedNetwork(*servers), call.seconds("watch") or call.host.patience_s)
+            return _watch(report, WatchedNetwork(servers[0], servers[1], call.outside()), call.seconds("watch") or call.host.patience_s)
         except Unreachable as error:
             if not report.results:
                 raise
@@ -83,8 +84,8 @@ def _check(call: QuestionRun) -> int:
 class WatchedNetwork(ReadNetwork):
     """A network model that is kept up to date with its databases."""
 
-    def __init__(self, northbound: ServedDatabase, southbound: ServedDatabase) -> None:
-        super().__init__(typed(northbound.fetch), typed(southbound.fetch), watching=True)
+    def __init__(self, northbound: ServedDatabase, southbound: ServedDatabase, outside: Outside = DEFAULTS) -> None:
+        super().__init__(typed(northbound.fetch), typed(southbound.fetch), watching=True, outside=outside)
         self._servers = northbound, southbound
         self.chores = [northbound.listen, southbound.listen]
         northbound.watch(rows.NORTHBOUND)

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.doctor.system import System
     from pyovn.diagnostics.network.fetch import Fetch
     from pyovn.diagnostics.network.view import ReadNetwork
+    from pyovn.diagnostics.outside.model import Outside
     from pyovn.diagnostics.policy.preview import Preview
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.client.local import Local
@@ -30,7 +31,7 @@ YES, NO, WRONG = 0, 1, 2
 """The exit statuses for "yes", for "no", and for an error or an unknown answer."""
 NORTHBOUND, SOUTHBOUND = "OVN_Northbound", "OVN_Southbound"
 
-OPTIONS = "nb= sb= json all no-hosts no-leader-only timeout= help private-key= certificate= ca-cert="
+OPTIONS = "nb= sb= outside= json all no-hosts no-leader-only timeout= help private-key= certificate= ca-cert="
 OPTIONS_HELP = """\
   --all               do not shorten long lists
   --json              print the answer as JSON
@@ -38,6 +39,7 @@ OPTIONS_HELP = """\
   --nb=REMOTE|FILE    the northbound database (default: $OVN_NB_DB, or this machine's);
                       a file without --sb is compiled here, and implies --no-hosts
   --sb=REMOTE|FILE    the southbound database (default: $OVN_SB_DB, or this machine's)
+  --outside=FILE      facts about physical routers, machines and guests; see `pyovn outside`
   --no-leader-only    accept any cluster member, not just the leader
   -t, --timeout=SECS  give up after this time
   -p, --private-key=FILE, -c, --certificate=FILE, -C, --ca-cert=FILE
@@ -81,6 +83,7 @@ class QuestionRun:
         self._clients: list[Client] = []
         self._files: dict[ModuleType, Local] = {}
         self._copy: Preview | None = None
+        self._outside: Outside | None = None
 
     def run(self, name: str, options: str, argv: Sequence[str], command: Callable[[QuestionRun], int]) -> int:
         """Parse a command line that has these options besides the common ones, and carry it out; returns the exit status."""
@@ -135,10 +138,31 @@ class QuestionRun:
         from pyovn.diagnostics.network.view import ReadNetwork
 
         if self._is_compiled_here():
-            return ReadNetwork(*self.copy().fetches)
+            return self.checked(ReadNetwork(*self.copy().fetches, outside=self.outside()))
         both = NORTHBOUND, SOUTHBOUND
         servers = {database: self.open(database) for database in both if not is_file(self.remote(database))}
-        return ReadNetwork(*(typed(servers[database].fetch) if database in servers else self._of_file(database) for database in both))
+        fetches = (typed(servers[database].fetch) if database in servers else self._of_file(database) for database in both)
+        return self.checked(ReadNetwork(*fetches, outside=self.outside()))
+
+    def outside(self) -> Outside:
+        """The user's entries for the model of the outside."""
+        reach_packages()
+        from pyovn.diagnostics.outside.model import DEFAULTS
+
+        if "outside" in self.options and self._outside is None:
+            from pyovn.diagnostics.outside.file import parse_outside
+
+            self._outside = parse_outside(self.options["outside"], self.host.read(self.options["outside"]))
+        return self._outside or DEFAULTS
+
+    def checked(self, network: ReadNetwork) -> ReadNetwork:
+        """Warn about the user's entries that refer to nothing in a network."""
+        if "outside" in self.options:
+            from pyovn.diagnostics.outside.file import unused_entries
+
+            for warning in unused_entries(network):
+                self.err.write(printable(f"pyovn: warning: {self.options['outside']}: {warning}") + "\n")
+        return network
 
     def _is_compiled_here(self) -> bool:
         return is_file(self.remote(NORTHBOUND)) and "sb" not in self.options
@@ -164,7 +188,9 @@ class QuestionRun:
         from pyovn.schemas import nb, sb
 
         if self._copy is None:
-            self._copy = Preview(scratch(nb, self._rows(nb)), scratch(sb, [] if self._is_compiled_here() else self._rows(sb)))
+            self._copy = Preview(
+                scratch(nb, self._rows(nb)), scratch(sb, [] if self._is_compiled_here() else self._rows(sb)), outside=self.outside()
+            )
         return self._copy
 
     def _rows(self, schema: ModuleType) -> list[Change]:

@@ -18,6 +18,8 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.explain.listing import TrafficLine
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.words import counted, some_of
+from pyovn.diagnostics.outside.file import parse_outside
+from pyovn.diagnostics.outside.model import Outside
 from pyovn.diagnostics.policy.consequences import UNCHANGED, Consequences, FlowChange, consequences
 from pyovn.diagnostics.policy.dependencies import Dependency
 from pyovn.diagnostics.policy.difference import TrafficChange
@@ -48,6 +50,8 @@ class Trial(NamedTuple):
     """The contents of the --check file."""
     json: bool
     well_behaved: bool
+    outside: str = ""
+    outside_text: str = ""
 
 
 def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str]], list[Change]]) -> tuple[str, str]:
@@ -56,7 +60,7 @@ def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str
     `southbound` reads the given tables of the southbound database, provided that it has the given `mac_prefix`. Raises `CommandError`,
     or `ServerError` if a server would refuse the transaction.
     """
-    expectations = _expectations(trial)
+    expectations, outside = _expectations(trial), _outside(trial)
     if not trial.tables:
         return "Nothing would change.\n" if trial.preview else "", ""
     northbound = scratch(nb, as_insertions(nb, trial.tables))
@@ -67,7 +71,7 @@ def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str
     hosts = southbound(prefix, tables_of(sb).keys() - {"Logical_Flow"})
     # Read `up` first, because the copy's ovn-northd clears it if there are no hosts.
     up = None if hosts else {port.name for port in northbound.rows(nb.LogicalSwitchPort).values() if port.up}
-    return _judged(trial, expectations, Preview(northbound, scratch(sb, hosts)), up)
+    return _judged(trial, expectations, Preview(northbound, scratch(sb, hosts), outside=outside), up)
 
 
 def _updating_root(operation: dict[str, Any]) -> dict[str, Any]:
@@ -91,9 +95,16 @@ def on_compiler(compiler: Northd, southbound: str, request: str) -> str:
     if northbound.rows(nb.NBGlobal).keys() != compiler.nb.rows(nb.NBGlobal).keys():
         return ""
     try:
-        return json.dumps([*_judged(trial, expectations, Preview(northbound, copy_of(sb, compiler.sb), compiler)), None])
+        return json.dumps([*_judged(trial, expectations, Preview(northbound, copy_of(sb, compiler.sb), compiler, _outside(trial))), None])
     except ServerError as refused:
         return json.dumps(["", "", refused.error])
+
+
+def _outside(trial: Trial) -> Outside:
+    try:
+        return parse_outside(trial.outside, trial.outside_text)
+    except Unclear as error:
+        raise CommandError(printable(str(error))) from None
 
 
 def _expectations(trial: Trial) -> list[Expectation]:

@@ -15,7 +15,7 @@ from pyovn.cli.why.preview import MAX_STEPS
 from pyovn.cli.why.text import MAX_NAMES
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.notes import NOT_COMPILED
-from pyovn.diagnostics.explain.result import NOT_ALWAYS, Answer
+from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.words import Command, is_complete, notes_of, some_of
 from pyovn.diagnostics.policy.consequences import consequences
@@ -66,7 +66,7 @@ def tried(
     found = replace(original, remedy=tuple(dict.fromkeys(commands)), notes=tuple(dict.fromkeys((*notes_of(commands), *original.notes))))
     if error:
         return replace(found, effect=f"a copy of the database rejects the fix: {error}")
-    is_enough = after.reached and not any(note.startswith(NOT_ALWAYS) for note in after.notes)
+    is_enough = after.reached and after.always is not False
     effect = "the traffic passes in a test copy of the network" if is_enough else f"not enough; in a test copy, {after.sentence}"
     # The copy has no ovn-controller, so report a fix as not verified if hosts would have to act on it.
     if after.reached and on_hosts and not (hosted := ask(True)).reached:

@@ -35,7 +35,12 @@ class Reply(NamedTuple):
 
 
 def _decision(
-    network: ReadNetwork, words: Sequence[str], options: Collection[str], interfaces: Sequence[vswitch.Interface]
+    network: ReadNetwork,
+    words: Sequence[str],
+    options: Collection[str],
+    interfaces: Sequence[vswitch.Interface],
+    *,
+    may_use_twin: bool = True,
 ) -> Answer | None:
     """The answer to a question about one packet or one service. None if the question is broader."""
     traffic = traffic_of(words[2:] or ["icmp"])
@@ -43,6 +48,7 @@ def _decision(
     if start is None:
         return None
     question = Question(network, start, start, kind_of(traffic[0]), "no-hosts" not in options, interfaces)
+    question = replace(question, pipeline="never" if not may_use_twin else "always" if "pipeline" in options else "if needed")
     if len(words) == 2 and words[1] in SERVICES and not is_name(network, words[1]):
         from pyovn.diagnostics.explain.services import about_service
 
@@ -51,7 +57,7 @@ def _decision(
     if goal is None:
         return None
     question = replace(question, goal=goal)
-    decision = decide(replace(question, by_pipeline="pipeline" in options))
+    decision = decide(question)
     if not words[2:] and (decision.certain or decision.reached) and decision.destination == goal.name:
         decision = replace(decision, passes=passing(question))
     return decision
@@ -64,8 +70,11 @@ def _tested(
     from pyovn.cli.why.remedy import tried
 
     def ask(on_hosts: bool) -> Answer:
-        again = _decision(ReadNetwork(*preview.fetches), words, () if on_hosts else ("no-hosts",), interfaces if on_hosts else ())
-        return again or decision
+        network = ReadNetwork(*preview.fetches, outside=preview.outside)
+        if not on_hosts:
+            return _decision(network, words, ["no-hosts"], ()) or decision
+        # Once the fix is in the copy, send the packet through the hosts' pipeline too.
+        return _decision(network, words, ["pipeline"] if preview.rows else [], interfaces) or decision
 
     return tried(decision, preview, ask, on_hosts="no-hosts" not in options, max_steps=None if "preview" in options else MAX_STEPS)
 
@@ -81,7 +90,7 @@ def about_pair(
     announce: Callable[[str], None] = lambda output: None,
 ) -> Reply | None:
     """Answer a question about one packet or one service; None if it is broader. A fix is tested on the result of `copy`, after
-    `announce` has got the output without that test.
+    `announce` has got the output without that test. Without `copy`, the result is also None if the question needs a twin.
     """
 
     def reply(found: Answer) -> Reply:
@@ -90,8 +99,8 @@ def about_pair(
         return Reply(status, as_json(found) if "json" in options else as_text(answer_lines(found)))
 
     interfaces = typed_rows(vswitch.Interface, local_rows)
-    decision = _decision(network, words, options, interfaces)
-    if decision is None:
+    decision = _decision(network, words, options, interfaces, may_use_twin=copy is not None)
+    if decision is None or (copy is None and decision.pipeline):
         return None
     untested = reply(decision)
     if not is_complete(decision.remedy) or "no-preview" in options:
@@ -102,7 +111,7 @@ def about_pair(
     preview = copy()
     # Take the names from the copy, because a server may close its idle connection during a long test.
     tested = _tested(decision, preview, words, options, interfaces)
-    network = ReadNetwork(*preview.fetches)
+    network = ReadNetwork(*preview.fetches, outside=preview.outside)
     return reply(tested)
 
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from pyovn.core.printable import printable
 from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
-from pyovn.diagnostics.explain.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Hop
+from pyovn.diagnostics.explain.result import Answer, Hop
 from pyovn.diagnostics.network.words import counted, is_complete, notes_of, some_of
 
 if TYPE_CHECKING:
@@ -47,8 +47,7 @@ def answer_lines(answer: Answer) -> Iterator[str]:
 
 def example_lines(answer: Answer) -> Iterator[str]:
     """The lines of an answer for one example packet of a set."""
-    partly = {NOT_ALWAYS: "it passes only sometimes", PERHAPS_NOT_ALWAYS: "it passes at least sometimes"}
-    passes = next((text for start, text in partly.items() if any(note.startswith(start) for note in answer.notes)), "it passes")
+    passes = {True: "it passes", False: "it passes only sometimes", None: "it passes at least sometimes"}[answer.always]
     yield f"{answer.source} → {answer.destination}, {answer.traffic}: {passes if answer.reached else answer.sentence}"
     yield from _details(answer)
 
@@ -68,6 +67,7 @@ def _details(answer: Answer) -> Iterator[str]:
         "effect": [answer.effect or (NOT_TRIED if is_complete(answer.remedy) or (answer.owner and notes_of(answer.remedy)) else "")],
         "opens": answer.opens,
         "closes": answer.closes,
+        "missing": [f"{fact} (see `pyovn outside`)" for fact in answer.missing],
         "depends": answer.depends,
         "note": answer.notes,
     }

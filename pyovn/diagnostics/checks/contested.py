@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from pyovn.diagnostics.checks.duplicates import routers_by_address
 from pyovn.diagnostics.network.addresses import addresses_in, mac_in, macs_in, parse_address
@@ -18,7 +18,7 @@ from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.translations import FloatingIp, distributed_addresses, external_macs
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import called
-from pyovn.diagnostics.outside.segments import physical_ports
+from pyovn.diagnostics.outside.segments import Segment, physical_ports
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.physical import attachments
 from pyovn.diagnostics.reach.steps import Doubt, is_gateway_port
@@ -28,8 +28,6 @@ from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
-
-Segment: TypeAlias = tuple[str, int]
 
 
 class _Owner(NamedTuple):

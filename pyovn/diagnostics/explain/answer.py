@@ -9,13 +9,13 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.explain.causes.machines import duplicate_addresses
 from pyovn.diagnostics.explain.causes.ordered import causes
 from pyovn.diagnostics.explain.causes.owners import with_safe_fix
-from pyovn.diagnostics.explain.depends import depends, used_tunnels, used_uplinks
+from pyovn.diagnostics.explain.depends import assumed_absent, depends, used_tunnels, used_uplinks
+from pyovn.diagnostics.explain.doubts import Reason, reasons_to_doubt
 from pyovn.diagnostics.explain.notes import doubts, notes
 from pyovn.diagnostics.explain.packet_trace import packet_traces
 from pyovn.diagnostics.explain.path import hops
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Cause
-from pyovn.diagnostics.explain.unverified import unmodelled_features, unverified_features
 from pyovn.diagnostics.network.endpoints import (
     INTERNET,
     End,
@@ -28,10 +28,11 @@ from pyovn.diagnostics.network.endpoints import (
     unknown_name,
 )
 from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.fetch import Fetch
+from pyovn.diagnostics.network.fetch import Fetch, present
 from pyovn.diagnostics.network.translations import aliases, as_target, is_inside_address
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.outside.entry import ways_in
+from pyovn.diagnostics.outside.gateway_bridge import as_ovn_sees
+from pyovn.diagnostics.outside.machines import ways_in
 from pyovn.diagnostics.reach.parties import Party, member_of
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, TARGET, Box
 from pyovn.diagnostics.reach.traffic import BadTraffic, parse_traffic
@@ -64,7 +65,8 @@ def answer(
         raise unknown_name(network, destination if start else source)
     if not is_one_kind(asked):
         raise Unclear(f"{traffic}: a port is required, for example tcp/443")
-    return decide(Question(network, start, as_target(network, destination, goal, [start]), kind_of(asked[0]), on_hosts, interfaces))
+    question = Question(network, start, as_target(network, destination, goal, [start]), kind_of(asked[0]), on_hosts, interfaces)
+    return decide(question)
 
 
 def traffic_of(words: Sequence[str]) -> tuple[Box, ...]:
@@ -87,6 +89,8 @@ def decide(question: Question) -> Answer:
         return _by_any_address(question, question.goal)
     goal = question.goal
     ipv4, ipv6 = (_by_any_address(question, goal._replace(addresses=tuple(goal.family(ipv6=each)))) for each in (False, True))
+    if question.pipeline == "never" and (ipv4.pipeline or ipv6.pipeline):
+        return ipv4 if ipv4.pipeline else ipv6
     if ipv4.reached and ipv6.reached:
         return ipv4
     if ipv4.reached or ipv6.reached:
@@ -112,6 +116,8 @@ def _by_any_address(question: Question, goal: End) -> Answer:
     closest = first
     for other in others[:MAX_ADDRESSES]:
         result = explain(replace(question, goal=other))
+        if question.pipeline == "never" and result.pipeline:
+            return result
         if result.reached:
             return replace(first, notes=(*first.notes, result.sentence)) if start.port else result
         closest = _closer(question, closest, result)
@@ -137,6 +143,8 @@ def explain(question: Question) -> Answer:
         raise Unclear(f"the source and the destination are both {start.name}")
     check_sender(network, start)
     check_compiled(network, (start, question.goal))
+    start, goal = as_ovn_sees(network, start, question.goal, question.traffic.port)
+    question = replace(question, start=start, goal=goal)
     entries, goal = ([sending_port(network, start.port)], question.goal) if start.port else ways_in(network, start, question.goal)
     question = _by_best_entry([replace(question, goal=goal, entry=entry) for entry in entries or (None,)])
     attempts = [(each, list(causes(each))) for each in _sent(question)]
@@ -147,20 +155,29 @@ def explain(question: Question) -> Answer:
         result = _no(*min(attempts, key=lambda attempt: attempt[1][0].certain))
     else:
         result = _yes([each for each, reasons in attempts if not reasons], [reasons[0] for _, reasons in attempts if reasons])
-    journeys = [journey for each, _ in attempts for journey in each.journeys]
-    unverified = dict.fromkeys(line for journey in journeys for line, _ in unverified_features(network, journey))
-    doubted = _doubted(result, list(unverified)) if unverified else result
-    if not question.by_pipeline:
+    return _verified([each for each, _ in attempts], result)
+
+
+def _verified(attempts: list[Question], result: Answer) -> Answer:
+    """Apply the reasons to doubt the engine's answer, and ask the twin if it can remove all of them."""
+    question = attempts[0]
+    journeys = [journey for attempt in attempts for journey in attempt.journeys]
+    reasons = [reason for journey in journeys for reason in reasons_to_doubt(question.network, journey)]
+    doubted = _doubted(result, reasons) if reasons else result
+    twin_decides = bool(reasons) and result.certain and all(reason.is_for_twin for reason in reasons)
+    if not twin_decides and question.pipeline != "always":
         return doubted
+    if question.pipeline == "never":
+        return replace(doubted, pipeline=("not run",))
     from pyovn.diagnostics.explain.pipeline import compared
 
-    unmodelled = {line for journey in journeys for line, _ in unmodelled_features(network, journey)}
-    is_for_twin = bool(unverified) and result.certain and unmodelled.issuperset(unverified)
-    return compared([each for each, _ in attempts], doubted, result if is_for_twin else None)
+    return compared(attempts, doubted, result if twin_decides else None)
 
 
-def _doubted(found: Answer, reasons: list[str]) -> Answer:
+def _doubted(found: Answer, why: list[Reason]) -> Answer:
     """Make an answer *unknown*. The cause of a *no* becomes a note and loses its fix, because the packets may pass."""
+    reasons = list(dict.fromkeys(reason.sentence for reason in why))
+    found = replace(found, missing=tuple(dict.fromkeys([*found.missing, *(reason.missing for reason in why if reason.missing)])))
     if found.reached or not found.certain:
         return replace(found, notes=(*found.notes, *reasons), certain=False)
     seen = (*reasons[1:], f"according to the logical flows: {found.sentence}", *found.notes)
@@ -220,7 +237,9 @@ def _yes(working: list[Question], failing: list[Cause]) -> Answer:
     tunnels = tuple(dict.fromkeys(names for each in working for names in used_tunnels(each).values()))
     uplinks = tuple(dict.fromkeys(name for each in working for name in used_uplinks(each)))
     answer = Answer(*about, True, sentence, *ways, depends=rests_on, notes=tuple(seen), certain=not any(doubts(question)))
-    return replace(answer, tunnels=tunnels, uplinks=uplinks)
+    always = not failing or (False if any(cause.certain for cause in failing) else None)
+    missing = tuple(dict.fromkeys(cause.missing for cause in failing if cause.missing))
+    return replace(answer, tunnels=tunnels, uplinks=uplinks, always=always, missing=missing)
 
 
 def _no(question: Question, reasons: list[Cause]) -> Answer:
@@ -233,4 +252,5 @@ def _no(question: Question, reasons: list[Cause]) -> Answer:
     ways = hops(question, question.there), hops(question, question.back)
     seen = dict.fromkeys([*(cause.sentence for cause in more), *notes(question)])
     found = Answer(*about, False, first.sentence, *ways, first.row, first.remedy, notes=tuple(seen), certain=first.certain)
+    found = replace(found, missing=present(first.missing or None), depends=tuple(assumed_absent(question)) if first.certain else ())
     return with_safe_fix(question, found)

@@ -15,9 +15,9 @@ from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.segments import crossings
-from pyovn.diagnostics.network.endpoints import ips_of
-from pyovn.diagnostics.network.view import MACHINES, OUTWARD, PHYSICAL
 from pyovn.diagnostics.network.words import place
+from pyovn.diagnostics.outside.facts import missing_routes
+from pyovn.diagnostics.outside.gateway_bridge import node_of
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.northd.pipeline import Stage
 from pyovn.ovsdb.row import Table
@@ -39,11 +39,9 @@ def depends(question: Question) -> Iterator[str]:
     """The conditions for the request and the reply to pass. The result may contain duplicates."""
     for leg in question.legs:
         yield from deciding_rows(question, leg)
-        if leg.port.kind in PHYSICAL and leg.next_hop != leg.destination:
-            yield f"a route to {leg.destination} via {leg.next_hop} outside"
-        elif leg.is_guessed:
-            yield f"a route of {leg.source} via {leg.next_hop}, although its subnet has another router"
-        yield from (f"a machine with the address {address} behind {port}" for address, port in leg.assumed)
+        if leg is question.there and question.start.port is None and node_of(question.network, question.start.key):
+            yield f"the node's gateway bridge, which gives its packets for services the source {leg.source}"
+        yield from (fact.sentence for fact in leg.facts if not fact.is_implied)
         for port, address, _ in used_bindings(question, leg):
             yield f"the MAC binding of {port.name}: {address} has {format_mac(address.mac)}"
         yield from (crossing.router for crossing in crossings(question.network, leg.journey)) if leg.journey else ()
@@ -51,6 +49,19 @@ def depends(question: Question) -> Iterator[str]:
     for pair, names in used_tunnels(question).items():
         mtu = machine_mtu(question)
         yield f"the tunnel {' – '.join(names)}, which needs an MTU of {mtu + overhead(question, max(pair))} if the VMs use {mtu}"
+
+
+def assumed_absent(question: Question) -> Iterator[str]:
+    """The routes whose absence a *no* assumes."""
+    for leg in question.legs:
+        if (
+            leg.resolved
+            and not leg.arrived
+            and leg.departed
+            and leg.departed.kind == "localnet"
+            and missing_routes(question.network, leg.departed)
+        ):
+            yield f"that no physical router behind {leg.departed.name} has a route to {leg.seen_destination}"
 
 
 def used_tunnels(question: Question) -> dict[tuple[int, int], tuple[str, ...]]:
@@ -64,18 +75,13 @@ def used_uplinks(question: Question) -> Iterator[str]:
 
 
 def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:
-    """The assumptions about the machines behind the port by which a packet leaves the logical network."""
-    address, end = leg.seen_destination, question.start if leg is question.back else question.goal
+    """The conditions for the port by which a packet leaves the logical network."""
     if port.kind == "localport":
         yield f"an interface for {port.name} on {host_name(question, leg.tables[-1].host) or 'the same host'}"
     if port.kind == "remote":
         yield f"the availability zone behind {port.name}; check that zone too"
     if port.kind == "localnet" and (vlan := question.network.segment(port)[1]):
         yield f"VLAN {vlan} behind {port.name}"
-    if port.kind in MACHINES and end.port is None and not leg.is_understood and ips_of(port) and address not in ips_of(port):
-        yield f"that {port.name} has the address {address}, or forwards to it"
-    elif port.kind in OUTWARD and address != leg.destination:
-        yield f"a machine with the address {address} behind {port.name}"
 
 
 def deciding_rows(question: Question, leg: Leg) -> Iterator[str]:

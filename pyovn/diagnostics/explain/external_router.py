@@ -11,14 +11,14 @@ from typing import NamedTuple
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.duplicates import duplicates_on
-from pyovn.diagnostics.explain.unverified import unverified_features
+from pyovn.diagnostics.explain.doubts import reasons_to_doubt
 from pyovn.diagnostics.network.addresses import PRIVATE, PortAddress
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.translations import external_addresses, translating
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.outside.routers import is_routed_only_by_ovn, physical_routers
-from pyovn.diagnostics.outside.segments import physical_ports, routed_to, toward_outside
+from pyovn.diagnostics.outside.routers import is_routed_only_by_ovn, knows_all_routes, physical_routers, routed_to
+from pyovn.diagnostics.outside.segments import physical_ports, toward_outside
 from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, replies, routed_in, understood
 from pyovn.diagnostics.reach.origins import Tabulated
 from pyovn.diagnostics.reach.packets import PacketSet
@@ -61,6 +61,8 @@ def routed_back(stray: Stray) -> RoutedBack:
     """
     context, _, left = stray
     network, receiver = context.network, context.receiver
+    if knows_all_routes(network, left.datapath.uuid):
+        return RoutedBack([], [])
     boxes, translated = equal(left.destination, receiver.ip, _for_external_router(stray))
     # A reply for the request's NAT address may return to the OVN router that has that address.
     found = RoutedBack(list(translated) if context.answering else [], [])
@@ -147,7 +149,7 @@ def _uncertain(network: ReadNetwork, sending: Sending, *, is_request: bool) -> I
 
 def _doubted(network: ReadNetwork, journey: Journey) -> Iterator[list[Box]]:
     yield from (boxes for _, boxes in duplicates_on(network, journey))
-    yield from (boxes for _, boxes in unverified_features(network, journey))
+    yield from (reason.boxes for reason in reasons_to_doubt(network, journey))
 
 
 def _unroutable(stray: Stray) -> list[Box]:

@@ -15,7 +15,7 @@ from pyovn.diagnostics.explain.notes import outdated, used_by
 from pyovn.diagnostics.explain.question import PacketKind, Question, kind_of
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
-from pyovn.diagnostics.explain.unknown import undecided, unexamined
+from pyovn.diagnostics.explain.unknown import reviewed
 from pyovn.diagnostics.network.endpoints import End
 from pyovn.diagnostics.network.groups import find_groups, grouped, machines_on
 from pyovn.diagnostics.network.hosts import behind
@@ -87,8 +87,8 @@ class TrafficTable(Value, frozen=True):
 
 def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyTerms) -> TrafficTable:
     """Follow all packets from one group to another. Raises `Unclear`."""
-    parts = survey(network, *find_groups(network, source, destination), terms)
-    doubts = {part: unexamined(network, part) + undecided(network, part) for part in parts}
+    doubts = reviewed(network, survey(network, *find_groups(network, source, destination), terms))
+    parts = list(doubts)
     doubts = {part: found + (_dropped_on_late_hosts(network, part) if terms.on_hosts else []) for part, found in doubts.items()}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     passes = lines(network, parts, lambda part: subtract(part.reliable, unknown[part]))
@@ -138,11 +138,11 @@ def passing(question: Question) -> str:
     return describe(box for part in parts for box in part.answered)
 
 
-def explained(network: ReadNetwork, part: Reachability, box: Box, *, on_hosts: bool) -> Answer:
+def explained(network: ReadNetwork, part: Reachability, box: Box, *, on_hosts: bool, by_pipeline: bool = False) -> Answer:
     """The full answer for one packet of a set."""
     sender, target, probe = _sample(part, box)
     start, goal, *_ = part.witness(sender, target, probe) or (part.senders[sender], part.targets[target])
-    return explain(Question(network, start, goal, probe, on_hosts))
+    return explain(Question(network, start, goal, probe, on_hosts, pipeline="always" if by_pipeline else "if needed"))
 
 
 def _sample(part: Part, box: Box) -> tuple[int, int, PacketKind]:

@@ -15,6 +15,7 @@ from pyovn.diagnostics.network.endpoints import INTERNET, End
 from pyovn.diagnostics.network.hosts import behind, is_compiled, reported
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
 from pyovn.diagnostics.network.words import in_order, nbctl, some_of
+from pyovn.diagnostics.outside.machines import stated_ports
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb, sb
@@ -33,7 +34,8 @@ def notes(question: Question) -> Iterator[str]:
     for end in (question.start, question.goal):
         if end.is_guessed:
             yield f"{end.name} has no IP address in the databases, so {end.addresses[0]} is assumed; give its address as {end.key}@ADDRESS"
-    if question.start.port is None and question.entry is not None and question.start.key != INTERNET.key:
+    is_placed = question.start.port or question.start.key == INTERNET.key or stated_ports(question.network, question.start)
+    if question.entry and not is_placed:
         yield f"{question.start.name} is not a VM of this network, so its packets are assumed to enter through {question.entry.name}"
     for name in sorted(without_lease(question.network, filter(None, (question.start.port, question.goal.port)))):
         row = question.northbound.named(nb.LogicalSwitchPort, name)

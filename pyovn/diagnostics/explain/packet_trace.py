@@ -9,9 +9,11 @@ from pyovn.core.value import Value
 from pyovn.diagnostics.network.addresses import text_of
 from pyovn.diagnostics.network.stages import stage_named
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
+from pyovn.diagnostics.outside.facts import Fact
 from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, acknowledgment, replies, requests, understood
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import Box
+from pyovn.diagnostics.reach.used_facts import used_facts
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, number_at, number_in, read
 from pyovn.diagnostics.reach.walk import MAX_HOPS, Step, WalkContext, is_forwarding
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
@@ -84,13 +86,12 @@ class Leg(Value, frozen=True):
     is_understood: bool = False
     """Whether the reply comes from the address and port to which the request was sent."""
     is_looping: bool = False
-    assumed: tuple[tuple[str, str], ...] = ()
-    """Addresses that are assumed to exist, each with the port that leads there."""
+    facts: tuple[Fact, ...] = ()
+    """The facts about the outside on which the arrival rests."""
     journey: Journey | None = None
     stray: Stray | None = None
     """The packet, if it has left by a port other than its receiver's."""
-    is_guessed: bool = False
-    """Whether the next hop is one of several routers that the sender may use."""
+
     context: WalkContext | None = None
 
 
@@ -157,8 +158,8 @@ def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: Packe
     return Leg(
         port, text(sent.source), text(sent.destination), text(sending.next_hop), sending.is_resolved, tables_passed(network, last),
         departed, arrived, text(last.source), text(last.destination), bool(understood(request, last)[0]), last.hops > MAX_HOPS,
-        tuple((text(address), name) for address, name in last.assumed), _journey(sending, last, is_request=sent is request),
-        Stray(sending.walk.context, sent, last) if departed and not arrived else None, sending.is_guessed, sending.walk.context,
+        tuple(fact for fact, _ in used_facts(sending, last)), _journey(sending, last, is_request=sent is request),
+        Stray(sending.walk.context, sent, last) if departed and not arrived else None, sending.walk.context,
     )  # fmt: skip
 
 

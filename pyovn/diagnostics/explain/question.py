@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from ipaddress import IPv4Interface, IPv6Interface, ip_interface
-from typing import TypeVar
+from typing import Literal, TypeVar
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.network.addresses import is_private, parse_address
-from pyovn.diagnostics.network.endpoints import INTERNET, End, ips_of, owners
+from pyovn.diagnostics.network.endpoints import INTERNET, End, guest_addresses, owners
 from pyovn.diagnostics.network.fetch import elements
 from pyovn.diagnostics.network.rows import NORTHBOUND, FetchedRows
 from pyovn.diagnostics.network.translations import translating
@@ -77,8 +77,8 @@ class Question(Value, frozen=True):
     back: Leg | None = None
     later: Leg | None = None
     """The sender's second packet, if it can be treated differently from the first."""
-    by_pipeline: bool = False
-    """Whether to send the packet through a copy of the hosts too."""
+    pipeline: Literal["if needed", "always", "never"] = "if needed"
+    """When to send the packet through a copy of the hosts too."""
 
     @property
     def northbound(self) -> FetchedRows:
@@ -131,7 +131,9 @@ class Question(Value, frozen=True):
         end = self.start if leg is self.back else self.goal
         if end.port is not None:
             address = leg.seen_destination
-            is_own = address in ips_of(end.port) or (address in end.addresses and not translating(self.network, address))
+            is_own = address in guest_addresses(self.network, end.port) or (
+                address in end.addresses and not translating(self.network, address)
+            )
             return end.port if end.is_guessed or is_own else None
         found = owners(self.network, leg.seen_destination) if leg.seen_destination not in ("", leg.destination) else []
         return found[0] if len(found) == 1 else None

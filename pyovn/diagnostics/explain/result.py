@@ -81,7 +81,11 @@ class Answer(Value, frozen=True):
     uplinks: tuple[str, ...] = ()
     """If the answer is *yes*, the hosts on which the request or the reply leaves for a physical network or arrives from one."""
     pipeline: tuple[str, ...] = ()
-    """With `--pipeline`, the paths and the result of a connection through a copy of the hosts."""
+    """The paths and the result of a connection through a copy of the hosts, if one was needed or requested."""
+    missing: tuple[str, ...] = ()
+    """If the answer is *unknown*, the facts about the outside that would decide it."""
+    always: bool | None = True
+    """For a *yes*, whether it holds for every backend and route. None if that is unknown for some, and none is known to fail."""
 
 
 class Cause(Value, frozen=True):
@@ -91,3 +95,5 @@ class Cause(Value, frozen=True):
     row: Row | None = None
     remedy: tuple[str, ...] = ()
     certain: bool = True
+    missing: str = ""
+    """The fact about the outside for lack of which the cause is not certain."""

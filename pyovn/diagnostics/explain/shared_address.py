@@ -12,9 +12,10 @@ from pyovn.diagnostics.network.endpoints import is_shared_with_host
 from pyovn.diagnostics.network.translations import node_ports
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import called
+from pyovn.diagnostics.outside.gateway_bridge import local_services, node_of
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import PORT, Box, divide
-from pyovn.diagnostics.reach.steps import Doubt
+from pyovn.diagnostics.reach.steps import Doubt, router_ports
 from pyovn.diagnostics.reach.values import INPORT, equal
 from pyovn.diagnostics.reach.walk import Step
 from pyovn.packet import slot
@@ -40,3 +41,12 @@ def _without_node_ports(network: ReadNetwork, step: Step, boxes: list[Box]) -> l
     if isinstance(port, int):
         return [] if node_ports(network) >> port & 1 else boxes
     return divide(boxes, PORT, node_ports(network))[1]
+
+
+def for_local_services(network: ReadNetwork, journey: Journey) -> Iterator[list[Box]]:
+    """The requests from outside that a node passes to its management port. Sets of packets do not take that path; single packets do."""
+    sent = journey.sent
+    if journey.is_request and network.localnet_at(sent.fields[INPORT]):
+        for step, port in router_ports(network, journey, INPORT):
+            if node := node_of(network, port.name):
+                yield divide(step.boxes, PORT, local_services(network, node))[0]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from functools import cached_property
 from itertools import product
 from typing import NamedTuple
@@ -12,13 +12,12 @@ from pyovn.diagnostics.network.addresses import text_of
 from pyovn.diagnostics.network.endpoints import End, check_sender, is_one_vm, sending_port
 from pyovn.diagnostics.network.groups import OUTSIDE, EndGroup, EndSet, ends_in
 from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.routes import ports_toward_zone
 from pyovn.diagnostics.network.translations import aliases, is_inside_address, node_ports
-from pyovn.diagnostics.network.view import MACHINES, OUTWARD, PHYSICAL, ReadNetwork
-from pyovn.diagnostics.outside.entry import ways_in
+from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
+from pyovn.diagnostics.outside.gateway_bridge import bridged_sender, node_of
 from pyovn.diagnostics.outside.inner_networks import InnerExit, exits_toward
-from pyovn.diagnostics.reach.neighbors import owned
-from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.outside.machines import stated_ports, ways_in
+from pyovn.diagnostics.outside.zones import ports_toward_zone
 from pyovn.diagnostics.reach.parties import Party, PartyMember, member_of
 from pyovn.diagnostics.reach.passage import Passage
 from pyovn.diagnostics.reach.space import (
@@ -27,7 +26,6 @@ from pyovn.diagnostics.reach.space import (
     SOURCE_PORT,
     TARGET,
     Box,
-    Divided,
     divide,
     intersect,
     subtract,
@@ -35,7 +33,8 @@ from pyovn.diagnostics.reach.space import (
     to_others,
 )
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NO_PORT, as_traffic
-from pyovn.diagnostics.reach.values import OUTPORT, cases, equal
+from pyovn.diagnostics.reach.used_facts import UsedFact, used_facts
+from pyovn.diagnostics.reach.values import OUTPORT, cases
 from pyovn.diagnostics.reach.walk import Visits, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.lexer import quote
@@ -127,24 +126,19 @@ class Reachability:
         boxes = [box for each in own for box in each.answered] if tried else []
         return _real(subtract(intersect(boxes, tried), (box for each in others for box in each.answered)))
 
-    def assumed(self) -> set[tuple[str, str]]:
-        """The addresses that are assumed to exist, each with the port that leads to it: next hops, and targets behind VMs or in
-        other availability zones.
-        """
-        hops = _next_hops(each for passage in self.passages for each in passage.arrivals)
-        for passage, each, port in self._leaving_by((*MACHINES, "remote")):
-            if port.kind == "remote":
-                # Leave out the backends of a VIP.
-                boxes = equal(each.destination, passage.context.receiver.ip, each.boxes)[0]
-            else:
-                # A VM that does not have the address is a next hop, or has `unknown` addresses.
-                boxes = owned(passage.context, port, each.copy(divide(each.boxes, TARGET, passage.context.receiver.portless)[0]))[1]
-            hops |= {(text_of(address, ipv6=each.ipv6), port.name) for address, _ in cases(each.destination, boxes)}
-        return hops
+    def facts(self) -> Iterator[UsedFact]:
+        """The facts about the outside that the requests and their replies use."""
+        for sending in (sending for passage in self.passages for sending in passage.sendings):
+            for arrival in sending.arrivals:
+                yield from ((fact, as_traffic(boxes)) for fact, boxes in used_facts(sending, arrival))
 
-    def assumed_by_replies(self) -> set[tuple[str, str]]:
-        """The next hops that the replies need, each with the port that leads to it."""
-        return _next_hops(each for passage in self.passages for each in passage.returns)
+    def corrected(self, passing: list[Box], failing: list[Box]) -> Reachability:
+        """A copy in which some packets have other outcomes."""
+        copy = Reachability(self._network, frozenset(), frozenset(), SurveyTerms(()))
+        copy.senders, copy.targets, copy.asked, copy.passages = self.senders, self.targets, self.asked, self.passages
+        copy.arrives, copy.answered = (subtract(boxes, failing) + passing for boxes in (self.arrives, self.answered))
+        copy.at_risk = subtract(self.at_risk, passing)
+        return copy
 
     def crosses_zones(self) -> bool:
         """Whether some of the traffic comes from or goes to another availability zone."""
@@ -152,54 +146,6 @@ class Reachability:
         numbers |= {passage.context.sender.port for passage in self.passages}
         ports = (self._network.port_at(number) for number in numbers if isinstance(number, int))
         return any(port and port.kind == "remote" for port in ports)
-
-    def _leaving_by(self, kinds: Collection[str]) -> Iterator[tuple[Passage, PacketSet, LogicalPort]]:
-        """The requests that leave by ports of these types, each with its port."""
-        requests = ((passage, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply)
-        for passage, each in requests:
-            outport = each.fields[OUTPORT]
-            if (port := self._network.port_at(outport)) and port.kind in kinds:
-                yield passage, each, port
-
-    def localnets(self) -> set[LogicalPort]:
-        """The localnet ports by which requests from the outside enter and get replies, by which requests leave for the outside, or
-        behind which a next hop is assumed. A port without the address `unknown` carries only broadcasts to the outside, and is left out.
-        """
-        entries = (member.port for each in self.passages if each.answered for member in each.context.sender.members.values())
-        hops = (self._network.port(name) for _, name in self.assumed() | self.assumed_by_replies())
-        leaving = (port for _, _, port in self._leaving_by(("localnet",)))
-        return {port for port in (*entries, *hops, *leaving) if port and port.kind == "localnet" and "unknown" in port.addresses}
-
-    def physical_targets(self) -> set[str]:
-        """The addresses for which some of the traffic goes to a physical network."""
-        leaving = (each for _, each, _ in self._leaving_by(PHYSICAL))
-        return {text_of(address, ipv6=each.ipv6) for each in leaving for address, _ in cases(each.destination, each.boxes)}
-
-    def leaving_for_outside(self, *, ipv6: bool) -> Divided:
-        """The packets that go to a physical network with their sender's own address, and those that go there after SNAT."""
-        leaving = ((passage.context.sender, each) for passage, each, _ in self._leaving_by(PHYSICAL) if each.ipv6 == ipv6)
-        parts = [equal(each.source, sender.ip, each.boxes) for sender, each in leaving]
-        return as_traffic(box for own, _ in parts for box in own), as_traffic(box for _, translated in parts for box in translated)
-
-    def sources_for_other_zones(self) -> set[str]:
-        """The sources of the traffic for other availability zones, except for the VMs' own addresses."""
-        found: set[str] = set()
-        for passage, each, _ in self._leaving_by(("remote",)):
-            is_outside = any(self.senders[number].port is None for number in passage.context.sender.members)
-            boxes = each.boxes if is_outside else equal(each.source, passage.context.sender.ip, each.boxes)[1]
-            found |= {text_of(address, ipv6=each.ipv6) for address, _ in cases(each.source, boxes)} if boxes else set()
-        return found
-
-    def external_addresses(self) -> set[str]:
-        """The addresses to which machines outside send this traffic or its replies. Includes all that are the result of NAT."""
-        found: set[str] = set()
-        for passage in self.passages:
-            sender, receiver = passage.context.sender, passage.context.receiver
-            if any(self.senders[number].port is None for number in sender.members):
-                found |= {str(member.address) for member in receiver.members.values()}
-            leaving = (each for each in passage.arrivals if divide(each.boxes, TARGET, receiver.portless)[0])
-            found |= {text_of(each.source, ipv6=each.ipv6) for each in leaving if isinstance(each.source, int)}
-        return found
 
     def landings(self) -> Iterator[tuple[Landing, list[Box]]]:
         """The ports that receive the traffic for targets without a port of their own, such as VIPs, each with its packets. Traffic that
@@ -252,10 +198,6 @@ def _on_other_ports(network: ReadNetwork, ends: EndSet) -> list[End]:
     return [end for end in ends if end.port and end.port.name != end.key]
 
 
-def _next_hops(arrivals: Iterable[PacketSet]) -> set[tuple[str, str]]:
-    return {(text_of(address, ipv6=each.ipv6), port) for each in arrivals for address, port in each.assumed if isinstance(address, int)}
-
-
 def _real(boxes: list[Box]) -> list[Box]:
     return to_others(tidy(boxes))
 
@@ -291,18 +233,30 @@ def _aliases(network: ReadNetwork, ends: EndSet) -> EndSet:
 
 def _passages(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[Passage]:
     """Follow the traffic from each sender address to each target address. External senders use the nearest entry port."""
-    ways = _by_entry(network, senders, targets, terms) if any(end.port is None for end in senders) else [(senders, None, targets)]
+    ways = _by_entry(network, senders, targets, terms) if any(end.port is None for end in senders) else _of_vms(network, senders, targets)
     for (some, entry, ends), ipv6 in product(ways, terms.families):
         for sender in _parties(network, some, SENDER, ipv6, entry):
             for target in _parties(network, ends, TARGET, ipv6, None):
                 yield _passage(network, sender, target, terms._replace(by_aliases=False, families=()))
 
 
+def _of_vms(network: ReadNetwork, senders: EndSet, targets: EndSet) -> Iterator[tuple[EndSet, LogicalPort | None, EndSet]]:
+    """Like `_by_entry`, for senders with ports. They use these ports, except for nodes that send to services."""
+    nodes = {end: node for end in senders if (node := node_of(network, end.key))}
+    yield senders.difference(nodes), None, targets
+    for end, node in nodes.items():
+        services = frozenset(target for target in targets if bridged_sender(network, end, target))
+        yield frozenset([end]), None, targets - services
+        yield frozenset([end._replace(port=None, addresses=node.masquerade())]), node.localnet, services
+
+
 def _by_entry(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[tuple[EndSet, LogicalPort, EndSet]]:
     """The external senders that enter by the same port, with that port and the targets for which they use it."""
     alike: dict[tuple[LogicalPort | InnerExit, ...], list[End]] = {}
     for sender in sorted(senders, key=lambda end: end.key):
-        alike.setdefault((*ports_toward_zone(network, sender), *exits_toward(network, sender)), []).append(sender)
+        alike.setdefault((*stated_ports(network, sender), *ports_toward_zone(network, sender), *exits_toward(network, sender)), []).append(
+            sender
+        )
     for some in alike.values():
         behind: dict[LogicalPort, list[End]] = {}
         for entries, end in (ways_in(network, some[0], end, is_translated=not terms.by_aliases) for end in targets):

@@ -2,33 +2,39 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
+from typing import TypeAlias
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.duplicates import duplicates_on
-from pyovn.diagnostics.explain.answer import explain
+from pyovn.diagnostics.explain.answer import explain, is_one_kind
 from pyovn.diagnostics.explain.causes.outside import snat_without_gateway
+from pyovn.diagnostics.explain.doubts import Reason, reasons_to_doubt
 from pyovn.diagnostics.explain.external_router import failing_anyway, routed_back
-from pyovn.diagnostics.explain.physical_machines import beside_external_ports
+from pyovn.diagnostics.explain.missing import bypassing_ovn
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.result import Answer
-from pyovn.diagnostics.explain.shared_address import for_host
+from pyovn.diagnostics.explain.shared_address import for_host, for_local_services
 from pyovn.diagnostics.explain.survey import Reachability
-from pyovn.diagnostics.explain.unverified import unverified_features
 from pyovn.diagnostics.network.addresses import PRIVATE, PortAddress, parse_address, text_of
 from pyovn.diagnostics.network.endpoints import INTERNET, End, ips_of
 from pyovn.diagnostics.network.translations import balanced, external_addresses
 from pyovn.diagnostics.network.view import OUTWARD, PHYSICAL, ReadNetwork
+from pyovn.diagnostics.outside.machines import stated_machines
 from pyovn.diagnostics.reach.exchange import Stray
 from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.passage import Passage
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, intersect, members, subtract, tidy, to_others
-from pyovn.diagnostics.reach.steps import Doubt
 from pyovn.diagnostics.reach.traffic import as_traffic
 from pyovn.diagnostics.reach.values import OUTPORT, cases, equal
 
+MAX_TWINS = 12
+"""The number of twins that one table or one line of a check file may run."""
+Undecided: TypeAlias = list[tuple[list[Box], Answer]]
+"""Sets of packets whose outcome is unknown, each with the answer for one of them."""
 
-def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = True) -> list[tuple[list[Box], Answer]]:
+
+def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = True) -> Undecided:
     """The packets whose answer is *unknown* because they or their replies leave by an unexpected port, or because a host may answer
     them. Each set has an example answer.
     """
@@ -36,47 +42,75 @@ def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = T
     for passage in part.passages:
         returning = (boxes for stray in passage.strayed for boxes in _may_return(stray, needs_reply=needs_reply))
         shared = (boxes for journey in passage.journeys for _, boxes in for_host(network, journey))
-        beside = (boxes for journey in passage.journeys if journey.is_request for _, boxes in beside_external_ports(network, journey))
+        beside = (boxes for journey in passage.journeys for _, boxes in bypassing_ovn(network, journey))
         # A host is not the VM that has the same address as a VIP, so only targets without a port count.
         for boxes in (*returning, *beside, *(divide(boxes, TARGET, passage.context.receiver.portless)[0] for boxes in shared)):
             boxes = to_others(subtract(as_traffic(boxes), part.answered))
             answer = _explained(network, part, passage, min(boxes), needs_reply=needs_reply) if boxes else None
-            if answer and not answer.certain:
+            if answer and not answer.certain and not answer.pipeline:
                 results.append((boxes, answer))
     return results
 
 
-def unexamined(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box], Answer]]:
-    """The packets that get the answer *unknown* regardless of what the logical flows do with them. Returns the packets and an example
-    answer for each reason.
-    """
-    results = []
-    for sentence, found in doubts_of(network, part).items():
-        passage, boxes = found[0]
-        answer = _explained(network, part, passage, min(boxes))
-        notes = tuple(note for note in answer.notes if note != sentence)
-        example = replace(answer, reached=False, sentence=sentence, notes=notes, certain=False)
-        results.append((tidy([box for _, some in found for box in some]), example))
+def reviewed(network: ReadNetwork, parts: Iterable[Reachability]) -> dict[Reachability, Undecided]:
+    """The parts with the twin's corrections, each with the packets whose outcome stays unknown."""
+    results, twins = {}, iter(range(MAX_TWINS))
+    for part in parts:
+        reasons = [(passage, reason) for passage in part.passages for reason in _reasons(network, passage)]
+        unknown = _unknown(network, part, [(passage, reason) for passage, reason in reasons if not reason.is_for_twin])
+        unknown += undecided(network, part)
+        for passage in dict.fromkeys(passage for passage, reason in reasons if reason.is_for_twin):
+            boxes = tidy([box for each, reason in reasons if each is passage and reason.is_for_twin for box in reason.boxes])
+            for box in _classes(passage, subtract(boxes, (box for some, _ in unknown for box in some))):
+                answer = _explained(network, part, passage, box, may_use_twin=next(twins, None) is not None)
+                part = _settled(part, passage, box, answer, unknown)
+        results[part] = unknown
     return results
 
 
-def doubts_of(network: ReadNetwork, part: Reachability) -> dict[str, list[tuple[Passage, list[Box]]]]:
-    """The packets of `unexamined`, by the sentence that gives the reason."""
-    found: dict[str, list[tuple[Passage, list[Box]]]] = {}
-    for passage in part.passages:
-        for sentence, boxes in _doubts(network, passage):
-            if real := to_others(as_traffic(boxes)):
-                found.setdefault(sentence, []).append((passage, real))
-    return found
+def _classes(passage: Passage, boxes: list[Box]) -> Iterator[Box]:
+    """Split packets into sets that one packet can stand for: they have the same outcome in the engine, and the same hosts."""
+    sender, receiver = passage.context.sender, passage.context.receiver
+    for same_outcome in (intersect(boxes, passage.answered), subtract(boxes, passage.answered)):
+        for _, from_host in cases(sender.host, tidy(same_outcome)):
+            to_addresses, to_ports = divide(from_host, TARGET, receiver.portless | receiver.external)
+            for _, alike in (*cases(receiver.ip, to_addresses), *cases(receiver.host, to_ports)):
+                yield from to_others(alike)
 
 
-def _doubts(network: ReadNetwork, passage: Passage) -> Iterator[Doubt]:
+def _settled(part: Reachability, passage: Passage, box: Box, answer: Answer, unknown: Undecided) -> Reachability:
+    """Apply the answer for one packet to its set. If it contradicts the engine, it stands only for one pair and one kind of traffic."""
+    if answer.certain and answer.reached == bool(intersect([box], passage.answered)):
+        return part
+    if answer.certain and is_one_kind((box,)) and box[SENDER].bit_count() == box[TARGET].bit_count() == 1:
+        return part.corrected([box], []) if answer.reached else part.corrected([], [box])
+    if answer.reached:
+        answer = replace(answer, reached=False, certain=False, sentence="the hosts' pipeline decides it; ask about one pair and one port")
+    unknown.append(([box], answer))
+    return part
+
+
+def _unknown(network: ReadNetwork, part: Reachability, reasons: list[tuple[Passage, Reason]]) -> Undecided:
+    by_sentence: dict[str, tuple[list[Box], Answer]] = {}
+    for passage, (sentence, boxes, _, _) in reasons:
+        if sentence not in by_sentence:
+            answer = _explained(network, part, passage, min(boxes))
+            notes = tuple(note for note in answer.notes if note != sentence)
+            by_sentence[sentence] = [], replace(answer, reached=False, sentence=sentence, notes=notes, certain=False)
+        by_sentence[sentence][0].extend(boxes)
+    return [(tidy(boxes), answer) for boxes, answer in by_sentence.values()]
+
+
+def _reasons(network: ReadNetwork, passage: Passage) -> list[Reason]:
+    reasons: list[Reason] = []
     for journey in passage.journeys:
-        yield from ((duplicate.sentence, boxes) for duplicate, boxes in duplicates_on(network, journey))
-        yield from unverified_features(network, journey)
+        reasons += (Reason(duplicate.sentence, boxes) for duplicate, boxes in duplicates_on(network, journey))
+        reasons += reasons_to_doubt(network, journey)
+        reasons += (Reason("", boxes, is_for_twin=True) for boxes in for_local_services(network, journey))
     for arrival in passage.arrivals:
         for sentence, boxes in snat_without_gateway(network, passage.context.sender.ip, arrival):
-            yield sentence, intersect(as_traffic(boxes), passage.answered)
+            reasons.append(Reason(sentence, intersect(as_traffic(boxes), passage.answered)))
+    return [reason._replace(boxes=boxes) for reason in reasons if (boxes := to_others(as_traffic(reason.boxes)))]
 
 
 def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:
@@ -93,7 +127,8 @@ def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:
                 # The analysis of forged packets follows them into every other physical network.
                 continue
             beside = sum(1 << at for at, member in receiver.members.items() if member.port and network.localnets(member.port.datapath))
-            boxes = divide(boxes, receiver.dimension, beside)[0]
+            placed = sum(1 << at for at, member in receiver.members.items() if str(member.address) in stated_machines(network))
+            boxes = divide(boxes, receiver.dimension, beside | placed)[0]
             yield subtract(boxes, failing_anyway(stray._replace(left=packets.copy(boxes)))) if boxes and needs_reply else boxes
         elif port is not None:
             yield subtract(owned(context, port, packets.copy(boxes))[1], _for_other_backends(stray))
@@ -109,11 +144,22 @@ def _for_other_backends(stray: Stray) -> list[Box]:
     return divide(equal(left.destination, sent.destination, left.boxes)[1], receiver.dimension, others)[0]
 
 
-def _explained(network: ReadNetwork, part: Reachability, passage: Passage, box: Box, *, needs_reply: bool = True) -> Answer:
+def _explained(
+    network: ReadNetwork, part: Reachability, passage: Passage, box: Box, *, needs_reply: bool = True, may_use_twin: bool = False
+) -> Answer:
     sender = next(each for each in members(box[SENDER]) if 1 << each != box[TARGET])
     target = next(iter(members(box[TARGET] & ~(1 << sender))))
     ends = part.ends(passage, sender, target)
-    return explain(Question(network, *ends, kind_of(box), passage.context.on_hosts, needs_reply=needs_reply))
+    return explain(
+        Question(
+            network,
+            *ends,
+            kind_of(box),
+            passage.context.on_hosts,
+            needs_reply=needs_reply,
+            pipeline="if needed" if may_use_twin else "never",
+        )
+    )
 
 
 def is_stranger(network: ReadNetwork, end: End) -> bool:

@@ -26,6 +26,10 @@ class PortAddress(Value, frozen=True):
         return text_of(self.ip, ipv6=self.ipv6)
 
     @property
+    def with_length(self) -> str:
+        return f"{self}/{self.mask.bit_count()}"
+
+    @property
     def has_subnet(self) -> bool:
         """False for a /32 or /128. A router port with such an address serves all VMs of its switch, as on Incus's `l3only` networks."""
         return not self.mask & 1
@@ -45,6 +49,13 @@ def parse_address(text: str, mac: int = UNKNOWN_MAC) -> PortAddress | None:
         return PortAddress(number, False, 0xFFFFFFFF, mac)
     ip = parse_ip(text)
     return None if ip is None else _port_address(ip, mac)
+
+
+def address_of(text: str) -> PortAddress:
+    """Parse an address or prefix that is known to be valid."""
+    address = parse_address(text)
+    assert address is not None, text
+    return address
 
 
 def _port_address(ip: IpAddress, mac: int) -> PortAddress:

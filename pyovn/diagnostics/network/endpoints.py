@@ -100,7 +100,7 @@ def end_of(network: ReadNetwork, port: LogicalPort) -> End:
         # The name of a router port means the router itself, so use the router's addresses.
         own = port if network.datapath(port.datapath).is_router else network.peer(port) or port
         return End(port.name, port.name, None, ips_of(own))
-    name, addresses = called(port), ips_of(port) or tuple(map(str, allowed_by(port.security)))
+    name, addresses = called(port), guest_addresses(network, port) or tuple(map(str, allowed_by(port.security)))
     row = network.southbound.one(sb.PortBinding, "logical_port", port.name) if port.kind == "virtual" else None
     holder = network.port(row.virtual_parent or "") if row else None
     return End(port.name, name, holder or port, addresses or (free_address(network, port),), not addresses)
@@ -161,6 +161,12 @@ def ips_of(port: LogicalPort) -> tuple[str, ...]:
     return tuple(map(str, addresses_in(port.addresses)))
 
 
+def guest_addresses(network: ReadNetwork, port: LogicalPort) -> tuple[str, ...]:
+    """The IP addresses that the databases and the user give to a port's VM."""
+    guest = network.guests.get(port.name)
+    return tuple(dict.fromkeys(ips_of(port) + guest.addresses)) if guest else ips_of(port)
+
+
 def free_address(network: ReadNetwork, port: LogicalPort) -> str:
     """An address to assume for a port that has none. It comes from the top of the router's subnet, and differs for each port."""
     routers, ports = [address for _, address in network.routers(port.datapath)], network.ports(port.datapath)
@@ -194,6 +200,7 @@ def _holders(network: ReadNetwork, address: str) -> list[LogicalPort]:
     digits = address.rpartition(":")[2]
     near = [row for row, text in zip(rows, texts) if digits in text]
     names = {row.logical_port for row in near if address in map(str, addresses_in(row.mac))}
+    names |= {guest.port for guest in network.outside.guest if address in guest.addresses}
     if "dynamic" in "".join(texts):
         assigned = network.northbound.where(nb.LogicalSwitchPort, columns="name dynamic_addresses")
         names |= {row.name for row in assigned if address in (row.dynamic_addresses or "").split()}

@@ -11,6 +11,7 @@ from pyovn.diagnostics.network.chassis import Host
 from pyovn.diagnostics.network.fetch import Fetch, present
 from pyovn.diagnostics.network.memory import ResultCache, RowListCache, remembered
 from pyovn.diagnostics.network.rows import NORTHBOUND, SOUTHBOUND, FetchedRows
+from pyovn.diagnostics.outside.model import DEFAULTS, Outside
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, named_datapath, port_of
 from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.packet.address import parse_mac
@@ -58,7 +59,17 @@ class ReadNetwork:
     per datapath.
     """
 
-    def __init__(self, northbound: Fetch, southbound: Fetch, *, watching: bool = False, indexes: RowListCache | None = None) -> None:
+    def __init__(
+        self,
+        northbound: Fetch,
+        southbound: Fetch,
+        *,
+        watching: bool = False,
+        indexes: RowListCache | None = None,
+        outside: Outside = DEFAULTS,
+    ) -> None:
+        self.outside, self.guests = outside, {guest.port: guest for guest in outside.guest}
+        """The user's entries for the model of the outside, and those of them that describe VMs, by port."""
         self.memory = ResultCache(watching=watching)
         self.northbound = FetchedRows(northbound, NORTHBOUND, self.memory)
         self.southbound = FetchedRows(southbound, SOUTHBOUND, self.memory)

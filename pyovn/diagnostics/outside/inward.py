@@ -1,7 +1,7 @@
 """The addresses that an external router may send to each OVN router on a physical network.
 
-The databases do not show an external router's routes. It is assumed to have one for every address that an OVN router takes in, except
-for the private addresses that SNAT hides from it.
+The databases do not show an external router's routes. Besides the user's, it may have one for every address that an OVN router takes in,
+except for the private addresses that SNAT hides from it.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from itertools import product
 from typing import NamedTuple, TypeVar
 
-from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, parse_address
+from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, parse_address
 from pyovn.diagnostics.network.balancers import vips_of, without_port
 from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.links import links
@@ -19,7 +19,8 @@ from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, subnets, union
 from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, exactly
 from pyovn.diagnostics.network.view import PAIRED, ReadNetwork
-from pyovn.diagnostics.outside.segments import physical_ports, routed_to
+from pyovn.diagnostics.outside.routers import routed_to, stated_routers
+from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
@@ -61,7 +62,8 @@ def routes_into(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, Rang
         if router is None:
             continue
         floating = addresses_in(tuple(f"{mac} {row.external_ip}" for row in router.nat for mac in present(row.external_mac)))
-        taken = _taken_in(network, router, port, switch, ipv6=ipv6)
+        stated = (route for each in stated_routers(network, switch) for route in each.routes if route.via in map(str, own))
+        taken = _taken_in(network, router, port, switch, ipv6=ipv6) | subnets((address_of(route.prefix) for route in stated), ipv6=ipv6)
         for mac, addresses in ((own[0].mac, taken), *((each.mac, _hosts([each], ipv6=ipv6)) for each in floating)):
             found[mac] = found.get(mac, NOTHING) | addresses
     return found

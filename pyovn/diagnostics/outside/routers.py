@@ -1,13 +1,24 @@
-"""The physical routers that the databases imply."""
+"""The physical routers. By default, a logical switch with a localnet port has one, whose addresses are the default gateways that its
+routers and VMs use. That router forwards between these subnets, and nothing is known about its other routes.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from functools import lru_cache
+from itertools import product
+from typing import NamedTuple
+
 from pyovn.core.value import replace
-from pyovn.diagnostics.network.addresses import PortAddress, parse_address
+from pyovn.diagnostics.network.addresses import PortAddress, address_of, parse_address
 from pyovn.diagnostics.network.links import has_gateway, own_addresses
 from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, PUBLIC, subnets
+from pyovn.diagnostics.network.ranges import RangeSet
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.leases import ON_LINK, leases
+from pyovn.diagnostics.outside.model import Interface, Router
+from pyovn.diagnostics.outside.segments import Segment
 from pyovn.schemas import nb
 
 _DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
@@ -47,10 +58,96 @@ def tenant_subnets(network: ReadNetwork, switch: str) -> list[PortAddress]:
 
 
 @remembered
-def external_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
+def _default_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
     """The addresses, with their netmasks, of the machines outside that a switch's routers or VMs use as their default gateway."""
     routers, offers = [own for _, own in network.routers(switch)], leases(network, switch)
     found = {replace(hop, mask=own.mask) for hop in physical_routers(network, switch) for own in routers if own.covers(hop)}
     offered = {replace(each.subnet, ip=hop) for each in offers for prefix, hop in each.routes if not prefix.mask and hop > ON_LINK}
     inside = own_addresses(network, switch) if offered else set()
     return sorted(found | {each for each in offered if each.ip not in inside}, key=lambda each: (each.ip, each.mask))
+
+
+class PhysicalRoute(NamedTuple):
+    """A route of a physical router."""
+
+    prefix: PortAddress
+    via: PortAddress | None
+    """None for the subnet of an interface."""
+    source: PortAddress
+    """The address of the outgoing interface."""
+    segment: Segment
+
+
+@lru_cache(maxsize=256)
+def routing_table(router: Router) -> list[PhysicalRoute]:
+    """A router's routes, with the longest prefixes first."""
+    table = []
+    for interface in router.interfaces:
+        own, segment = address_of(interface.address), (interface.network, interface.vlan)
+        table.append(PhysicalRoute(own, None, own, segment))
+        for route in router.routes:
+            if own.covers(via := address_of(route.via)):
+                table.append(PhysicalRoute(address_of(route.prefix), via, own, segment))
+    return sorted(table, key=lambda route: -route.prefix.mask)
+
+
+@remembered
+def stated_routers(network: ReadNetwork, switch: str) -> list[Router]:
+    """The user's routers that have an interface on a segment of a logical switch."""
+    return [router for router in network.outside.router if routes_onto(network, router, switch)]
+
+
+def routes_onto(network: ReadNetwork, router: Router, switch: str) -> list[PhysicalRoute]:
+    """The routes by which a router sends packets to a segment of a logical switch."""
+    segments = {network.segment(port) for port in network.localnets(switch)}
+    return [route for route in routing_table(router) if route.segment in segments]
+
+
+@remembered
+def routers_on(network: ReadNetwork, switch: str) -> list[Router]:
+    """The physical routers on the segments of a logical switch."""
+    if stated := stated_routers(network, switch):
+        return stated
+    pairs = product(_default_gateways(network, switch), map(network.segment, network.localnets(switch)))
+    interfaces = tuple(Interface(address.with_length, *segment) for address, segment in pairs)
+    return [Router(interfaces[0].address.partition("/")[0], interfaces)] if interfaces else []
+
+
+def external_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
+    """The addresses of physical routers on a logical switch, with their netmasks."""
+    return [route.source for router in routers_on(network, switch) for route in routes_onto(network, router, switch) if not route.via]
+
+
+def knows_all_routes(network: ReadNetwork, switch: str) -> bool:
+    """Whether the user has stated every route that leads on from the segments of a logical switch."""
+    routers = stated_routers(network, switch)
+    return bool(routers) and all(router.complete for router in routers)
+
+
+def translates(network: ReadNetwork, switch: str) -> bool:
+    """Whether a physical router gives private addresses access to the internet."""
+    return any(router.nat for router in stated_routers(network, switch))
+
+
+@remembered
+def routed_to(network: ReadNetwork, switch: str, ipv6: bool) -> RangeSet:
+    """The destinations that external routers may send to a logical switch: the subnets of its router ports, and public addresses. If
+    the switch has no router, any unicast address.
+    """
+    own = [address for _, address in network.routers(switch)]
+    own += [route.source for router in stated_routers(network, switch) for route in routes_onto(network, router, switch) if own]
+    return PUBLIC[ipv6] | subnets(own, ipv6=ipv6) if own else ANY_ADDRESS[ipv6] - MULTICAST[ipv6]
+
+
+def next_routers(network: ReadNetwork, route: PhysicalRoute) -> list[Router]:
+    """The physical routers that are the next hop of a route."""
+    hop = route.via.ip if route.via else None, route.segment
+    return [router for router in network.outside.router if any((own.source.ip, own.segment) == hop for own in routing_table(router))]
+
+
+def best_routes(network: ReadNetwork, router: Router, address: PortAddress, passed: tuple[Router, ...] = ()) -> Iterator[PhysicalRoute]:
+    """The routes by which the packets for an address leave the last physical router on their path."""
+    routes = [route for route in routing_table(router) if route.prefix.covers(address) and router not in passed]
+    for route in (route for route in routes if route.prefix.mask == routes[0].prefix.mask):
+        others = next_routers(network, route)
+        yield from best_routes(network, others[0], address, (*passed, router)) if others else [route]

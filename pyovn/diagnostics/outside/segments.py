@@ -6,14 +6,16 @@ host is unknown or maps none, packets may use every segment.
 
 from __future__ import annotations
 
+from typing import TypeAlias
+
 from pyovn.diagnostics.network.hosts import is_mapped
 from pyovn.diagnostics.network.links import links
 from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, PUBLIC, subnets
-from pyovn.diagnostics.network.ranges import RangeSet
 from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import sb
+
+Segment: TypeAlias = tuple[str, int]
 
 
 @remembered
@@ -37,23 +39,34 @@ def toward_outside(network: ReadNetwork, datapath: str) -> tuple[set[str], list[
 
 
 @remembered
-def routed_to(network: ReadNetwork, switch: str, ipv6: bool) -> RangeSet:
-    """The destinations that external routers may send to a logical switch: the subnets of its router ports, and public addresses. If
-    the switch has no router, any unicast address.
-    """
-    own = [address for _, address in network.routers(switch)]
-    return PUBLIC[ipv6] | subnets(own, ipv6=ipv6) if own else ANY_ADDRESS[ipv6] - MULTICAST[ipv6]
-
-
-@remembered
 def segments_of(network: ReadNetwork, switch: str, host: int) -> list[LogicalPort]:
     """The localnet ports of a switch that a host may use."""
     localnets = network.localnets(switch)
     return [port for port in localnets if len(localnets) > 1 and is_mapped(network, host, port)] or localnets
 
 
-@remembered
-def segment_at(network: ReadNetwork, number: int) -> LogicalPort | None:
+def segment_at(network: ReadNetwork, number: object) -> LogicalPort | None:
     """The port with this number, if it is one of several localnet ports of its switch."""
     port = network.port_at(number)
     return port if port and port.kind == "localnet" and len(network.localnets(port.datapath)) > 1 else None
+
+
+@remembered
+def ports_on_segment(network: ReadNetwork, segment: Segment) -> list[LogicalPort]:
+    """The localnet and l2gateway ports that lead to a segment."""
+    return [port for ports in physical_ports(network).values() for port in ports if network.segment(port) == segment]
+
+
+def segment_name(segment: Segment) -> str:
+    name, vlan = segment
+    return f"{name} (VLAN {vlan})" if vlan else name
+
+
+def joined(network: ReadNetwork, name: str) -> str:
+    """The first name of the L2 segment to which a physical network belongs."""
+    return next((entry.networks[0] for entry in network.outside.segment if name in entry.networks), name)
+
+
+def l2_segment(network: ReadNetwork, port: LogicalPort) -> Segment:
+    name, vlan = network.segment(port)
+    return joined(network, name), vlan

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 
 from pyovn.diagnostics.checks.duplicates import routers_by_address
-from pyovn.diagnostics.network.addresses import is_within, parse_address
+from pyovn.diagnostics.explain.survey import Reachability
+from pyovn.diagnostics.network.addresses import is_within, parse_address, text_of
 from pyovn.diagnostics.network.endpoints import gateways_of_one_host
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.policy.preview import Preview
+from pyovn.diagnostics.reach.values import cases
 from pyovn.northd.vip_sets import VIP_SETS
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -23,12 +25,20 @@ class Claims:
         self._shared = _newly_shared(before, after) if _claims_addresses(preview) else set()
         self._proxied = list(_newly_proxied(after, preview))
 
-    def conflicts(self, addresses: Collection[str]) -> Iterator[str]:
-        """A sentence for each of these addresses for which a further router would answer."""
+    def conflicts(self, parts: list[Reachability]) -> Iterator[str]:
+        """A sentence for each destination or next hop of some traffic for which a further router would answer."""
+        addresses = set(_resolved(parts)) if self._shared or self._proxied else set()
         yield from (f"several routers would have the address {address}" for address in sorted(self._shared.intersection(addresses)))
         for port, prefix in self._proxied:
             covered = (address for address in sorted(addresses) if is_within(address, prefix))
             yield from (f"the arp_proxy of {port} would answer for {address} on a physical network" for address in covered)
+
+
+def _resolved(parts: list[Reachability]) -> Iterator[str]:
+    for sending in (sending for part in parts for passage in part.passages for sending in passage.sendings):
+        for arrival in sending.arrivals:
+            for address in (sending.packets.destination, *(hop for hop, _ in arrival.assumed)):
+                yield from (text_of(number, ipv6=arrival.ipv6) for number, _ in cases(address, arrival.boxes))
 
 
 def is_on_link(network: ReadNetwork, text: str) -> bool:

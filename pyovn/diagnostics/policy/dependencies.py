@@ -14,8 +14,8 @@ from pyovn.core.value import Value
 from pyovn.diagnostics.checks.health_checks import probed_from, unanswerable
 from pyovn.diagnostics.network.addresses import addresses_in
 from pyovn.diagnostics.network.links import distances
-from pyovn.diagnostics.network.routes import all_remote_ports
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork, datapath_of
+from pyovn.diagnostics.outside.zones import all_remote_ports
 from pyovn.diagnostics.policy.gateways import adds_standbys, centralized_with, keeps_active_chassis, members_by_port, removes_standbys
 from pyovn.diagnostics.policy.leases import fits_switch, is_equivalent, offers
 from pyovn.ovsdb.change import Change, changed_columns

@@ -10,25 +10,28 @@ from typing import NamedTuple
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.explain.absent_hosts import old_flows
 from pyovn.diagnostics.explain.answer import traffic_of
-from pyovn.diagnostics.explain.behind_vms import further_addresses, held_by, pairs_behind
 from pyovn.diagnostics.explain.listing import TrafficLine, explained, lines, single_families
 from pyovn.diagnostics.explain.notes import outdated, used_by
-from pyovn.diagnostics.explain.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer
+from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
-from pyovn.diagnostics.explain.unknown import is_stranger, may_be_outside, undecided, unexamined
+from pyovn.diagnostics.explain.unknown import is_stranger, may_be_outside, reviewed, undecided
 from pyovn.diagnostics.network.addresses import PortAddress, parse_address
 from pyovn.diagnostics.network.endpoints import INTERNET, NEIGHBOR, End, end_of, is_shared_with_host
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.groups import OUTSIDE, EndGroup, ends_in, find_groups, grouped
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.ranges import Undecidable
-from pyovn.diagnostics.network.routes import all_remote_ports, vms_on_routes
+from pyovn.diagnostics.network.routes import vms_on_routes
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.outside.segments import physical_ports
+from pyovn.diagnostics.outside.facts import missing_routes
+from pyovn.diagnostics.outside.guests import further_addresses, held_by, pairs_behind
+from pyovn.diagnostics.outside.segments import physical_ports, segment_name
+from pyovn.diagnostics.outside.zones import all_remote_ports
 from pyovn.diagnostics.policy.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.policy.witness import Exposed, best_witness
 from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER
 from pyovn.diagnostics.reach.space import Box, subtract, to_others
+from pyovn.diagnostics.reach.values import OUTPORT
 
 OK, FAILED, UNCLEAR = "ok", "failed", "unclear"
 NOT_EXAMINED = (
@@ -173,6 +176,7 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
     limits += [f"forged packets for the external port {name}" for name in dict.fromkeys(external)]
     known = [grouped(end for end in ends_in(group) if end.addresses) for group in groups]
     parts = survey(network, known[0], known[1], SurveyTerms(expected.traffic, False, by_aliases=True)) if all(known) else []
+    limits += _assumed_absent(network, parts)
     plain = _judged(network, expected, parts, on_hosts=False)
     if plain.result == FAILED:
         return plain
@@ -188,6 +192,13 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
     if sure:
         return CheckResult(expected.line, expected.text, FAILED, against=listed, example=example)
     return CheckResult(expected.line, expected.text, UNCLEAR, example.sentence, example=example, unknown=listed)
+
+
+def _assumed_absent(network: ReadNetwork, parts: list[Reachability]) -> list[str]:
+    """The physical routers that get packets of a `never` line, and whose routes the model does not state."""
+    exits = {network.localnet_at(stray.left.fields[OUTPORT]) for part in parts for passage in part.passages for stray in passage.strayed}
+    names = sorted({segment_name(network.segment(port)) for port in exits if port and missing_routes(network, port)})
+    return [f"routes of the physical router on {name} to private addresses behind SNAT; state its routes with --outside" for name in names]
 
 
 @remembered
@@ -210,8 +221,8 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
 
     The expectation fails only if a violation is certain. Otherwise it is unclear if the outcome of any packet is unknown.
     """
-    doubts = {part: unexamined(network, part) if expected.must else [] for part in parts}
-    doubts = {part: found + undecided(network, part, needs_reply=expected.must) for part, found in doubts.items()}
+    doubts = reviewed(network, parts) if expected.must else {part: undecided(network, part, needs_reply=False) for part in parts}
+    parts = list(doubts)
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     wrong = {part: to_others(subtract(part.missing, unknown[part]) if expected.must else part.arrives) for part in parts}
     failing = [part for part in parts if wrong[part]]
@@ -228,8 +239,7 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
 
 def _is_certain_failure(example: Answer) -> bool:
     """False for an *unknown*, and for a *yes* whose other backends or routes are only unknown."""
-    has_failing, has_unknown = (any(note.startswith(start) for note in example.notes) for start in (NOT_ALWAYS, PERHAPS_NOT_ALWAYS))
-    return example.certain and not (example.reached and has_unknown and not has_failing)
+    return example.certain and example.always is not None
 
 
 def _strangers(network: ReadNetwork, portless: set[End]) -> Iterator[str]:

@@ -16,7 +16,7 @@ from pyovn.diagnostics.network.routes import router_addresses
 from pyovn.diagnostics.network.view import MACHINES, OUTWARD, ReadNetwork
 from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.outside.inward import routed_to_vm
-from pyovn.diagnostics.outside.segments import routed_to
+from pyovn.diagnostics.outside.routers import routed_to
 from pyovn.diagnostics.policy.watched import addresses_of, children, is_whole, ports_of, span_of, watch_of
 from pyovn.diagnostics.reach import headers
 from pyovn.diagnostics.reach.forging import MAX_STEPS, Attack, Spoofer, Watch, routes_toward

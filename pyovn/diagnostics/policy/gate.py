@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from itertools import chain
 
-from pyovn.diagnostics.explain.unknown import doubts_of, undecided
+from pyovn.diagnostics.explain.unknown import reviewed, undecided
 from pyovn.diagnostics.network.errors import Ambiguous, Unclear
 from pyovn.diagnostics.network.ranges import Undecidable
 from pyovn.diagnostics.network.view import ReadNetwork
@@ -77,7 +78,7 @@ class Gate:
         are certainly lost there count too, if their outcome is unknown in the second.
         """
         if expected.must:
-            new, old = ([box for part in parts_of(network, expected) for box in part.missing] for network in sides)
+            new, old = ([box for part in reviewed(network, parts_of(network, expected)) for box in part.missing] for network in sides)
             doubts, known = (_doubted(network, expected) for network in sides)
             newly_doubted = (box for sentence, boxes in doubts.items() for box in subtract(boxes, known.get(sentence, [])))
             unknown, hoped = (_undecided(network, expected) for network in sides)
@@ -92,10 +93,10 @@ class Gate:
 
 
 def _doubted(network: ReadNetwork, expected: Expectation) -> dict[str, list[Box]]:
-    """The packets of a `must` line that depend on a duplicate address or an unverified feature, by the sentence that says so."""
+    """The packets of a `must` line whose outcome is unknown, by the sentence that says why."""
     found: dict[str, list[Box]] = {}
-    for sentence, some in (each for part in parts_of(network, expected) for each in doubts_of(network, part).items()):
-        found.setdefault(sentence, []).extend(box for _, boxes in some for box in boxes)
+    for boxes, answer in chain(*reviewed(network, parts_of(network, expected)).values()):
+        found.setdefault(answer.sentence, []).extend(boxes)
     return found
 
 

@@ -11,6 +11,7 @@ from pyovn.diagnostics.network.endpoints import plain_address
 from pyovn.diagnostics.network.fetch import Fetch, fetch_in, hiding, undone
 from pyovn.diagnostics.network.memory import KEPT_ROWS, RowListCache
 from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.outside.model import DEFAULTS, Outside
 from pyovn.diagnostics.policy.dependencies import Dependency, dependencies
 from pyovn.diagnostics.policy.upstream import misread, own_flows
 from pyovn.logical.version import INTERNAL_VERSION
@@ -32,10 +33,11 @@ _ONLY_PYOVN = "only pyovn's ovn-northd makes some of the changed flows; with ups
 class Preview:
     """Two in-process databases and an ovn-northd that compiles each transaction immediately."""
 
-    def __init__(self, northbound: Local, southbound: Local, compiler: Northd | None = None) -> None:
+    def __init__(self, northbound: Local, southbound: Local, compiler: Northd | None = None, outside: Outside = DEFAULTS) -> None:
         """If given, `compiler` is an existing ovn-northd that has already compiled this southbound database. It is reconnected to the
         given stores.
         """
+        self.outside = outside
         versions = {GlobalOptions.northd_internal_version(row.options) for row in northbound.rows(nb.NBGlobal).values()} - {""}
         self._may_be_upstream = compiler is None and bool(versions)
         """Whether the network may run upstream's ovn-northd. One of its releases writes the same version as pyovn's."""
@@ -113,8 +115,8 @@ class Preview:
 
     def _networks(self, *, as_upstream: bool) -> tuple[ReadNetwork, ReadNetwork]:
         indexes, (northbound, southbound) = RowListCache(KEPT_ROWS), map(undone, self._compiled, (self.northbound, self.southbound))
-        before = ReadNetwork(northbound, hiding(southbound, self._own_before if as_upstream else ()), indexes=indexes)
-        after = ReadNetwork(*self._fetches(as_upstream=as_upstream), indexes=indexes)
+        before = ReadNetwork(northbound, hiding(southbound, self._own_before if as_upstream else ()), indexes=indexes, outside=self.outside)
+        after = ReadNetwork(*self._fetches(as_upstream=as_upstream), indexes=indexes, outside=self.outside)
         after.end_number, after.spoofer_number = before.end_number, before.spoofer_number
         return before, after
 

@@ -14,6 +14,7 @@ from pyovn.diagnostics.network.addresses import (
     MULTICAST_BIT,
     UNKNOWN_MAC,
     PortAddress,
+    address_of,
     addresses_in,
     allowed_by,
     mac_in,
@@ -84,7 +85,8 @@ def ports_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
 
 def addresses_of(network: ReadNetwork, port: LogicalPort, *, ipv6: bool) -> RangeSet:
     """All addresses that the databases list for a port. If they list none, any address."""
-    listed = [*addresses_in(port.addresses), *allowed_by(port.security)]
+    guest = network.guests.get(port.name)
+    listed = [*addresses_in(port.addresses), *allowed_by(port.security), *map(address_of, guest.addresses if guest else ())]
     if not listed:
         return ANY_ADDRESS[ipv6]
     # A `port_security` entry with host bits allows only that address.

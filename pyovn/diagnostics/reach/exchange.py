@@ -11,6 +11,7 @@ from pyovn.core.value import Value, replace
 from pyovn.diagnostics.network.addresses import MULTICAST_BIT, PRIVATE, UNKNOWN_MAC, PortAddress, macs_in
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.leases import NO_ROUTE, ON_LINK
+from pyovn.diagnostics.outside.machines import addresses_elsewhere
 from pyovn.diagnostics.outside.routers import physical_routers
 from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, routing, tracking
 from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
@@ -187,7 +188,11 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
         # reply. Hairpin traffic of a load balancer looks the same, but has a `ct_mark`.
         return []
     port = context.network.port_at(outport) if anywhere else None
-    if port and port.kind in OUTWARD and outport == context.sender.port:
+    if port and (elsewhere := addresses_elsewhere(context.network, port)):
+        anywhere = within(last.destination, elsewhere, anywhere)[1]
+    # A packet that returns to its sender's network arrives only if OVN has translated both addresses, so that the reply passes OVN too.
+    is_translated = last.destination != sent.destination and last.source != sent.source
+    if port and port.kind in OUTWARD and outport == context.sender.port and not (is_translated and port.kind == "localnet"):
         anywhere = []
     elif port and _is_bystander(context, port, last):
         anywhere = neighbors.owned(context, port, last.copy(anywhere))[0]
@@ -231,17 +236,17 @@ def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
 
 
 def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
-    """Send packets by the routes that their sender has from DHCP. Without such a route, send them by the addresses of the switch."""
+    """Send packets by the routes that their sender is known to have. Without such a route, send them by the addresses of the switch."""
     left, routers = packets.boxes, [own for _, own in context.network.routers(packets.datapath.uuid)]
-    is_external = context.network.kind_at(packets.fields[INPORT]) == "localnet"
-    by_hop = {ON_LINK: routing.beyond_routers(context, packets)} if is_external else routing.by_next_hop(context.network, packets)
+    localnet = context.network.localnet_at(packets.fields[INPORT])
+    by_hop = routing.from_outside(context, packets, localnet) if localnet else routing.by_next_hop(context.network, packets)
     if unrouted := by_hop.pop(NO_ROUTE, []):
         left = subtract(left, unrouted)
         yield Sending(packets.copy(tidy(unrouted)))
     for hop, boxes in ((hop, tidy(boxes)) for hop, boxes in by_hop.items() if boxes):
         for sending in _to_hop(context, packets.copy(boxes), packets.destination if hop == ON_LINK else hop, arrived):
             # Clouds name a router in DHCP even for a subnet that has none. The cause is then the missing router, and not the route.
-            if sending.is_resolved or hop == ON_LINK or in_networks(packets.source, routers, sending.packets.boxes)[0]:
+            if sending.is_resolved or localnet or hop == ON_LINK or in_networks(packets.source, routers, sending.packets.boxes)[0]:
                 left = subtract(left, sending.packets.boxes)
                 yield sending
     if left or not packets.boxes:

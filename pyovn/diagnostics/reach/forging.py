@@ -19,7 +19,8 @@ from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, Undecidable, exa
 from pyovn.diagnostics.network.translations import distributed_addresses
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.outside.inward import routes_into, routes_into_vm
-from pyovn.diagnostics.outside.segments import physical_ports, routed_to
+from pyovn.diagnostics.outside.routers import knows_all_routes, routed_to, routes_onto
+from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach import exchange, headers
 from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flows import TableId
@@ -308,11 +309,21 @@ class Attack:
                 # Always follow frames that a router has addressed to some other VM, which may forward them.
                 beside = boxes if is_chosen(mac) or mac in _listeners(network, other.datapath, self._watched) else packets.boxes
                 yield from [self._entering(packets, other, beside)] if beside else []
-            for listener, routable in self._routes(other.datapath).items() if boxes and is_routed else ():
-                if routed := within(packets.destination, routable, boxes)[0]:
-                    again = self._entering(packets, other, routed)
-                    again.fields[slot.ETH_SRC], again.fields[slot.ETH_DST], again.doubt = UNKNOWN_MAC, listener, OUTSIDE_ROUTER
-                    yield again
+            if boxes and is_routed:
+                yield from self._routed(packets, port, other, boxes)
+
+    def _routed(self, packets: PacketSet, port: LogicalPort, entry: LogicalPort, boxes: list[Box]) -> Iterator[PacketSet]:
+        """Packets that have left by `port`, as a physical router may send them to `entry`."""
+        if knows_all_routes(self.network, port.datapath):
+            prefixes = (
+                route.prefix for router in self.network.outside.router for route in routes_onto(self.network, router, entry.datapath)
+            )
+            boxes = within(packets.destination, subnets(prefixes, ipv6=packets.ipv6).ranges(), boxes)[0]
+        for listener, routable in self._routes(entry.datapath).items():
+            if routed := within(packets.destination, routable, boxes)[0]:
+                again = self._entering(packets, entry, routed)
+                again.fields[slot.ETH_SRC], again.fields[slot.ETH_DST], again.doubt = UNKNOWN_MAC, listener, OUTSIDE_ROUTER
+                yield again
 
     def _routes(self, switch: str) -> dict[int, Sequence[Range]]:
         if switch not in self._known_routes:

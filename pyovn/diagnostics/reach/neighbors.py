@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, mac_in
+from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, mac_in
 from pyovn.diagnostics.network.translations import distributed_addresses
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, PHYSICAL
 from pyovn.diagnostics.reach.assignments import symbolic
@@ -136,7 +136,8 @@ def owned(context: WalkContext, port: LogicalPort, packets: PacketSet) -> Divide
     left = left + others
     if context.watched and port.name in context.watched:
         return within(wanted, context.watched[port.name], packets.boxes)
-    for address in addresses_in(port.addresses):
+    guest = context.network.guests.get(port.name)
+    for address in (*addresses_in(port.addresses), *map(address_of, guest.addresses if guest else ())):
         if address.ipv6 == packets.ipv6:
             more, left = equal(wanted, address.ip, left)
             matching = matching + more

@@ -13,7 +13,7 @@ from pyovn.diagnostics.reach.headers import AS_SENT, AS_TRACKED
 from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.physical import by_localnet, distribute, host_pairs, loses_inport, misdirected
-from pyovn.diagnostics.reach.physical_router import forwarded
+from pyovn.diagnostics.reach.physical_router import Forwarded, forwarded
 from pyovn.diagnostics.reach.segments import on_other_segment
 from pyovn.diagnostics.reach.space import Box, subtract, tidy
 from pyovn.diagnostics.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, same_host, write
@@ -155,7 +155,11 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
         cut_off = (some for one, other, some in pairs if {one, other} & absent or not is_linked(walk.network, datapath, one, other))
         _lose(walk, packets, [box for some in cut_off for box in some])
     by_vxlan = [] if host == ANY_HOST else loses_inport(walk.network, packets, host)
-    if by_vxlan and walk.context.on_hosts and (lost := misdirected(walk.network, packets, outport, by_vxlan)):
+    if (
+        by_vxlan
+        and walk.context.on_hosts
+        and (lost := misdirected(walk.network, packets, fields[OUTPORT] if is_redirected else outport, by_vxlan))
+    ):
         by_vxlan = subtract(by_vxlan, lost)
         _lose(walk, packets, lost)
     fields[OUTPORT], fields[HOST] = outport, near if host == ANY_HOST else host
@@ -246,12 +250,16 @@ def _to_physical(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
     if walk.follows_physical_networks and packets.boxes:
         inside, outside = distribute(walk.context, packets, port)
         routed = list(forwarded(walk.context, packets.copy(outside), port)) if outside else []
-        for localnet, further in (*((localnet, packets.copy(boxes)) for localnet, boxes in inside), *routed):
+        for localnet, further, is_for_ovn in (*(Forwarded(localnet, packets.copy(boxes), True) for localnet, boxes in inside), *routed):
             further.fields[HOST] = ANY_HOST
-            _enter(walk, on_wire(further), localnet)
+            if is_for_ovn:
+                _enter(walk, on_wire(further), localnet)
+            else:
+                further.datapath, further.fields[OUTPORT] = network.datapath(localnet.datapath), network.port_number(localnet.name)
+                walk.delivered.append(further)
         if not inside:
             _lose(walk, packets, subtract(packets.boxes, outside))
-        packets.boxes = subtract(outside, (box for _, each in routed for box in each.boxes)) if routed else outside
+        packets.boxes = subtract(outside, (box for each in routed for box in each.packets.boxes)) if routed else outside
 
 
 def _enter(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, TypeAlias
 
+from pyovn.diagnostics.outside.facts import Fact
 from pyovn.diagnostics.reach.connections import ANSWERS, CommittedConnection
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import HOST, INPORT, Bits
@@ -23,7 +24,8 @@ class PacketSet:
     """Packets whose fields are equal as symbolic values."""
 
     __slots__ = (
-        "assumed", "boxes", "choices", "connections", "datapath", "doubt", "fields", "gone", "hops", "pipeline", "stack", "table", "trail",
+        "assumed", "boxes", "choices", "connections", "datapath", "doubt", "facts", "fields", "gone", "hops", "pipeline", "stack",
+        "table", "trail",
     )  # fmt: skip
 
     def __init__(self, datapath: Datapath, fields: list[Bits], boxes: list[Box]) -> None:
@@ -39,6 +41,8 @@ class PacketSet:
         """For each choice on the path among several load balancer backends or ECMP next hops, the index of the one taken."""
         self.assumed: tuple[tuple[Bits, str], ...] = ()
         """Addresses that are assumed to exist behind a port, each with the port's name."""
+        self.facts: tuple[Fact, ...] = ()
+        """The routes of physical routers that the packets have taken."""
         self.doubt = ""
         """If this path depends on something that the databases do not show, a sentence that describes it; otherwise empty."""
         self.trail: Trail = None
@@ -50,7 +54,7 @@ class PacketSet:
         duplicate = PacketSet(self.datapath, self.fields.copy(), self.boxes if boxes is None else boxes)
         duplicate.pipeline, duplicate.table, duplicate.hops, duplicate.connections = self.pipeline, self.table, self.hops, self.connections
         duplicate.stack, duplicate.choices, duplicate.assumed, duplicate.trail = self.stack, self.choices, self.assumed, self.trail
-        duplicate.doubt = self.doubt
+        duplicate.doubt, duplicate.facts = self.doubt, self.facts
         return duplicate
 
     def onward(self) -> PacketSet:
@@ -69,7 +73,7 @@ class PacketSet:
 
     def state(self) -> tuple[Any, ...]:
         """The key for merging: two sets at the same position can be merged if their keys are equal."""
-        return (*self.fields, self.connections, self.stack, self.choices, self.assumed, self.doubt, id(self.trail))
+        return (*self.fields, self.connections, self.stack, self.choices, self.assumed, self.facts, self.doubt, id(self.trail))
 
     @property
     def ipv6(self) -> bool:

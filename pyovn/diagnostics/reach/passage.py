@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pyovn.diagnostics.network.addresses import PortAddress
 from pyovn.diagnostics.network.rows import RowChange
-from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
+from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, acknowledgment, replies, requests, understood
 from pyovn.diagnostics.reach.flows import TableId, tables_in
 from pyovn.diagnostics.reach.forging import Attack
@@ -14,9 +13,8 @@ from pyovn.diagnostics.reach.matches import match_predicate
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, holds, subtract, tidy
 from pyovn.diagnostics.reach.traffic import as_echo, as_traffic, is_ping
-from pyovn.diagnostics.reach.values import INPORT, Bits, dimension_of, equal, number_at
+from pyovn.diagnostics.reach.values import Bits, dimension_of, equal, number_at
 from pyovn.diagnostics.reach.walk import WalkContext
-from pyovn.diagnostics.trace.network import Datapath
 from pyovn.packet import slot
 
 
@@ -38,11 +36,10 @@ class Passage:
         """Requests and replies that leave the network by a port other than their receiver's."""
         self.arrivals: list[PacketSet] = []
         """The requests as they arrive."""
-        self.returns: list[PacketSet] = []
-        """The replies as they arrive."""
+        self.sendings: list[Sending] = []
+        """The requests and the replies."""
         self.journeys: list[Journey] = []
-        self.routers: list[tuple[Datapath, PortAddress, bool]] = []
-        """The routers through which the packets of VMs arrive, each with the VMs' switch, and with `Sending.is_guessed`."""
+
         self._hops: list[tuple[Bits, list[Box]]] = []
         pings = [as_echo(ipv6=context.sender.ipv6) for box in traffic if is_ping(box)]
         for boxes in filter(None, ([box for box in traffic if not is_ping(box)], pings)):
@@ -53,7 +50,7 @@ class Passage:
     def _reply(self, sending: Sending) -> None:
         self.journeys.append(sending.journey(is_request=True))
         self._note_risk(sending)
-        self._note_router(sending)
+        self.sendings.append(sending)
         self.strayed += sending.strays()
         self._hops.append((sending.packets.fields[slot.ETH_DST], as_traffic(box for each in sending.arrivals for box in each.boxes)))
         self.arrivals += sending.arrivals
@@ -62,9 +59,8 @@ class Passage:
             for back in () if arrival.is_echo_reply else replies(self.context, arrival):
                 self.journeys.append(back.journey(is_request=False))
                 self._note_risk(back)
-                self._note_router(back)
+                self.sendings.append(back)
                 self.strayed += back.strays()
-                self.returns += back.arrivals
                 answered = answered + [box for reply in back.arrivals for box in self._established(sending, reply)]
             # Exclude packets whose source and destination are equal, because a VM ignores packets from its own address.
             answered = subtract(answered, equal(arrival.source, arrival.destination, arrival.boxes)[0])
@@ -77,12 +73,6 @@ class Passage:
         boxes = understood(sending.packets, reply)[0]
         later = acknowledgment(self.context, sending, reply.copy(boxes))
         return subtract(boxes, subtract(later.packets.boxes, (box for each in later.arrivals for box in each.boxes))) if later else boxes
-
-    def _note_router(self, sending: Sending) -> None:
-        packets, hop = sending.packets, sending.next_hop
-        is_routed = hop != packets.destination and self.context.network.kind_at(packets.fields[INPORT]) not in OUTWARD
-        if sending.arrivals and isinstance(hop, int) and is_routed:
-            self.routers.append((packets.datapath, PortAddress(hop, packets.ipv6, -1), sending.is_guessed))
 
     def _note_risk(self, sending: Sending) -> None:
         for last in (*sending.walk.lost, *sending.walk.delivered) if sending.walk and sending.arrivals else ():

@@ -1,38 +1,53 @@
-"""Models a physical router that forwards between the subnets of one logical switch, such as those of a provider network."""
+"""Forwards packets through the physical routers of the model of the outside."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
-from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress
+from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, address_of
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
+from pyovn.diagnostics.outside.facts import physical_route
 from pyovn.diagnostics.outside.leases import leases
-from pyovn.diagnostics.outside.routers import external_gateways
+from pyovn.diagnostics.outside.machines import ports_of_machine
+from pyovn.diagnostics.outside.model import Router
+from pyovn.diagnostics.outside.routers import PhysicalRoute, next_routers, routers_on, routes_onto, stated_routers
+from pyovn.diagnostics.outside.segments import ports_on_segment
 from pyovn.diagnostics.reach.neighbors import Resolution
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.physical import next_hops
-from pyovn.diagnostics.reach.values import having, within
+from pyovn.diagnostics.reach.routing import by_route, in_networks
+from pyovn.diagnostics.reach.values import within
 from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import Range
 from pyovn.packet import slot
 
 
-def forwarded(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> Iterator[tuple[LogicalPort, PacketSet]]:
-    """Of the packets that have left by a localnet port, those that the physical router sends back to the same switch. Each set has
-    the MAC address of its receiver, and comes with the port by which it enters.
-    """
+class Forwarded(NamedTuple):
+    """Packets that a physical router sends to the segment of a localnet port."""
+
+    localnet: LogicalPort
+    packets: PacketSet
+    is_for_ovn: bool
+    """Whether they enter by that port. Otherwise a physical machine gets them."""
+
+
+def forwarded(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> Iterator[Forwarded]:
+    """Of the packets that have left by a localnet port, those that a physical router sends to a segment of the logical network."""
     network, switch = context.network, localnet.datapath
-    boxes = within(packets.destination, _subnets_of(network, switch, packets.ipv6), packets.boxes)[0]
-    hops = next_hops(network, packets) if boxes else set()
-    gateways = [each for each in external_gateways(network, switch) if each.ipv6 == packets.ipv6] if hops else []
-    for gateway in gateways if any(each.ip in hops for each in gateways) else ():
-        near, boxes = having(packets.destination, gateway.ip & gateway.mask, gateway.mask, boxes)
-        # Forward a packet to each subnet only once, so that a routing loop ends.
-        for entry in network.localnets(switch) if near and all(ip != gateway.ip for ip, _ in packets.assumed) else ():
-            yield from ((entry, each) for each in _resolved(context, packets.copy(near), entry, gateway))
+    # The default router has no other subnets. Test them first, because finding that router reads the routes of all logical routers.
+    if (
+        not stated_routers(network, switch)
+        and not within(packets.destination, _subnets_of(network, switch, packets.ipv6), packets.boxes)[0]
+    ):
+        return
+    hops = next_hops(network, packets)
+    for router in routers_on(network, switch) if hops else ():
+        if any(route.source.ip in hops for route in routes_onto(network, router, switch)):
+            yield from _through(context, packets, router, localnet)
 
 
 @remembered
@@ -41,14 +56,34 @@ def _subnets_of(network: ReadNetwork, switch: str, ipv6: bool) -> Sequence[Range
     return subnets([*(own for _, own in network.routers(switch)), *(each.subnet for each in leases(network, switch))], ipv6=ipv6).ranges()
 
 
-def _resolved(context: WalkContext, packets: PacketSet, entry: LogicalPort, gateway: PortAddress) -> Iterator[PacketSet]:
-    """The packets for which OVN or one of its VMs answers the physical router's ARP request, as that router sends them."""
-    asker = entering(packets.datapath, context.network.port_number(entry.name), ANY_HOST, packets.boxes)
+def _through(context: WalkContext, packets: PacketSet, router: Router, localnet: LogicalPort) -> Iterator[Forwarded]:
+    network = context.network
+    is_stated = router in network.outside.router
+    for route, boxes in by_route(router, packets):
+        fact, routed = physical_route(router, route, is_known=is_stated), packets.copy(boxes)
+        if any(fact.key == used.key for used in packets.facts):
+            # The packets are in a routing loop.
+            continue
+        routed.facts += (fact,)
+        for other in next_routers(network, route):
+            yield from _through(context, routed, other, localnet)
+        for entry in ports_on_segment(network, route.segment):
+            if entry.kind == "localnet" and (is_stated or entry.datapath == localnet.datapath):
+                yield from _onto(context, routed, entry, route)
+
+
+def _onto(context: WalkContext, packets: PacketSet, entry: LogicalPort, route: PhysicalRoute) -> Iterator[Forwarded]:
+    """The packets whose next hop answers the physical router's ARP request, as that router sends them."""
+    network, source = context.network, route.source
+    asker = entering(network.datapath(entry.datapath), network.port_number(entry.name), ANY_HOST, packets.boxes)
     asker.fields[slot.ETH_SRC], asker.fields[slot.ETH_TYPE], asker.hops = UNKNOWN_MAC, packets.fields[slot.ETH_TYPE], packets.hops + 1
-    asker.fields[slot.IPV6_SRC if gateway.ipv6 else slot.NW_SRC] = gateway.ip
-    for mac, boxes, assumed in Resolution(context, asker, packets.destination).found:
+    asker.fields[slot.IPV6_SRC if source.ipv6 else slot.NW_SRC] = source.ip
+    for mac, boxes, assumed in Resolution(context, asker, route.via.ip if route.via else packets.destination).found:
         if not assumed:
             again = packets.copy(boxes)
             again.fields[slot.ETH_SRC], again.fields[slot.ETH_DST] = UNKNOWN_MAC, mac
-            again.assumed += ((gateway.ip, entry.name),)
-            yield again
+            yield Forwarded(entry, again, is_for_ovn=True)
+    if not route.via and entry.datapath != packets.datapath.uuid:
+        machines = [address_of(machine.address) for machine in network.outside.machine if entry in ports_of_machine(network, machine)]
+        if boxes := in_networks(packets.destination, machines, packets.boxes)[0]:
+            yield Forwarded(entry, packets.copy(boxes), is_for_ovn=False)

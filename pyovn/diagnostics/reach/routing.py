@@ -2,31 +2,93 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import groupby
 
-from pyovn.diagnostics.network.addresses import PRIVATE, PortAddress, addresses_in
+from pyovn.diagnostics.network.addresses import PRIVATE, PortAddress, address_of, addresses_in
 from pyovn.diagnostics.network.links import has_disabled_gateway
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.translations import floating_addresses
 from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork
-from pyovn.diagnostics.outside.leases import leases
-from pyovn.diagnostics.outside.routers import external_gateways, tenant_subnets
+from pyovn.diagnostics.outside.gateway_bridge import node_of
+from pyovn.diagnostics.outside.guests import stated_routes
+from pyovn.diagnostics.outside.leases import NO_ROUTE, ON_LINK, leases
+from pyovn.diagnostics.outside.machines import ports_of_machine
+from pyovn.diagnostics.outside.model import Router
+from pyovn.diagnostics.outside.routers import (
+    PhysicalRoute,
+    external_gateways,
+    knows_all_routes,
+    routes_onto,
+    routing_table,
+    stated_routers,
+    tenant_subnets,
+    translates,
+)
 from pyovn.diagnostics.reach import neighbors
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party, on_segments
-from pyovn.diagnostics.reach.space import Box, Divided, divide
+from pyovn.diagnostics.reach.space import Box, Divided, divide, subtract
 from pyovn.diagnostics.reach.values import INPORT, Bits, equal, having, within
 from pyovn.diagnostics.reach.walk import WalkContext
+from pyovn.diagnostics.trace.network import LogicalPort
 
 
 def by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box]]:
-    """The packets for which their sender has a route from DHCP, by the route's next hop."""
-    inport, found = packets.fields[INPORT], dict[int, list[Box]]()
-    for lease in () if packets.ipv6 else leases(network, packets.datapath.uuid, inport if isinstance(inport, int) else None):
-        boxes = in_networks(packets.source, [lease.subnet], within(inport, lease.ports, packets.boxes)[0])[0]
-        for prefix, hop in lease.routes:
+    """The packets for which their VM has a route from the user or from DHCP, by the route's next hop."""
+    inport, switch, left = packets.fields[INPORT], packets.datapath.uuid, packets.boxes
+    tables = stated_routes(network, switch)
+    if not packets.ipv6:
+        tables = tables + [
+            (lease.ports, lease.subnet, lease.routes) for lease in leases(network, switch, inport if isinstance(inport, int) else None)
+        ]
+    found: dict[int, list[Box]] = {}
+    for ports, sources, routes in tables:
+        boxes = within(inport, ports, left)[0]
+        boxes = in_networks(packets.source, [sources], boxes)[0] if sources else boxes
+        for prefix, hop in routes:
             routed, boxes = in_networks(packets.destination, [prefix], boxes)
             found.setdefault(hop, []).extend(routed)
+            left = left if sources else subtract(left, routed)
+    return found
+
+
+def by_route(router: Router, packets: PacketSet) -> Iterator[tuple[PhysicalRoute, list[Box]]]:
+    """Split packets by a physical router's best routes for them."""
+    left = packets.boxes
+    for _, routes in groupby(routing_table(router), lambda route: route.prefix.mask):
+        unrouted = left
+        for route in routes:
+            if route.prefix.ipv6 == packets.ipv6 and (boxes := in_networks(packets.destination, [route.prefix], unrouted)[0]):
+                left = subtract(left, boxes)
+                yield route, boxes
+
+
+def from_outside(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> dict[int, list[Box]]:
+    """The packets from a physical network for which the model of the outside has a route, by their next hop."""
+    network, switch, found = context.network, localnet.datapath, dict[int, list[Box]]()
+    own = [address for _, address in network.routers(switch)]
+    left = in_networks(packets.destination, own, packets.boxes)[1]
+    for machine in network.outside.machine:
+        if machine.gateway in map(str, own) and localnet in ports_of_machine(network, machine):
+            boxes, left = in_networks(packets.source, [address_of(machine.address)], left)
+            found.setdefault(address_of(machine.gateway).ip, []).extend(boxes)
+    if stated_routers(network, switch):
+        left = in_networks(packets.source, tenant_subnets(network, switch), left)[1]
+        if not (context.answering and translates(network, switch)):
+            left = subtract(left, in_networks(packets.destination, PRIVATE, from_internet(context, packets.copy(left), own))[0])
+    for router in stated_routers(network, switch):
+        for route, boxes in by_route(router, packets.copy(left)):
+            left = subtract(left, boxes)
+            if route in routes_onto(network, router, switch):
+                found.setdefault(route.via.ip if route.via else ON_LINK, []).extend(boxes)
+    if knows_all_routes(network, switch):
+        bridged = [
+            address_of(each) for port, _ in network.routers(switch) if (node := node_of(network, port.name)) for each in node.masquerade()
+        ]
+        found[NO_ROUTE] = in_networks(packets.source, bridged, left)[1]
+    routed = [box for boxes in found.values() for box in boxes]
+    found.setdefault(ON_LINK, []).extend(beyond_routers(context, packets.copy(subtract(packets.boxes, routed))))
     return found
 
 

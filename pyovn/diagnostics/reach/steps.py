@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import TypeAlias
 
+from pyovn.diagnostics.network.fetch import present
+from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import Box
-from pyovn.diagnostics.reach.values import OUTPORT, Bits
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT, equal
 from pyovn.diagnostics.reach.walk import Step
 from pyovn.diagnostics.trace.network import LogicalPort
-from pyovn.packet import slot
 from pyovn.schemas.sb_settings import PortOptions
 
 Doubt: TypeAlias = tuple[str, list[Box]]
@@ -27,8 +28,19 @@ def is_gateway_port(port: LogicalPort) -> bool:
     return PortOptions.chassis_redirect_port in port.options
 
 
-def localnet_exits(network: ReadNetwork, journey: Journey) -> Iterator[tuple[Step, Bits]]:
-    """The steps that send packets to a localnet port, each with the packets' destination address."""
+def marked_ports(
+    network: ReadNetwork, journey: Journey, mark: Callable[[ReadNetwork, LogicalPort], str]
+) -> Iterator[tuple[LogicalPort, str, list[Box]]]:
+    """The ports on a journey for which `mark` returns a text, each with that text and with the packets that pass the port."""
     for step in journey.steps:
-        if network.localnet_at(step.fields[OUTPORT]):
-            yield step, step.fields[slot.IPV6_DST if journey.sent.ipv6 else slot.NW_DST]
+        for number in (step.fields[INPORT], step.fields[OUTPORT]):
+            for port, text in _marked(network, step.datapath.uuid, number if isinstance(number, int) else None, mark):
+                yield port, text, equal(number, network.port_number(port.name), step.boxes)[0]
+
+
+@remembered
+def _marked(
+    network: ReadNetwork, datapath: str, number: int | None, mark: Callable[[ReadNetwork, LogicalPort], str]
+) -> list[tuple[LogicalPort, str]]:
+    ports = network.ports(datapath) if number is None else present(network.port_at(number))
+    return [(port, text) for port in ports if (text := mark(network, port))]

@@ -33,6 +33,7 @@ from pyovn.logical.tables import Pipeline
 from pyovn.logical.templates import expand_templates
 from pyovn.ovsdb.row import replace as row_with
 from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV6
 from pyovn.schemas import sb
 
 MAX_HOPS = 40
@@ -60,6 +61,14 @@ class Step(NamedTuple):
     boxes: list[Box]
     uuid: str = ""
     actions: str = ""
+
+    @property
+    def source(self) -> Bits:
+        return self.fields[slot.IPV6_SRC if self.fields[slot.ETH_TYPE] == ETH_IPV6 else slot.NW_SRC]
+
+    @property
+    def destination(self) -> Bits:
+        return self.fields[slot.IPV6_DST if self.fields[slot.ETH_TYPE] == ETH_IPV6 else slot.NW_DST]
 
 
 @lru_cache(maxsize=KEPT)

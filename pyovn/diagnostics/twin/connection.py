@@ -1,24 +1,24 @@
-"""Opens one connection in a twin, and reports how far each of its first packets gets."""
+"""Opens connections in a twin, and reports how far each of their first packets gets."""
 
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import product
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from pyovn.diagnostics.network.fetch import Fetch
 from pyovn.diagnostics.twin.machine import Identity, Machine
 from pyovn.diagnostics.twin.packets import Neighbor, Packet, packet_in
 from pyovn.diagnostics.twin.rows import copy_southbound
-from pyovn.diagnostics.twin.site import Endless, Site
+from pyovn.diagnostics.twin.site import NoTwin, Site
 from pyovn.packet import ethernet
-from pyovn.packet.flow import TCP
+from pyovn.packet.flow import ICMP, TCP
 
 START_S, WAIT_S = 30.0, 1.0
 """The simulated times for which the twin waits for the hosts' flows, and for a packet."""
-ATTEMPTS = 2
-"""A load balancer with affinity drops a client's first packet."""
+MAX_ROUTERS = 4
+"""The number of times that a packet may pass a physical router."""
 
 
 class NextHop(NamedTuple):
@@ -28,21 +28,34 @@ class NextHop(NamedTuple):
     asker: int
 
 
-class Scene(NamedTuple):
+class Behavior(Protocol):
+    """The decisions of the machines."""
+
+    def next_hop(self, machine: Identity, packet: Packet) -> NextHop | None:
+        """The machine's route. Without one, a reply goes to the MAC address from which the request came."""
+
+    def serves(self, machine: Identity, packet: Packet) -> bool:
+        """Whether a machine that receives the request replies to it."""
+
+    def forwards(self, machine: Identity, packet: Packet) -> Iterable[tuple[Identity, NextHop]]:
+        """For a packet that gets to a physical router: the machines that stand for its outgoing interfaces, and the next hops."""
+
+
+class Connection(NamedTuple):
     """A connection, and the part of the network that it needs."""
 
     datapaths: Collection[str]
     hosts: Collection[str]
     machines: Sequence[Identity]
     """The first one sends the request."""
-    request: Packet
-    next_hop: Callable[[Identity, Packet], NextHop | None]
-    """The routing table of each machine. Without a route, a reply goes to the MAC address from which the request came."""
-    serves: Callable[[Identity, Packet], bool]
-    """Whether a machine that receives the request replies to it."""
+    requests: Sequence[Packet]
+    """The first packet of each attempt to connect."""
+    behavior: Behavior
+    joined: Mapping[str, str]
+    """For a physical network that is bridged to others, the name of the first one."""
 
 
-class Trip(NamedTuple):
+class PacketTrace(NamedTuple):
     """The way of one packet."""
 
     sent: Packet
@@ -55,96 +68,112 @@ class Trip(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    trips: tuple[Trip, ...]
+    traces: tuple[PacketTrace, ...]
     is_open: bool
     """Whether the sender has got a reply that fits its request, and for TCP, also to its next segment."""
 
 
-def connect(southbound: Fetch, scene: Scene) -> Outcome:
-    """Build a twin for a scene, and open the connection. Raises `Endless`."""
+def connect(southbound: Fetch, connection: Connection) -> list[Outcome]:
+    """Build a twin, and send each of the requests. Raises `NoTwin`."""
     # The daemons' logs would appear among the output of the command.
     level = logging.root.manager.disable
     logging.disable()
     try:
-        return _connect(Site(copy_southbound(southbound, scene.datapaths, scene.hosts), scene.machines), scene)
+        copy = copy_southbound(southbound, connection.datapaths, connection.hosts)
+        return list(_outcomes(Site(copy, connection.machines, connection.joined), connection))
     finally:
         logging.disable(level)
 
 
-def _connect(site: Site, scene: Scene) -> Outcome:
+def _outcomes(site: Site, connection: Connection) -> Iterator[Outcome]:
+    """The outcome can depend on which host answers first, and on what the switches have learned. So the attempts vary both."""
     site.run(START_S, lambda: site.is_ready)
     if not site.is_ready:
-        raise Endless
-    for _ in range(ATTEMPTS):
-        outcome = _Attempt(site, scene).run()
-        if outcome.trips[0].received:
-            break
-    return outcome
+        raise NoTwin("the hosts do not finish installing their flows")
+    for number, request in enumerate(connection.requests):
+        if number == len(connection.requests) // 2:
+            site.reverse_hosts()
+        outcome = _Attempt(site, connection.behavior, request).run()
+        if not outcome.traces[0].received:
+            # A client repeats a lost request. A load balancer with affinity, for example, drops the first one.
+            outcome = _Attempt(site, connection.behavior, request).run()
+        yield outcome
+
+
+class _Arrival(NamedTuple):
+    machine: Machine
+    packet: Packet
+    last_hop: int
+    """The source MAC address."""
 
 
 class _Attempt:
-    def __init__(self, site: Site, scene: Scene) -> None:
-        self._site, self._scene = site, scene
-        self._trips: list[Trip] = []
-        self._last_hop = ethernet.BROADCAST
-        """The MAC address from which the last packet has arrived."""
+    def __init__(self, site: Site, behavior: Behavior, request: Packet) -> None:
+        self._site, self._behavior, self._request = site, behavior, request
+        self._traces: list[PacketTrace] = []
 
     def run(self) -> Outcome:
-        scene, client = self._scene, self._site.machines[0]
-
-        def is_reply(machine: Identity, packet: Packet) -> bool:
-            return machine is client.identity and packet.destination == scene.request.source
-
-        def is_served(machine: Identity, packet: Packet) -> bool:
-            # A router answers a ping for its own address.
-            return is_reply(machine, packet) if packet.step else scene.serves(machine, packet)
-
-        server, received = self._send(client, [scene.request, scene.request.reply()], is_served)
-        if server and received and not received.step:
-            _, received = self._send(server, [received.reply()], is_reply)
-        is_open = received == scene.request.reply()
-        if is_open and scene.request.protocol == TCP:
+        is_open = self._exchange(self._request)
+        if is_open and self._request.protocol == TCP:
             # Connection tracking can treat the segments after the handshake differently.
-            second = scene.request._replace(step=2)
-            receiver, received = self._send(client, [second], scene.serves)
-            if receiver and received and receiver is server:
-                _, received = self._send(receiver, [received.reply()], is_reply)
-            is_open = received == second.reply()
-        return Outcome(tuple(self._trips), is_open)
+            is_open = self._exchange(self._request._replace(step=2))
+        return Outcome(tuple(self._traces), is_open)
 
-    def _send(
-        self, sender: Machine, forms: list[Packet], accepts: Callable[[Identity, Packet], bool]
-    ) -> tuple[Machine | None, Packet | None]:
-        """Send the first of `forms`, which are those in which it may arrive. Returns the machine that accepts it, and the packet there."""
-        site, packet, name = self._site, forms[0], sender.identity.name
-        hop = self._scene.next_hop(sender.identity, packet)
-        mac = self._resolve(sender, hop, is_ipv6=packet.is_ipv6) if hop else self._last_hop
+    def _exchange(self, packet: Packet) -> bool:
+        """Whether the client gets the right reply to a packet."""
+        arrival = self._send(self._site.machines[0], packet, ethernet.BROADCAST)
+        if arrival and arrival.packet.step == packet.step:
+            arrival = self._send(arrival.machine, arrival.packet.reply(), arrival.last_hop)
+        return arrival is not None and arrival.packet == packet.reply()
+
+    def _send(self, sender: Machine, packet: Packet, last_hop: int) -> _Arrival | None:
+        name, hop = sender.identity.name, self._behavior.next_hop(sender.identity, packet)
+        mac = self._resolve(sender, hop) if hop else last_hop
         if mac is None:
-            self._trips.append(Trip(packet, (name,), unresolved=hop and hop.address))
-            return None, None
-        site.path.clear()
-        for machine in site.machines:
+            self._traces.append(PacketTrace(packet, (name,), unresolved=hop and hop.address))
+            return None
+        self._site.path.clear()
+        if arrival := self._deliver(sender, packet, mac, MAX_ROUTERS):
+            self._traces.append(PacketTrace(packet, (name, *self._site.path, arrival.machine.identity.name), arrival.packet))
+        else:
+            self._traces.append(PacketTrace(packet, (name, *self._site.path)))
+        return arrival
+
+    def _deliver(self, sender: Machine, packet: Packet, mac: int, routers_left: int) -> _Arrival | None:
+        for machine in self._site.machines:
             machine.frames.clear()
         sender.send(packet.frame(sender.identity.mac, mac))
-        site.run(WAIT_S, lambda: self._arrival(forms, accepts) is not None)
-        if (arrival := self._arrival(forms, accepts)) is None:
-            self._trips.append(Trip(packet, (name, *site.path)))
-            return None, None
-        receiver, received, self._last_hop = arrival
-        self._trips.append(Trip(packet, (name, *site.path, receiver.identity.name), received))
-        return receiver, received
+        self._site.run(WAIT_S, lambda: any(map(self._is_accepted, self._arrivals(packet))))
+        arrivals = list(self._arrivals(packet))
+        forwarded = (self._forward(arrival, routers_left - 1) for arrival in arrivals if routers_left)
+        return next(filter(self._is_accepted, arrivals), None) or next(filter(None, forwarded), None)
 
-    def _resolve(self, machine: Machine, hop: NextHop, *, is_ipv6: bool) -> int | None:
+    def _forward(self, arrival: _Arrival, routers_left: int) -> _Arrival | None:
+        for identity, hop in self._behavior.forwards(arrival.machine.identity, arrival.packet):
+            router = next(machine for machine in self._site.machines if machine.identity is identity)
+            if self._is_accepted(arrival._replace(machine=router)):
+                return arrival._replace(machine=router)
+            if mac := self._resolve(router, hop):
+                self._site.path.append("a physical router")
+                return self._deliver(router, arrival.packet, mac, routers_left)
+        return None
+
+    def _resolve(self, machine: Machine, hop: NextHop) -> int | None:
         if hop.address not in machine.neighbors:
-            machine.send(Neighbor(is_ipv6, True, machine.identity.mac, hop.asker, hop.address).frame())
+            machine.send(Neighbor(self._request.is_ipv6, True, machine.identity.mac, hop.asker, hop.address).frame())
             self._site.run(WAIT_S, lambda: hop.address in machine.neighbors)
         return machine.neighbors.get(hop.address)
 
-    def _arrival(self, forms: list[Packet], accepts: Callable[[Identity, Packet], bool]) -> tuple[Machine, Packet, int] | None:
-        """The first machine that has accepted a packet, with that packet and its source MAC address."""
+    def _arrivals(self, sent: Packet) -> Iterator[_Arrival]:
+        # A router answers a ping for its own address.
+        forms = [sent, sent.reply()] if sent.protocol == ICMP and not sent.step else [sent]
         for machine in self._site.machines:
             for frame, form in product(machine.frames, forms):
-                packet = packet_in(frame, form)
-                if packet and accepts(machine.identity, packet):
-                    return machine, packet, ethernet.parse(frame).src
-        return None
+                if packet := packet_in(frame, form):
+                    yield _Arrival(machine, packet, ethernet.parse(frame).src)
+
+    def _is_accepted(self, arrival: _Arrival) -> bool:
+        machine, packet, _ = arrival
+        if packet.step % 2:
+            return machine is self._site.machines[0] and packet.destination == self._request.source
+        return packet.source != packet.destination and self._behavior.serves(machine.identity, packet)

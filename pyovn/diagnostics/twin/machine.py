@@ -5,10 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
+from pyovn.diagnostics.network.addresses import MULTICAST_BIT
 from pyovn.diagnostics.twin.packets import Neighbor, neighbor_in
 from pyovn.packet import ethernet
-
-_MULTICAST = 1 << 40
 
 
 class Attachment(NamedTuple):
@@ -28,8 +27,7 @@ class Identity(NamedTuple):
     attachment: Attachment
     mac: int
     has_ip: Callable[[int], bool]
-    has_mac: Callable[[int], bool] | None = None
-    """For a machine that stands for many, the test of their MAC addresses."""
+    has_mac: Callable[[int], bool]
 
 
 class Machine:
@@ -48,8 +46,7 @@ class Machine:
 
     def receive(self, frame: bytes) -> None:
         header, own = ethernet.parse(frame), self.identity
-        is_own = own.has_mac(header.dst) if own.has_mac else header.dst == own.mac
-        if (header.vlan or 0) & 0xFFF != own.attachment.vlan or not (is_own or header.dst & _MULTICAST):
+        if (header.vlan or 0) & 0xFFF != own.attachment.vlan or not (header.dst >> MULTICAST_BIT & 1 or own.has_mac(header.dst)):
             return
         message = neighbor_in(frame)
         if message is None:

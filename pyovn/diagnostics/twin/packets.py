@@ -13,7 +13,6 @@ MARK = b"\xfe\x0cpyovn twin"
 """Each packet of the connection has these bytes, also inside a tunnel. They have the form of an experimental TCP option."""
 _SOLICITATION, _ADVERTISEMENT = NEIGHBOR6
 _SOLICITED_NODE, _IPV6_MULTICAST_MAC, _LOW_BITS = 0xFF02 << 112 | 0x1FF << 24, 0x3333_FF00_0000, 0xFF_FFFF
-_ECHO_ID = 0x7717
 _SEQUENCE_NUMBERS = ((1000, 0, tcp.SYN), (5000, 1001, tcp.SYN | tcp.ACK), (1001, 5001, tcp.ACK), (5001, 1001, tcp.ACK))
 """The sequence number, acknowledgment and flags of each step of a TCP connection."""
 
@@ -25,8 +24,8 @@ class Packet(NamedTuple):
     source: int
     destination: int
     protocol: int
-    source_port: int = _ECHO_ID
-    destination_port: int = _ECHO_ID
+    source_port: int
+    destination_port: int
     step: int = 0
     """0 for the request, 1 for the reply, and 2 and 3 for the next TCP segment in each direction."""
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable
 from itertools import count
 from types import ModuleType
@@ -10,13 +11,16 @@ from typing import TypeVar
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
 from pyovn.diagnostics.network.fetch import Fetch
+from pyovn.diagnostics.network.view import PAIRED
 from pyovn.logical.templates import expand_templates
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table, replace, schema_of, table_schema, tables_of
 from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import PortOptions
 
 T = TypeVar("T", bound=Table)
 
+_PORT_NAME = re.compile(r'(?:^|&& |\{ ?)(?:inport ==|outport ==?) "([^"]*)"')
 _WHOLE = (sb.SBGlobal, sb.Meter, sb.MeterBand, sb.DHCPOptions, sb.DHCPv6Options, sb.ACLID)
 _OF_DATAPATH = (sb.PortBinding, sb.MulticastGroup, sb.MACBinding, sb.StaticMACBinding)
 
@@ -65,13 +69,29 @@ def copy_southbound(fetch: Fetch, datapaths: Collection[str], hosts: Collection[
     groups = {row.uuid for row in copy.take(sb.LogicalDPGroup, "datapaths", _references(datapaths), "includes")}
     flows = copy.take(sb.LogicalFlow, "logical_datapath", _references(datapaths))
     flows += copy.take(sb.LogicalFlow, "logical_dp_group", _references(groups))
-    _copy_sets(copy, flows, variables, keys)
+    _copy_sets(copy, _without_other_routers(copy, flows), variables, keys)
     for balancer in copy.read(sb.LoadBalancer):
         users = {*balancer.datapaths, balancer.datapath_group, balancer.ls_datapath_group, balancer.lr_datapath_group}
         if not users.isdisjoint({*groups, *datapaths}):
             copy.keep([balancer])
     _pin_gateways(copy)
     return _database_of(copy.rows)
+
+
+def _without_other_routers(copy: _Copy, flows: list[sb.LogicalFlow]) -> list[sb.LogicalFlow]:
+    """Remove the ports that lead to datapaths outside the copy, and the flows that exist only for these ports. Returns the other flows.
+
+    A provider switch has such a port for each tenant.
+    """
+    ports = {row.logical_port: row for row in copy.rows.values() if isinstance(row, sb.PortBinding)}
+    gone = {name for name, row in ports.items() if row.type in PAIRED and PortOptions.peer(row.options) not in ports}
+    for name in gone:
+        del copy.rows[ports[name].uuid]
+    for flow in flows:
+        named = _PORT_NAME.search(flow.match) or _PORT_NAME.search(flow.actions)
+        if named and named[1] in gone and "||" not in flow.match:
+            del copy.rows[flow.uuid]
+    return [flow for flow in flows if flow.uuid in copy.rows]
 
 
 def _copy_sets(copy: _Copy, flows: list[sb.LogicalFlow], variables: list[sb.ChassisTemplateVar], keys: list[int]) -> None:

@@ -3,25 +3,28 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from ipaddress import ip_address
 
+from pyovn.diagnostics.network.addresses import macs_in
 from pyovn.diagnostics.twin.host import Host, interface_ids
 from pyovn.diagnostics.twin.machine import Identity, Machine
 from pyovn.diagnostics.twin.packets import MARK
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.engine.database import Database
 from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import ChassisConfig
 from pyovn.vswitch.effects import Datagram, Transmit, Udp
 
-MAX_TURNS = 20_000
-"""The limit of a twin's work, which ends a forwarding loop."""
+MAX_TURNS = 5_000
+"""The limit of a twin's work for one packet, which ends a forwarding loop."""
+_VXLAN_FLAGS, _VXLAN_PORT = 0x08 << 56, 4789
 Receive = Callable[[bytes], None]
 
 
-class Endless(Exception):
-    """The twin does not come to rest."""
+class NoTwin(Exception):
+    """The twin cannot decide a connection. The message says why."""
 
 
 class _Segment:
@@ -41,8 +44,8 @@ class _Segment:
 class Site:
     """All hosts of a southbound database, and these machines."""
 
-    def __init__(self, southbound: Database, identities: Sequence[Identity]) -> None:
-        self.now = 0.0
+    def __init__(self, southbound: Database, identities: Sequence[Identity], joined: Mapping[str, str]) -> None:
+        self.now, self._joined = 0.0, joined
         self.path: list[str] = []
         """The hosts and physical networks that packets with the `MARK` have passed."""
         self._turns = 0
@@ -50,38 +53,72 @@ class Site:
         self._segments: dict[str, _Segment] = {}
         self._cables: dict[tuple[Host, str], list[Receive]] = {}
         """The receivers of the frames that a host sends on a device."""
-        store = Local(southbound)
-        ports = {row.logical_port: row for row in store.rows(sb.PortBinding).values()}
-        devices = {name: f"vm{number}" for number, name in enumerate(sorted({each.attachment.port for each in identities} - {""}))}
+        self._store = Local(southbound)
+        self._ports = {row.logical_port: row for row in self._store.rows(sb.PortBinding).values()}
+        self._devices = {identity.attachment.port: f"vm{number}" for number, identity in enumerate(identities)}
         self._hosts: dict[str, Host] = {}
-        for chassis in list(store.rows(sb.Chassis).values()):
-            here = sorted({each.attachment.port for each in identities if each.attachment.host == chassis.uuid})
-            host = Host(southbound, chassis, {devices[name]: interface_ids(ports[name]) for name in here}, lambda: self.now)
-            self._hosts[chassis.uuid] = host
-            for device, network in host.uplinks.items():
-                self._cables[host, device] = [self._plug(network, partial(self._enter, host, device), host.name)]
-        self.machines = [self._add_machine(each, devices.get(each.attachment.port, "")) for each in identities]
+        self._vteps: dict[tuple[int, bytes], Receive] = {}
+        """The machine behind each VTEP gateway, by the gateway's address and the VXLAN header of its logical switch."""
+        for chassis in list(self._store.rows(sb.Chassis).values()):
+            if not ChassisConfig.is_vtep(chassis.other_config):
+                self._add_host(chassis, [each.attachment.port for each in identities if each.attachment.host == chassis.uuid])
+        self.machines = list(map(self._add_machine, identities))
 
-    def _add_machine(self, identity: Identity, device: str) -> Machine:
+    def _add_host(self, chassis: sb.Chassis, ports: list[str]) -> None:
+        interfaces = {self._devices[name]: interface_ids(self._ports[name]) for name in ports}
+        host = self._hosts[chassis.uuid] = Host(self._store.database, chassis, interfaces, lambda: self.now)
+        for device, network in host.uplinks.items():
+            self._cables[host, device] = [self._plug(network, partial(self._enter, host, device), host.name)]
+
+    def reverse_hosts(self) -> None:
+        """Let the hosts answer in the opposite order, and let the machines ask for their neighbors again."""
+        self._hosts = dict(reversed(self._hosts.items()))
+        for segment in self._segments.values():
+            segment.ends.reverse()
+        for machine in self.machines:
+            machine.neighbors.clear()
+
+    def _add_machine(self, identity: Identity) -> Machine:
         def receive(frame: bytes) -> None:
             machine.receive(frame)
 
         if identity.attachment.network:
             machine = Machine(identity, self._plug(identity.attachment.network, receive, ""))
+        elif identity.attachment.host not in self._hosts:
+            machine = Machine(identity, self._plug_into_vtep(self._ports[identity.attachment.port], receive))
         else:
-            host = self._hosts[identity.attachment.host]
+            host, device = self._hosts[identity.attachment.host], self._devices[identity.attachment.port]
             self._cables.setdefault((host, device), []).append(receive)
             machine = Machine(identity, partial(self._send_to_host, host, device))
         return machine
 
     def _plug(self, network: str, receive: Receive, host: str) -> Receive:
         """Attach a receiver to a physical network. Returns its function for sending."""
-        segment = self._segments.setdefault(network, _Segment())
+        segment = self._segments.setdefault(self._joined.get(network, network), _Segment())
         segment.ends.append(receive)
 
         def send(frame: bytes) -> None:
             self._note(frame, host, f"network {network}")
             self._in_flight.extend(partial(end, frame) for end in segment.receivers(receive, frame))
+
+        return send
+
+    def _plug_into_vtep(self, port: sb.PortBinding, receive: Receive) -> Receive:
+        """Attach a receiver to a VTEP gateway, which sends each frame to the host of its MAC address, or else to all hosts."""
+        assert port.chassis is not None
+        encaps = self._store.rows(sb.Chassis)[port.chassis].encaps
+        own = ip_address(self._store.rows(sb.Encap)[encaps[0]].ip)
+        header = (_VXLAN_FLAGS | self._store.rows(sb.DatapathBinding)[port.datapath].tunnel_key << 8).to_bytes(8)
+        self._vteps[int(own), header] = receive
+
+        def send(frame: bytes) -> None:
+            owners = {row.chassis for row in self._ports.values() if int.from_bytes(frame[:6]) in macs_in(row.mac)}
+            for host in [host for uuid, host in self._hosts.items() if uuid in owners] or self._hosts.values():
+                self._note(frame, port.logical_port)
+                for address in _endpoints(host, own.version)[:1]:
+                    self._in_flight.append(
+                        partial(self._enter, host, None, Datagram(int(own), address, own.version, _VXLAN_PORT, header + frame))
+                    )
 
         return send
 
@@ -103,6 +140,9 @@ class Site:
                 self._note(packet.frame, host.name)
                 receive(packet.frame)
             return
+        if behind_vtep := self._vteps.get((packet.remote, packet.payload[:8])):
+            self._note(packet.payload, host.name)
+            behind_vtep(packet.payload[8:])
         for far in self._hosts.values():
             if packet.remote in _endpoints(far, packet.family):
                 self._note(packet.payload, host.name, far.name)
@@ -111,9 +151,9 @@ class Site:
                     partial(self._enter, far, None, Datagram(source, packet.remote, packet.family, packet.port, packet.payload))
                 )
 
-    def run(self, seconds: float, is_done: Callable[[], bool] = bool) -> None:
-        """Run for some time, or until nothing is in flight and `is_done` holds. Raises `Endless`."""
-        end = self.now + seconds
+    def run(self, seconds: float, is_done: Callable[[], bool]) -> None:
+        """Run for some time, or until nothing is in flight and `is_done` holds. Raises `NoTwin`."""
+        end, self._turns = self.now + seconds, 0
         while True:
             if self._turn():
                 continue
@@ -128,7 +168,7 @@ class Site:
         """Deliver the packets in flight, and run each host once. Returns whether anything has happened."""
         self._turns += 1 + len(self._in_flight)
         if self._turns > MAX_TURNS:
-            raise Endless
+            raise NoTwin("the hosts do not come to rest")
         is_active = bool(self._in_flight)
         for _ in range(len(self._in_flight)):
             self._in_flight.popleft()()

@@ -15,7 +15,7 @@ from pyovn.lab.ovn_tools.appctl import appctl, dpctl
 from pyovn.lab.ovn_tools.database_tools import graph, ovsdb_client, ovsdb_tool, undo
 from pyovn.lab.ovn_tools.doctor import doctor
 from pyovn.lab.ovn_tools.openflow import ofctl, open_switch
-from pyovn.lab.ovn_tools.questions import NodeAccess, check, why
+from pyovn.lab.ovn_tools.questions import NodeAccess, check, outside, why
 from pyovn.lab.ovn_tools.run import Main, NodeRun, as_program
 from pyovn.lab.ovn_tools.starting import DAEMONS, daemon, ovn_ctl, ovs_ctl
 from pyovn.lab.shell import Program
@@ -36,6 +36,7 @@ def _inspect(command: Callable[..., int], run: NodeRun) -> int:
 
 
 PYOVN: dict[str, Main] = {
+    "outside": outside,
     "check": check, "doctor": doctor, "graph": graph, "observe": _observe, "preview": partial(_inspect, inspection.preview),
     "problems": partial(_inspect, inspection.problems), "undo": undo, "why": why,
 }  # fmt: skip

@@ -30,3 +30,9 @@ def check(run: NodeRun) -> int:
     from pyovn.cli.why.check import run as run_check
 
     return run_check(run.words, run.env, out=run.out, err=run.err, connect=run.node.connect, host=NodeAccess(run))
+
+
+def outside(run: NodeRun) -> int:
+    from pyovn.cli.why.outside import run as run_outside
+
+    return run_outside(run.words, run.env, out=run.out, err=run.err, connect=run.node.connect, host=NodeAccess(run))

@@ -61,6 +61,8 @@ def stays_here(session: Session) -> str:
     options = session.options
     if options.database is not None:
         return "db"
+    if options.outside:
+        return "outside"
     if options.check:
         return "check"
     return next(iter(options.tls), "")

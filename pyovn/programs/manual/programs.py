@@ -14,7 +14,7 @@ from pyovn.cli.getopt import SHORT
 from pyovn.cli.ofctl import program as ofctl
 from pyovn.cli.options import Option
 from pyovn.cli.ovsdb_client.commands import HELP as CLIENT_COMMANDS
-from pyovn.cli.why import ask, check
+from pyovn.cli.why import ask, check, outside
 from pyovn.daemons.real.program import Program, shared_options, shown
 from pyovn.programs import (
     ovn_central,
@@ -107,6 +107,7 @@ def pages() -> Iterator[Page]:
     yield Page("pyovn-observe", 1, "prints a host's drops and new connections as they happen", (Example(observe.USAGE),))
     yield Page("pyovn-metrics", 1, "prints or serves the Prometheus metrics of a host or central node", (Example(metrics.USAGE),))
     yield Page("pyovn-check", 1, "checks a network against a file of expectations", (Example(check.USAGE), Paragraph("See pyovn-why(1).")))
+    yield Page("pyovn-outside", 1, "prints the model of the world outside the databases", (Example(outside.USAGE),))
     yield Page("ovn-ctl", 8, "starts, stops and watches the daemons of a central node or host", (Example(ovn_ctl.HELP),))
     yield Page("ovn-cni", 8, "attaches containers to logical switches", (Example(plugin.USAGE),))
     yield Page("ovs-docker", 8, "connects running containers to bridges", (Example(ovs_docker.USAGE),))

@@ -1,4 +1,4 @@
-"""The entry points of `pyovn why` and `pyovn check`, and their access to this machine."""
+"""The entry points of `pyovn why`, `check` and `outside`, and their access to this machine."""
 
 from __future__ import annotations
 
@@ -73,6 +73,13 @@ def main(words: list[str]) -> int:
 def check(words: list[str]) -> int:
     """Run `pyovn check`; returns the exit status."""
     from pyovn.cli.why.check import run
+
+    return _run(run, words)
+
+
+def outside(words: list[str]) -> int:
+    """Run `pyovn outside`; returns the exit status."""
+    from pyovn.cli.why.outside import run
 
     return _run(run, words)
 

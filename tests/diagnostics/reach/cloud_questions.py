@@ -2,11 +2,14 @@
 
 python -m tests.diagnostics.reach.cloud_questions 0:300 [QUESTIONS_FOR_EACH_SEED]
 
+The answers get a description of the outside, unless PYOVN_GUESS=1 is set.
 It prints each wrong answer, the number of each result, and the northbound columns and options that no cloud has set.
 """
 
 from __future__ import annotations
 
+import os
+import re
 from collections import Counter
 from ipaddress import ip_address
 from itertools import permutations, product
@@ -14,9 +17,11 @@ from itertools import permutations, product
 from pyovn.diagnostics.explain.answer import decide, explain
 from pyovn.diagnostics.explain.question import PacketKind, Question
 from pyovn.diagnostics.explain.survey import SurveyTerms, survey
+from pyovn.diagnostics.explain.unknown import reviewed
 from pyovn.diagnostics.network.endpoints import INTERNET, End, find_end
 from pyovn.diagnostics.network.groups import grouped
 from pyovn.diagnostics.network.translations import aliases, seen_from_outside
+from pyovn.diagnostics.outside import model
 from pyovn.diagnostics.reach.space import holds
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, parse_traffic
 from pyovn.ovsdb.row import defaults_of, table_schema, tables_of
@@ -56,7 +61,7 @@ class CloudWires(Wires):
     server that is in no database.
     """
 
-    def __init__(self, lab, cloud, *, has_servers=False):
+    def __init__(self, lab, cloud, *, has_servers=False, is_described=False):
         super().__init__(lab, cloud)
         self.machines["internet"] = OUTSIDE
         # A load balancer with affinity drops the first packet of a client while it stores the backend.
@@ -69,7 +74,7 @@ class CloudWires(Wires):
         self.servers = {_server_on(cloud, switch): _tag(vlan) for switch, vlan in vlans.items()}
         self.machines |= {address: server for server in self.servers for address in cloud.both_addresses(server.switch, SERVER)}
         self._to_wire = lab.lans["physnet"].plug(("outside", "eth0"), self._from_wire)
-        self._next_hops, self._neighbors = {}, {}
+        self._next_hops, self._neighbors, self._on_link, self._waiting = {}, {}, set(), []
         for switch, gateway in cloud.ipv6_routes.items():
             subnet = int(ip_address(cloud.both_addresses(switch, 0)[1])) >> 64
             self._next_hops[subnet] = self._mac_of(OUTSIDE, int(ip_address(gateway)))
@@ -79,6 +84,27 @@ class CloudWires(Wires):
         known = [*cloud.addresses, *(str(ip_address(each.v4)) for each in cloud.machines)] if cloud.has_dhcp else []
         near = (int(ip_address(each)) for each in known if each.startswith((PUBLIC, SECOND_SUBNET)))
         self._neighbors = {address: self._mac_of(OUTSIDE, address) for address in near}
+        self.is_described = is_described
+        if is_described:
+            # Like a real router, this one also forwards within the subnets of the provider network.
+            words = set(re.findall(rf"(?:{re.escape(PUBLIC)}|{PUBLIC6})\d+", " ".join(cloud.commands))).difference(ROUTER)
+            self._on_link = {int(ip_address(word)) for word in words}
+        self.routes_vlans = is_described and not cloud.has_public_ipv6 and len(cloud.commands) % 2 == 0
+
+    def description(self):
+        """The model of the outside that these wires implement."""
+        cloud, networks = self.plan, tuple(sorted({"physnet", *self.plan.racks.values()}))
+        addresses = [*cloud.networks(PROVIDER, 1).split(), f"{SECOND_SUBNET}1/24"]
+        interfaces = [model.Interface(address, name, cloud.vlan) for address in addresses for name in networks]
+        if self.routes_vlans:
+            for switch, vlan in cloud.tenant_vlans.items():
+                interfaces += [model.Interface(address, "physnet", vlan) for address in cloud.networks(switch, 253).split()]
+        routes = [model.Route(f"{cloud.both_addresses(switch, 0)[1]}/64", via) for switch, via in cloud.ipv6_routes.items()]
+        return model.Outside(
+            segment=(model.JoinedNetworks(networks),),
+            router=(model.Router("uplink", tuple(interfaces), tuple(routes), complete=True),),
+            guest=tuple(model.Guest(machine.name, complete=True) for machine in cloud.machines),
+        )
 
     def _tap(self, device, data):
         for child, (parent, vlan) in self.plan.trunks.items():
@@ -97,9 +123,20 @@ class CloudWires(Wires):
         neighbor = self._neighbors.get(flow[slot.NW_DST]) if flow[slot.ETH_TYPE] != ETH_ARP else None
         if hop := neighbor or self._next_hops.get(flow[slot.IPV6_DST] >> 64):
             self._to_wire(hop.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + self._tag + payload)
+        elif flow[slot.ETH_TYPE] != ETH_ARP and (target := flow[slot.NW_DST] or flow[slot.IPV6_DST]) in self._on_link:
+            self._waiting.append((target, payload))
         for machine in self.on_vlans.values() if self.routes_vlans else ():
             if flow[slot.ETH_TYPE] != ETH_ARP and (machine.v4 == flow[slot.NW_DST] or machine.v6 == flow[slot.IPV6_DST]):
                 self._to_wire(machine.mac.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + _tag(self.plan.tenant_vlans[machine.switch]) + payload)
+
+    def _send(self, sender, frame):
+        """Also resolve the neighbors for which the physical router holds packets, and send those."""
+        self._waiting = []
+        found = super()._send(sender, frame)
+        for target, payload in self._waiting[:1]:
+            if mac := self._mac_of(OUTSIDE, target):
+                found += super()._send(OUTSIDE, mac.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + payload)
+        return found
 
     def _inject(self, machine, frame):
         if machine is OUTSIDE or machine in self.servers:
@@ -131,7 +168,7 @@ class CloudWires(Wires):
         return super()._hops(sender, target)
 
 
-def ask(seed, count, is_wanted=lambda source, target, kind: True, *, has_servers=False):
+def ask(seed, count, is_wanted=lambda source, target, kind: True, *, has_servers=False, is_described=False):
     """Ask random reachability questions in the network for `seed`, and compare each answer with simulated packets.
 
     Returns the number of each kind of result, a line for each wrong answer, and the northbound settings that the network uses.
@@ -139,7 +176,8 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True, *, has_servers
     cloud = plan_cloud(seed)
     add_options(cloud)
     lab, random = bring_up(cloud), cloud.random
-    wires, network, results, wrong = CloudWires(lab, cloud, has_servers=has_servers), read(lab), Counter(), []
+    wires, results, wrong = CloudWires(lab, cloud, has_servers=has_servers, is_described=is_described), Counter(), []
+    network = read(lab, wires.description() if is_described else model.DEFAULTS)
     questions, is_centralized = [], any("reside-on-redirect-chassis=true" in command for command in cloud.commands)
     for at, family in enumerate(("v4", "v6")[: 1 + cloud.has_ipv6]):
         ends = [End(each.name, each.name, network.port(each.name), (str(ip_address(getattr(each, family))),)) for each in cloud.machines]
@@ -204,7 +242,7 @@ def forget_macs(lab):
     """Flush the MAC tables of the provider bridges.
 
     Every host answers ARP for a VIP with the router's MAC address, so the bridges misdirect the router's traffic until the entry ages
-    out. The answers assume a physical network that delivers correctly (docs/reference/why.md, Assumptions).
+    out. The answers assume a physical network that delivers correctly (docs/reference/why.md, Limits).
     """
     for node in lab.nodes:
         lab.sh(node, "ovs-appctl fdb/flush")
@@ -233,6 +271,10 @@ def _point(start, goal, kind):
 def _compare(wires, network, part, question):
     start, goal, kind = part.senders[question[0]], part.targets[question[1]], question[2]
     answer, must = explain(Question(network, start, goal, kind)), holds(part.answered, _point(*question))
+    if answer.pipeline and answer.certain and answer.reached != must:
+        # `pyovn check` corrects the engine's result by the twin too.
+        (part,) = reviewed(network, survey(network, grouped([start]), grouped([goal]), SurveyTerms(parse_traffic([str(kind)]))))
+        must = holds(part.answered, _point(*question))
     target = (seen_from_outside(network, goal) if start.key == INTERNET.key else goal).addresses[0]
     packet = Packet(int(ip_address(start.addresses[0])), int(ip_address(target)), kind.number, kind.source_port, kind.port)
 
@@ -247,7 +289,7 @@ def _compare(wires, network, part, question):
     # host then accepts a reply that it drops in every later connection.
     if not answer.reached and real and wires.on_vlans:
         real = is_answered()
-    if not answer.reached and not real and goal.key in wires.on_vlans:
+    if not answer.reached and not real and goal.key in wires.on_vlans and not wires.is_described:
         # The databases do not show whether the physical router is on the target's VLAN, so a *no* must be right in both cases.
         wires.routes_vlans = True
         real, wires.routes_vlans = is_answered() and is_answered(), False
@@ -262,7 +304,7 @@ def main():
     unset = all_settings()
 
     def compare(seed, count):
-        results, wrong, used = ask(seed, count)
+        results, wrong, used = ask(seed, count, is_described="PYOVN_GUESS" not in os.environ)
         unset.difference_update(used)
         return results, wrong
 

@@ -8,6 +8,7 @@ from random import Random
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.diagnostics.network.fetch import typed
 from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.outside.model import DEFAULTS
 from pyovn.lab import Network
 from pyovn.packet.address import format_mac
 from tests.lab.networks import NODES, Machine, Plan, plan_network
@@ -22,9 +23,9 @@ def servers(lab: Network) -> list[ServedDatabase]:
     return [ServedDatabase(databases.connect("test"), name) for name in ("OVN_Northbound", "OVN_Southbound")]
 
 
-def read(lab: Network) -> ReadNetwork:
+def read(lab: Network, outside=DEFAULTS) -> ReadNetwork:
     """A `ReadNetwork` for the lab's current databases."""
-    return ReadNetwork(*(typed(server.fetch) for server in servers(lab)))
+    return ReadNetwork(*(typed(server.fetch) for server in servers(lab)), outside=outside)
 
 
 def plan_routed(random: Random) -> Plan:

@@ -74,9 +74,9 @@ def test_copy_leaves_out_the_other_tenant(tenants, monkeypatch):
     copies, copy = [], connection.copy_southbound
     monkeypatch.setattr(connection, "copy_southbound", lambda *scope: copies.append(copy(*scope)) or copies[-1])
     assert ask(tenants, "a internet tcp/80")[0] == 0
-    names = {table: set(copies[0].tables[table].rows.values()) for table in ("Datapath_Binding", "Chassis")}
+    names = {table: set(copies[0].tables[table].rows.values()) for table in ("Datapath_Binding", "Port_Binding")}
     assert {row.external_ids["name"] for row in names["Datapath_Binding"]} == {"red", "r1", "outside"}
-    assert [row.hostname for row in names["Chassis"]] == ["node1"]
+    assert {row.logical_port for row in names["Port_Binding"]}.isdisjoint({"b", "outside-r2"})
 
 
 @pytest.mark.parametrize(
@@ -118,7 +118,7 @@ def test_pipeline_decides_for_an_external_port():
     set_chassis_macs(lab)
     add_external_port(lab)
     for question in ("xp w3 tcp/80", "d2 xp tcp/80"):
-        assert lab.sh("node1", f"pyovn why {question}").status == 2
+        assert lab.sh("node1", f"pyovn why {question}").status == 0
         assert ask(lab, question)[0] == 0
     change(lab, "acl-add web to-lport 1000 'ip4.src == 10.0.2.88' drop")
     status, answer = ask(lab, "xp w3 tcp/80")
@@ -148,3 +148,30 @@ def test_copy_does_not_hide_a_fault_of_the_hosts():
     lab.wait(1)
     status, answer = ask(lab, "a c tcp/80")
     assert (status, answer["pipeline"]) == (1, ["not run, because the copy would lack a fault of the hosts"])
+
+
+def test_pipeline_decides_for_an_l2_gateway():
+    lab = serving(TENANTS)
+    lab.must("outside", "ip addr add 10.0.1.77/24 dev eth0")
+    change(lab, "ls-del outside -- lsp-add red gw -- lsp-set-type gw l2gateway -- lsp-set-addresses gw unknown")
+    for network, status in (("outside", 0), ("unmapped", 1)):
+        change(lab, f"lsp-set-options gw l2gateway-chassis=node2 network_name={network}")
+        lab.wait(2)
+        assert lab.sh("a", "ping -c 2 10.0.1.77").status == status
+        commands = "pyovn why a 10.0.1.77", "pyovn why 10.0.1.77 a", "echo must a 10.0.1.77 | pyovn check -"
+        assert [lab.sh("node1", command).status for command in commands] == [status] * 3
+
+
+def test_pipeline_decides_for_a_learned_route():
+    lab = serving(TENANTS)
+    lab.must("outside", "ip addr add 192.0.2.7/32 dev lo")
+    change(lab, "lr-route-del r1 -- set Logical_Router r1 options:dynamic-routing=true")
+    assert (lab.sh("a", "ping -c 2 192.0.2.7").status, lab.sh("node1", "pyovn why --no-preview a 192.0.2.7").status) == (1, 1)
+    port = next(row for row in lab.rows(sb.PortBinding) if row.logical_port == "r1-outside")
+    lab.must(
+        "node1",
+        f"ovn-sbctl create Learned_Route datapath={port.datapath} logical_port={port.uuid} ip_prefix=192.0.2.0/24 nexthop=172.16.0.1",
+    )
+    change(lab, "sync")
+    assert lab.sh("a", "ping -c 2 192.0.2.7").status == 0
+    assert "the connection works" in lab.must("node1", "pyovn why a 192.0.2.7")

@@ -91,20 +91,23 @@ def test_inport_match_on_a_port_group_covers_only_the_senders_on_the_receiving_h
     assert lab.sh("node1", f"echo never {source} c tcp/80 | pyovn check --well-behaved -").status == passes
 
 
-@pytest.mark.parametrize(
-    ("commands", "target", "feature"),
-    [
-        ("set Logical_Switch_Port c options:requested-chassis=node2,node1 options:activation-strategy=rarp", "c", "a migrating VM"),
-        ("fwd-group-add group red 10.0.1.9 02:00:00:00:00:09 c", "10.0.1.9", "a forwarding group"),
-        ("lb-add web 10.0.5.9 10.0.1.3 -- set Load_Balancer web options:distributed=true ip_port_mappings:10.0.1.3=c -- lr-lb-add r1 web",
-         "10.0.5.9", "a distributed load balancer"),
-    ],
-)  # fmt: skip
-def test_verdict_is_unknown_for_a_path_through_a_feature_that_the_analysis_does_not_verify(lab, commands, target, feature):
-    change(lab, commands)
-    done = lab.sh("node1", f"pyovn why a {target} tcp/80")
-    assert done.status == 2 and feature in done.out
-    assert_unclear(lab, f"a {target} tcp/80", feature)
+def test_verdict_is_unknown_for_a_feature_that_the_twin_lacks_too(lab):
+    change(lab, "set Logical_Switch_Port c options:requested-chassis=node2,node1 options:activation-strategy=rarp")
+    done = lab.sh("node1", "pyovn why a c tcp/80")
+    assert done.status == 2 and "a migrating VM" in done.out
+    assert_unclear(lab, "a c tcp/80", "a migrating VM")
+
+
+def test_answer_for_a_forwarding_group_depends_on_the_address_in_the_vm(lab):
+    change(lab, "fwd-group-add group red 10.0.1.9 02:00:00:00:00:09 c")
+    answer = lab.must("node1", "pyovn why a 10.0.1.9 tcp/80")
+    assert "the connection works" in answer and "that c has the address 10.0.1.9" in answer
+
+
+def test_pipeline_decides_for_a_distributed_load_balancer(lab):
+    change(lab, "lb-add web 10.0.5.9 10.0.1.3 -- lr-lb-add r1 web")
+    change(lab, "set Load_Balancer web options:distributed=true ip_port_mappings:10.0.1.3=c")
+    assert verdicts(lab, "a", "10.0.5.9") == (False, False, False)
 
 
 def assert_unclear(lab, question, reason):
@@ -209,8 +212,8 @@ def test_fix_that_depends_on_a_host_is_reported_as_not_verified(lab):
 def test_path_through_an_evpn_switch_is_unknown(lab):
     change(lab, "set Logical_Switch red other_config:dynamic-routing-vni=10")
     done = lab.sh("node1", "pyovn why a c tcp/80")
-    assert done.status == 2 and "uses EVPN" in done.out
-    assert_unclear(lab, "a c", "uses EVPN")
+    assert done.status == 2 and "depends on EVPN" in done.out
+    assert_unclear(lab, "a c", "depends on EVPN")
 
 
 def test_yes_verdict_names_the_mac_binding_that_it_depends_on(lab):
@@ -287,15 +290,14 @@ def test_fix_that_publishes_a_port_also_adds_the_needed_acl(lab):
     assert "for CIDR, the traffic passes in a test copy" in output and "replace CIDR" in output
 
 
-def test_verdict_is_unknown_for_a_gateway_router_behind_a_chassis_mac(lab):
+def test_pipeline_decides_for_a_gateway_router_behind_a_chassis_mac(lab):
     change(lab, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1")
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
     assert lab.sh("node1", "pyovn why a 172.16.0.22 tcp/80").status == 0
     lab.must("node1", "ovs-vsctl set open . external_ids:ovn-chassis-mac-mappings=outside:1e:00:00:00:00:01")
     change(lab, "sync")
-    assert lab.sh("node1", "pyovn why a 172.16.0.22 tcp/80").status == 2
+    assert len(set(verdicts(lab, "a", "172.16.0.22"))) == 1
     assert lab.sh("node1", "pyovn why a internet").status == 0
-    assert_unclear(lab, "a 172.16.0.22 tcp/80", "ovn-chassis-mac-mappings")
     assert lab.sh("node1", "echo must a internet | pyovn check -").status == 0
 
 
@@ -433,7 +435,7 @@ def test_nbctl_check_refuses_a_running_vm_that_takes_the_address_of_the_next_hop
     lab.wait(2)
     assert gate(lab, "must a internet", "--dry-run lsp-set-addresses new '02:00:00:00:09:09 172.16.0.77 172.16.0.78'").status == 0
     refused = gate(lab, "must a internet", "lsp-set-addresses new '02:00:00:00:09:09 172.16.0.77 172.16.0.1'")
-    assert refused.status == 1 and "behind new" in refused.err, refused.err
+    assert refused.status == 1 and "that new has" in refused.err, refused.err
 
 
 @pytest.mark.parametrize(("source", "status"), [("10.0.2.250", 0), ("10.9.2.250", 1)])
@@ -498,11 +500,12 @@ def test_fix_for_different_tunnel_types_changes_the_host_that_differs_from_the_r
     assert "ovn-encap-type=geneve  # on node1" in lab.sh("node1", "pyovn why a c").out
 
 
-def test_verdict_is_unknown_for_a_bridged_redirect_from_a_host_without_a_chassis_mac(lab):
+def test_pipeline_decides_for_a_bridged_redirect_from_a_host_without_a_chassis_mac(lab):
     lab.must("node1", "echo must c internet > expected")
     assert lab.sh("node1", "ovn-nbctl --check=expected lrp-set-redirect-type r1-outside bridged").status == 1
     change(lab, "lrp-set-redirect-type r1-outside bridged")
-    assert [lab.sh("node1", f"pyovn why {vm} internet").status for vm in "ac"] == [0, 2]
+    assert [lab.sh("node1", f"pyovn why {vm} internet").status for vm in "ac"] == [0, 1]
+    assert [lab.sh(vm, "ping -c 2 172.16.0.1").status for vm in "ac"] == [0, 1]
     lab.must("node2", "ovs-vsctl set open . external_ids:ovn-chassis-mac-mappings=outside:1e:00:00:00:00:02")
     change(lab, "sync")
     assert lab.sh("node1", "pyovn why c internet").status == 0
@@ -514,15 +517,13 @@ def test_backend_reaches_its_own_vip_only_if_the_returned_request_is_tracked(lab
     assert verdicts(lab, "a", "10.0.9.9") == (connects,) * 3
 
 
-def test_answer_is_unknown_if_the_provider_switch_balances_packets_from_a_router_on_another_host(lab):
+def test_pipeline_decides_if_the_provider_switch_balances_packets_from_a_router_on_another_host(lab):
     change(
         lab, "lb-add f 172.16.0.50:80 10.0.1.2:80 -- lr-lb-add r1 f -- lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.3 c 02:00:00:ff:00:21"
     )
     assert verdicts(lab, "b", "172.16.0.50") == (True, True, True)
     change(lab, "ls-lb-add outside f")
-    assert lab.sh("b", "nc -z -w 3 172.16.0.50 80").status == 0
-    for line in ("pyovn why b 172.16.0.50 tcp/80", "echo must b 172.16.0.50 tcp/80 | pyovn check -"):
-        assert lab.sh("node1", line).status == 2
+    assert verdicts(lab, "b", "172.16.0.50") == (True, True, True)
 
 
 def test_hairpin_snat_ip_applies_only_to_the_services_of_its_own_load_balancer(lab):

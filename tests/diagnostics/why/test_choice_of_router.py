@@ -76,7 +76,7 @@ def test_vm_on_a_provider_network_is_not_assumed_to_have_a_route_to_tenants(lab,
         assert not passes(lab, "p", "10.0.1.2")
         assert answers(lab, "p", "10.0.1.2") == {NO}
     else:
-        assert "a route of 172.16.0.41 via 172.16.0.10" in lab.must("node1", "pyovn why p a")
+        assert "a route of the VMs of switch outside via 172.16.0.10" in lab.must("node1", "pyovn why p a")
     assert answers(lab, "a", "p") == {YES}
     assert not commits(lab, "must a p", "lr-nat-del r1 snat")
 

@@ -138,7 +138,7 @@ def test_check_refuses_an_acl_that_drops_dhcp_requests(net, line):
     type_in(net, f"{dhcp(ROUTED)} -- lb-add shop 10.0.9.9:80 10.0.1.2:80 -- ls-lb-add db shop")
     assert gate(net, line, "acl-add web from-lport 1000 'udp.dst == 53' drop").status == 0
     refused = gate(net, line, "acl-add web from-lport 1000 udp drop")
-    assert refused.status == 1 and "vm1 would get no DHCP reply" in refused.err
+    assert refused.status == 1 and "vm1, which would get no DHCP reply" in refused.err
     assert gate(net, "must vm3 vm2", "acl-add web from-lport 1000 udp drop").status == 0
     assert "vm1 gets no DHCP reply" in net.must("node1", "pyovn why vm1 vm2")
 
@@ -208,7 +208,7 @@ def test_check_refuses_a_change_that_leaves_the_traffic_of_a_vip_or_floating_ip_
     type_in(net, setup)
     assert connects(net, address)
     refused = gate(net, f"must vm1 {address} tcp/80", commands)
-    assert refused.status == 1 and "to a physical network" in refused.err
+    assert refused.status == 1 and "behind outside-physical" in refused.err
     type_in(net, commands)
     assert not connects(net, address)
 

@@ -80,9 +80,10 @@ def test_answer_is_no_if_a_router_sends_its_own_public_subnet_outside(net):
     assert why(net, "vm1 2001:db8:2::2").status == NO
 
 
-def test_answer_is_unknown_only_for_the_addresses_of_an_arp_proxy_on_a_physical_network(net):
+def test_pipeline_runs_only_for_the_addresses_of_an_arp_proxy_on_a_physical_network(net):
     type_in(net, """set Logical_Switch_Port outside-r1 'options:arp_proxy="2001:db8:1::/64"'""")
-    assert [why(net, f"internet {address}").status for address in ("2001:db8:1::2", "2001:db8:2::2")] == [UNKNOWN, YES]
+    answers = [why(net, f"internet {address}") for address in ("2001:db8:1::2", "2001:db8:2::2")]
+    assert [(answer.status, "hosts:" in answer.out) for answer in answers] == [(YES, True), (YES, False)]
 
 
 def test_answer_for_a_link_local_address_needs_a_link_local_source(net):

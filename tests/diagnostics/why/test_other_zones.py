@@ -208,14 +208,14 @@ def test_check_refuses_to_send_traffic_for_another_zone_to_the_physical_network(
     zones.must("node1", "echo must vm1 10.0.9.5 tcp/80 > expected && pyovn check expected")
     for commands in ("lr-route-add r1 10.0.9.0/25 172.16.0.254", "lr-route-del r1 10.0.9.0/24"):
         done = zones.sh("node1", f"ovn-nbctl --check=expected {commands}")
-        assert (done.status, "it would no longer send packets for 10.0.9.5 to to-far" in done.err) == (1, True)
+        assert (done.status, "a machine with the address 10.0.9.5 behind outside-physical" in done.err) == (1, True)
 
 
 @pytest.mark.parametrize(
     ("target", "commands", "reason"),
     [
         ("10.0.9.5", "--ecmp lr-route-add r1 10.0.9.0/24 172.16.0.254", "to a physical network"),
-        ("10.77.0.5", "--ecmp lr-route-add r1 10.77.0.0/24 172.16.0.254", "to a physical network"),
+        ("10.77.0.5", "--ecmp lr-route-add r1 10.77.0.0/24 172.16.0.254", "behind outside-physical"),
         ("10.0.9.5", "--gateway-port=r1-transit lr-nat-add r1 snat 172.16.0.50 10.0.1.2", "a route to 172.16.0.50"),
     ],
     ids=["ECMP for another zone", "ECMP for an address behind a VM", "SNAT toward another zone"],

@@ -186,13 +186,13 @@ def test_check_accepts_a_new_external_mac_only_if_other_routers_will_learn_it(la
     assert (outcome.status == 0, lab.sh("a", ping).status == 0) == (is_announced, is_announced), outcome.err
 
 
-def test_port_range_makes_the_answer_unknown_only_for_traffic_to_a_floating_ip(lab):
+def test_port_range_breaks_only_the_traffic_to_a_floating_ip(lab):
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
     lab.must("node1", "echo must internet b tcp/80 > floating.reach")
     ranged = "set NAT $(ovn-nbctl --bare --columns=_uuid find NAT type=dnat_and_snat) external_port_range=2000-3000"
     assert lab.sh("node1", f"ovn-nbctl --check=floating.reach {ranged}").status == 1
     change(lab, ranged)
-    assert (statuses(lab, "internet b tcp/80"), statuses(lab, "b internet tcp/80")) == ({UNKNOWN}, {YES})
+    assert (statuses(lab, "internet b tcp/80"), statuses(lab, "b internet tcp/80")) == ({NO}, {YES})
 
 
 @pytest.mark.parametrize("target", ["172.16.0.254", "10.50.0.5", "10.96.0.1"], ids=["neighbor", "routed", "VIP"])
@@ -201,7 +201,7 @@ def test_check_refuses_to_take_snat_from_traffic_to_a_private_address_outside(ne
     line = f"must vm1,vm3 {target} tcp/443"
     assert gate(net, line, "--dry-run lr-nat-del r1 snat 10.0.1.2").status == 0
     refused = gate(net, line, "lr-nat-del r1 snat 10.0.0.0/16")
-    assert refused.status == 1 and "machines outside would need a route to 10.0.1.3" in refused.err, refused.err
+    assert refused.status == 1 and "it would need a route to 10.0.1.3" in refused.err, refused.err
     type_in(net, "lr-nat-del r1")
     assert gate(net, line, "--dry-run acl-add web to-lport 1 udp drop").status == 0
 

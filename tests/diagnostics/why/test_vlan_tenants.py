@@ -41,11 +41,11 @@ def set_chassis_macs(lab):
     lab.wait(400)
 
 
-def test_answer_is_unknown_if_a_host_sends_from_the_mac_address_of_a_router_port_on_another_host(lab):
+def test_pipeline_decides_if_a_host_sends_from_the_mac_address_of_a_router_port_on_another_host(lab):
     assert lab.sh("w3", "nc -z -w 3 10.0.2.3 80").status == 1
     for question in ("w3 d2 tcp/80", "d2 w3 tcp/80"):
         done = lab.sh("node1", f"pyovn why {question}")
-        assert done.status == 2 and "node3 has no ovn-chassis-mac-mappings for outside" in done.out
+        assert done.status != 0 and "a host without ovn-chassis-mac-mappings" in done.out
     for source, address in (("w3", "10.0.2.2"), ("w1", "10.0.2.3"), ("w2", "10.0.2.3")):
         assert verdicts(lab, source, address) == (True, True, True)
 
@@ -233,7 +233,7 @@ def test_disabled_external_port_still_gets_the_packets_of_its_switch(lab):
     add_external_port(lab)
     change(lab, "lsp-set-enabled xp disabled")
     lines = "pyovn why d2 xp tcp/80", "echo never d2 xp tcp/80 | pyovn check -"
-    assert [lab.sh("node1", line).status for line in lines] == [2, 1]
+    assert [lab.sh("node1", line).status for line in lines] == [0, 1]
 
 
 def test_packets_of_an_external_port_enter_by_the_localnet_port_and_miss_its_acls(lab):
@@ -241,9 +241,9 @@ def test_packets_of_an_external_port_enter_by_the_localnet_port_and_miss_its_acl
     change(lab, """acl-add db from-lport 1000 'inport == "xp" && ip' drop""")
     for target in ("d2", "w3", "internet"):
         done = lab.sh("node1", f"pyovn why xp {target} tcp/80")
-        assert done.status == 2 and f"xp reaches {target}".replace("internet", "the internet") in done.out, done.out
+        assert done.status == 0 and f"xp reaches {target}".replace("internet", "the internet") in done.out, done.out
         lines = (f"echo {line} {target} tcp/80 | pyovn check -" for line in ("must xp", "never xp", "never switch:db,-d1,-d2"))
-        assert [lab.sh("node1", line).status for line in lines] == [2, 1, 1]
+        assert [lab.sh("node1", line).status for line in lines] == [0, 1, 1]
     change(lab, "acl-add web to-lport 1000 'ip4.src == 10.0.2.88' drop")
     assert lab.sh("node1", "echo never xp w3 | pyovn check --well-behaved -").status == 0
     # No port security applies either.
@@ -257,7 +257,7 @@ def test_packets_for_an_external_port_arrive_by_the_localnet_port(lab):
     change(lab, """acl-add db to-lport 1000 'outport == "xp" && ip' drop""")
     for source in ("d2", "w3", "internet"):
         lines = (f"pyovn why {source} xp tcp/80", *(f"echo {word} {source} xp tcp/80 | pyovn check -" for word in ("must", "never")))
-        assert [lab.sh("node1", line).status for line in lines] == [2, 2, 1]
+        assert [lab.sh("node1", line).status for line in lines] == [0, 0, 1]
     lab.must("node1", "echo must d2 xp tcp/80 > expected")
     assert lab.sh("node1", "ovn-nbctl --check=expected lsp-set-enabled vlan disabled").status == 1
     change(lab, "lr-policy-add r1 100 'ip4.dst == 10.0.2.88' drop")
@@ -275,11 +275,11 @@ def test_traffic_from_outside_to_an_external_port_on_the_same_network_is_unknown
         assert done.status == 2 and "do not pass OVN" in done.out, done.out
 
 
-def test_answer_is_unknown_if_a_switch_balances_the_frames_that_every_host_receives(lab):
+def test_pipeline_decides_if_a_switch_balances_the_frames_that_every_host_receives(lab):
     set_chassis_macs(lab)
     change(lab, "lb-add lb 10.0.1.100:80 10.0.1.4:80 -- lr-lb-add r1 lb -- ls-lb-add db lb")
     done = lab.sh("node1", "pyovn why 10.0.2.77 10.0.1.100 tcp/80")
-    assert done.status == 2 and done.out.startswith("unknown: several hosts may translate") and "fix:" not in done.out
+    assert done.status == 1 and "request: a machine on outside" in done.out, done.out
 
 
 @pytest.mark.parametrize("option", ["", "--well-behaved"])

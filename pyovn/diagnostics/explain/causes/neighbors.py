@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 
-from pyovn.diagnostics.explain.behind_vms import held_by, may_use
 from pyovn.diagnostics.explain.causes.attachments import (
     disabled_router,
     lacks_localnet,
@@ -19,7 +18,10 @@ from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, is_within, mac_in, parse_address
 from pyovn.diagnostics.network.endpoints import ips_of
 from pyovn.diagnostics.network.words import atom, called, nbctl, place, some_of
+from pyovn.diagnostics.outside.facts import missing_guest, missing_place
+from pyovn.diagnostics.outside.guests import held_by, may_use
 from pyovn.diagnostics.outside.leases import leases, routing_tables
+from pyovn.diagnostics.outside.routers import knows_all_routes
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.northd.pipeline import Stage
@@ -32,6 +34,8 @@ from pyovn.schemas.sb_settings import PortOptions
 def no_router(question: Question, leg: Leg) -> Cause:
     """The cause for a sender whose subnet has no router, or that has no route."""
     network, destination = question.network, parse_address(leg.destination)
+    if leg.port.kind == "localnet" and knows_all_routes(network, leg.port.datapath):
+        return Cause(f"the physical router behind {leg.port.name} has no route from {leg.source} to {leg.destination}")
     for lease in leases(network, leg.port.datapath, network.port_number(leg.port.name)):
         if destination and is_within(leg.source, lease.row.cidr) and lease.lacks_route(destination):
             return _without_route(question, leg, lease.row)
@@ -89,9 +93,10 @@ def no_such_address(question: Question, switch: Datapath, address: str) -> Cause
         return without_localnet(question, switch)
     if found := in_port_security(question, switch, address):
         return found
-    if names := [port.name for port in ports if not port.kind and port.addresses and not ips_of(port) and port not in ends]:
+    undescribed = (port for port in ports if not port.kind and missing_guest(question.network, port))
+    if names := [port.name for port in undescribed if port.addresses and not ips_of(port) and port not in ends]:
         fact = f"the databases have no IP address for {some_of(names)}; use {names[0]}@{address} if you mean that port"
-        return Cause(fact, decided, certain=False)
+        return Cause(fact, decided, certain=False, missing=missing_place(question.network, address))
     return Cause(f"no port on {place(switch)} has the address {address}", decided)
 
 
@@ -101,7 +106,10 @@ def in_port_security(question: Question, switch: Datapath, address: str) -> Caus
     if wanted is None or any(address in ips_of(port) for port in ports):
         return None
     allowed = (port for port in ports if not port.kind and port is not question.goal.port and may_use(port, wanted))
-    return next((Cause(held_by(address, port), certain=False) for port in allowed), None)
+    for port in allowed:
+        if missing := missing_guest(question.network, port):
+            return Cause(held_by(address, port), certain=False, missing=missing)
+    return None
 
 
 def closed_port(question: Question, leg: Leg, last: TraceStep) -> Cause:

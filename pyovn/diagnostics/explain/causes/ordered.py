@@ -47,7 +47,7 @@ def causes(question: Question) -> Iterator[Cause]:
 def _blaming_stale_bindings(question: Question, found: list[Cause]) -> Iterator[Cause]:
     """Put stale MAC bindings before the other causes. If the misdirected request is lost, the others are only its consequences."""
     for leg in question.legs:
-        stale = [replace(cause, certain=found[0].certain) for cause in stale_bindings(question, leg)]
+        stale = [replace(cause, certain=found[0].certain, missing=found[0].missing) for cause in stale_bindings(question, leg)]
         yield from stale
         if stale and leg is question.there and not leg.arrived:
             return

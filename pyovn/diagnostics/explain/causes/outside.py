@@ -7,7 +7,6 @@ from ipaddress import ip_address
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Masquerade, Publish
-from pyovn.diagnostics.explain.behind_vms import behind_port, ports_before
 from pyovn.diagnostics.explain.causes.route_commands import network_of
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
@@ -18,10 +17,14 @@ from pyovn.diagnostics.network.balancers import vips_of, without_port
 from pyovn.diagnostics.network.endpoints import INTERNET, gateways_of_one_host, ips_of
 from pyovn.diagnostics.network.links import distances, has_gateway
 from pyovn.diagnostics.network.prefixes import subnets
-from pyovn.diagnostics.network.routes import all_remote_ports
 from pyovn.diagnostics.network.translations import balanced, external_addresses, is_inside_address
 from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork, bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, some_of
+from pyovn.diagnostics.outside.facts import missing_place, missing_routes
+from pyovn.diagnostics.outside.guests import behind_port, ports_before
+from pyovn.diagnostics.outside.machines import stated_ports
+from pyovn.diagnostics.outside.routers import knows_all_routes, translates
+from pyovn.diagnostics.outside.zones import all_remote_ports
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import OUTPORT, Bits, equal, within
@@ -34,6 +37,8 @@ from pyovn.schemas.sb_settings import PortOptions
 
 def unknown_outside(question: Question) -> Iterator[Cause]:
     """The cause for a packet from the internet to a private address."""
+    if question.start.port is not None:
+        return
     port, address = question.goal.port, next(iter(question.goal.family(ipv6=question.ipv6)), "")
     if question.start.key != INTERNET.key or not is_private(address) or (question.there and question.there.next_hop == address):
         return
@@ -52,13 +57,21 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
 def unknown_entry(question: Question) -> Iterator[Cause]:
     """The cause if the packets of a sender without a port do not arrive from a physical network, but may come another way."""
     network, start, goal = question.network, question.start, question.goal
-    if start.port is not None or (question.there and question.there.arrived and question.back and question.back.arrived):
+    if (
+        start.port is not None
+        or stated_ports(network, start)
+        or (question.there and question.there.arrived and question.back and question.back.arrived)
+    ):
         return
     if not question.is_from_other_zone and is_inside_address(network, start):
         fact = f"{start.name} is an address of a router, a NAT rule or a load balancer, and not of a machine outside"
         yield Cause(f"{fact}; name the VM behind it", certain=False)
     elif not question.is_from_other_zone and (address := parse_address(start.key)) and (ports := ports_before(network, address)):
-        yield Cause(behind_port(start.name, min(ports, key=lambda port: port is goal.port)), certain=False)
+        yield Cause(
+            behind_port(start.name, min(ports, key=lambda port: port is goal.port)),
+            certain=False,
+            missing=missing_place(network, start.key),
+        )
     elif question.entry is None and goal.port is None and not is_inside_address(network, goal):
         yield Cause(f"neither {start.name} nor {goal.name} is in this network; name a VM, a VIP or a NAT address", certain=False)
     elif _is_unclaimed_neighbor(question) and all_remote_ports(network):
@@ -181,6 +194,8 @@ def without_snat(question: Question, leg: Leg) -> Iterator[Cause]:
     """The cause for a packet that leaves without SNAT, because the rule's router has no gateway chassis."""
     if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or leg.seen_source != leg.source:
         return
+    if knows_all_routes(question.network, leg.departed.datapath):
+        return
     for router in dict.fromkeys(table.datapath for table in leg.tables if table.datapath.is_router):
         if port := next((port for port, _ in question.network.routers(leg.departed.datapath) if port.datapath == router.uuid), None):
             fact = f"only an external route can bring replies back to {leg.source}: {called(router)} has a snat rule for it"
@@ -191,14 +206,16 @@ def without_snat(question: Question, leg: Leg) -> Iterator[Cause]:
                 and not is_placed
                 and any(is_within(leg.source, rule.logical_ip) for rule in _sources(question.network, router.northbound))
             ):
-                yield replace(found, certain=False)
+                yield replace(found, certain=False, missing=missing_routes(question.network, leg.departed))
 
 
 def snat_without_gateway(network: ReadNetwork, source: Bits, arrival: PacketSet) -> Iterator[tuple[str, list[Box]]]:
     """Like `without_snat`, for a set of packets that were sent from `source`. Yields a sentence with the affected packets."""
     outport = arrival.fields[OUTPORT]
     departed = network.port_at(outport)
-    if departed is None or departed.kind not in PHYSICAL or not (boxes := equal(arrival.source, source, arrival.boxes)[0]):
+    if departed is None or departed.kind not in PHYSICAL or knows_all_routes(network, departed.datapath):
+        return
+    if not (boxes := equal(arrival.source, source, arrival.boxes)[0]):
         return
     for port in {port for port, own in network.routers(departed.datapath) if own.mac == arrival.fields[slot.ETH_SRC]}:
         if not has_gateway(port) and not network.ports(port.datapath, "chassisredirect"):
@@ -214,7 +231,7 @@ def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
         return
     source, routers = leg.seen_source, question.routers(question.network.datapath(leg.departed.datapath))
     is_near = any(ip_address(each) in address.network for each in (source, leg.seen_destination) for _, address in routers)
-    if not is_private(source) or not routers or is_near or leg.is_understood:
+    if not is_private(source) or not routers or is_near or leg.is_understood or translates(question.network, leg.departed.datapath):
         return
     if leg.port.datapath == leg.departed.datapath and question.back and question.back.next_hop == source:
         # The VM's subnet has a physical router, which may translate its address.
@@ -230,7 +247,7 @@ def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
     if source != leg.source and any(port in gateways_of_one_host(question.network, each)[1:] for each in ips_of(port)):
         fact = f"it leaves router {called(router)} with the address {source}"
         yield Cause(f"{fact}, and the databases do not show whether the host's provider bridge translates that", certain=False)
-    elif (applied := _applied(question, leg, Stage.LR_OUT_SNAT)) and applied in rules and source != leg.source:
+    elif (applied := _applied(question, leg, Stage.LR_OUT_SNAT)) and applied.uuid in {rule.uuid for rule in rules} and source != leg.source:
         fact = f"it leaves with the address {source}, to which external machines cannot reply: {port.name} is on {own.network}"
         yield Cause(fact, _rule(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, f"external_ip={atom(str(own.ip))}"),))
     elif fitting is not None:

@@ -15,11 +15,14 @@ from pyovn.diagnostics.explain.external_router import failing_anyway, routed_bac
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
-from pyovn.diagnostics.network.addresses import is_private, is_within, text_of
+from pyovn.diagnostics.network.addresses import address_of, is_private, is_within, text_of
 from pyovn.diagnostics.network.endpoints import INTERNET, ips_of
 from pyovn.diagnostics.network.stages import ROUTING
 from pyovn.diagnostics.network.view import PHYSICAL
 from pyovn.diagnostics.network.words import called, nbctl, some_of
+from pyovn.diagnostics.outside.facts import missing_guest, missing_routes
+from pyovn.diagnostics.outside.guests import may_use
+from pyovn.diagnostics.outside.machines import stated_machines
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.northd.pipeline import Stage
@@ -116,29 +119,36 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
         return found
     where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else called(port)
     decided = Row("Logical_Switch_Port", port.name, "addresses")
-    may_return = port.kind in PHYSICAL and receiver is not None and question.network.localnets(receiver.datapath)
+    missing = (missing_routes if port.kind in PHYSICAL else missing_guest)(question.network, port)
+    may_return = missing and port.kind in PHYSICAL and receiver is not None and question.network.localnets(receiver.datapath)
     what = "the reply" if leg is question.back else "it"
     if receiver and may_return and not (question.needs_reply and leg.stray and failing_anyway(leg.stray)):
         fact = f"{what} leaves by {where}, and the databases do not show whether that leads to the network of {receiver.name}"
-        return Cause(fact, certain=False)
-    if port.kind in PHYSICAL and leg is question.back and _is_for_external_machine(question, leg):
+        return Cause(fact, certain=False, missing=missing)
+    if missing and port.kind in PHYSICAL and question.goal.key in stated_machines(question.network) and leg is question.there:
+        return Cause(f"it leaves by {where}, and {question.goal.name} is on another one", certain=False, missing=missing)
+    if missing and port.kind in PHYSICAL and leg is question.back and _is_for_external_machine(question, leg):
         fact = f"the reply leaves by {port.name}, and the databases do not show whether that network leads to {question.start.name} too"
-        return Cause(fact, certain=False)
+        return Cause(fact, certain=False, missing=missing)
     if port.kind in PHYSICAL and leg.stray and any(back := routed_back(leg.stray)):
         fact, address = f"{what} leaves by {where}", leg.seen_destination
         if back.possible:
-            return Cause(f"{fact}, and the databases do not show whether a router there has a route to {address}", certain=False)
+            fact += f", and the databases do not show whether a router there has a route to {address}"
+            return Cause(fact, certain=False, missing=missing)
         hint = f"`pyovn why internet {address} {question.traffic}`"
         return Cause(f"{fact}, and would not arrive even if a router there had a route to {address}; {hint} shows the way in")
+    if missing and leg.seen_destination not in ips_of(port) and may_use(port, address_of(leg.seen_destination)):
+        return Cause(f"{what} goes to {where}, whose VM may have {leg.seen_destination}", certain=False, missing=missing)
     if not routed and leg.next_hop != leg.destination and leg.seen_destination not in ips_of(port):
-        return _to_next_hop(leg, port, f"{what} goes to {where}")
+        return _to_next_hop(leg, port, f"{what} goes to {where}", missing)
     if not routed or leg.seen_destination in ips_of(port):
         return Cause(f"it arrives at {where} instead", decided)
     chosen = _chosen(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])
     if chosen is None:
         return cut_off(question, leg) or Cause(f"it arrives at {where} instead", decided)
     if port.kind not in PHYSICAL:
-        return replace(chosen, sentence=f"{what} goes to {where}, which would have to forward it: to {chosen.sentence}", certain=False)
+        fact = f"{what} goes to {where}, which would have to forward it: to {chosen.sentence}"
+        return replace(chosen, sentence=fact, certain=not missing, missing=missing)
     if chosen.row and chosen.row.name.endswith("/0") and receiver is not None:
         fact = f"{called(routed[-1].datapath)} has no better route to {leg.seen_destination} than to {where}"
         return _missing(question, leg, routed[-1], fact)
@@ -152,12 +162,12 @@ def _is_for_external_machine(question: Question, reply: Leg) -> bool:
     return is_external and there is not None and (reply.seen_source, reply.seen_destination) == (there.destination, there.source)
 
 
-def _to_next_hop(leg: Leg, port: LogicalPort, fact: str) -> Cause:
+def _to_next_hop(leg: Leg, port: LogicalPort, fact: str, missing: str) -> Cause:
     """The cause for a packet that a VM sends to a router outside, or to another VM."""
     fact = f"{fact}, because {leg.source} uses the router {leg.next_hop}"
     if port.kind in PHYSICAL:
-        return Cause(f"{fact}, which is assumed to have no route to {leg.seen_destination}")
-    return Cause(f"{fact}, and that VM would have to forward it", certain=False)
+        return Cause(f"{fact}, which {'is assumed to have' if missing else 'has'} no route to {leg.seen_destination}")
+    return Cause(f"{fact}, and that VM would have to forward it", certain=not missing, missing=missing)
 
 
 def _nowhere_translated(question: Question, tables: list[TraceStep], address: str) -> Cause | None:

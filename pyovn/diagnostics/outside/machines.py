@@ -1,15 +1,21 @@
-"""Finds the ports by which the packets of a machine outside enter the logical network."""
+"""The places of the machines that have no logical port. By default, a machine is where the routers' routes send its address, or else on
+the physical network that is nearest to the other end of its connection.
+"""
 
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Sequence
 from itertools import chain
 
-from pyovn.diagnostics.network.addresses import parse_address
-from pyovn.diagnostics.network.endpoints import End, gateways_of_one_host, ips_of
+from pyovn.diagnostics.network.addresses import address_of, parse_address
+from pyovn.diagnostics.network.endpoints import End, gateways_of_one_host, guest_addresses, ips_of
+from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.links import distances, links
 from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.routes import ports_toward_zone, router_addresses
+from pyovn.diagnostics.network.prefixes import ANY_ADDRESS
+from pyovn.diagnostics.network.ranges import exactly
+from pyovn.diagnostics.network.routes import router_addresses
 from pyovn.diagnostics.network.translations import (
     balanced,
     distributed_addresses,
@@ -18,11 +24,15 @@ from pyovn.diagnostics.network.translations import (
     seen_from_outside,
     translating,
 )
-from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
+from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, ReadNetwork
+from pyovn.diagnostics.outside.gateway_bridge import node_of
 from pyovn.diagnostics.outside.inner_networks import inner_entries
+from pyovn.diagnostics.outside.model import Machine
 from pyovn.diagnostics.outside.routers import is_provider_network, is_routed_only_by_ovn, physical_routers
-from pyovn.diagnostics.outside.segments import physical_ports, segment_at, segments_of, toward_outside
+from pyovn.diagnostics.outside.segments import physical_ports, ports_on_segment, segment_at, segments_of, toward_outside
+from pyovn.diagnostics.outside.zones import ports_toward_zone
 from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.logical.sets import Range
 from pyovn.schemas.sb_settings import PortOptions
 
 
@@ -30,15 +40,37 @@ def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool
     """The ports by which the packets of a sender without a port may enter, and the goal with the addresses that this sender uses. These
     are its external addresses if `is_translated`, unless the sender is in another availability zone or on an inner physical network.
     """
-    ports = ports_toward_zone(network, sender) or inner_entries(network, sender, goal)
+    stated = stated_ports(network, sender)
+    ports = stated or ports_toward_zone(network, sender) or inner_entries(network, sender, goal)
     if ports and (home := goal.port.datapath if goal.port else next(iter(translating(network, goal.key)), "")):
         far = distances(network, home)
-        ports = sorted((port for port in ports if port.datapath in far), key=lambda port: far[port.datapath])
+        ports = sorted((port for port in ports if port.datapath in far), key=lambda port: far[port.datapath]) or stated
+    if stated and is_translated and is_provider_network(network, ports[0].datapath):
+        goal = seen_from_outside(network, goal)
     if ports:
         return ports[:1], goal
     goal = seen_from_outside(network, goal) if is_translated else goal
     entries = _entries_of_one_host(network, goal) or filter(None, [_entry_of(network, goal)])
     return [each for entry in entries for each in _segments_for(network, entry, goal)], goal
+
+
+@remembered
+def stated_machines(network: ReadNetwork) -> dict[str, Machine]:
+    """The user's machines, by address."""
+    return {machine.address: machine for machine in network.outside.machine}
+
+
+def ports_of_machine(network: ReadNetwork, machine: Machine) -> list[LogicalPort]:
+    """The ports that lead to a machine without a physical router."""
+    return list(present(network.port(machine.port))) or ports_on_segment(network, (machine.network, machine.vlan))
+
+
+def stated_ports(network: ReadNetwork, end: End) -> list[LogicalPort]:
+    """`ports_of_machine` for an endpoint; empty unless the user has placed it, or it is a node on its gateway bridge."""
+    if end.port is None and (node := node_of(network, end.key)):
+        return [node.localnet]
+    machine = stated_machines(network).get(end.key)
+    return ports_of_machine(network, machine) if machine else []
 
 
 def _segments_for(network: ReadNetwork, entry: LogicalPort, goal: End) -> list[LogicalPort]:
@@ -109,3 +141,18 @@ def _nearest_outside(network: ReadNetwork, datapath: str) -> list[LogicalPort]:
         beyond = {each for port, _ in network.routers(datapath) for each in links(network).get(port.datapath, ())}
         uplinks = [each for each in physical if each in beyond and physical_routers(network, each)]
     return [port for each in uplinks or toward_outside(network, datapath)[1] for port in physical[each]]
+
+
+@remembered
+def addresses_elsewhere(network: ReadNetwork, port: LogicalPort) -> Sequence[Range]:
+    """The addresses that are known not to be behind a port."""
+    if port.kind in PHYSICAL:
+        places = ((machine.address, ports_of_machine(network, machine)) for machine in network.outside.machine)
+        return exactly(address_of(address).ip for address, ports in places if ports and port not in ports).ranges()
+    if port.name in network.guests and network.guests[port.name].complete:
+        return (ANY_ADDRESS[True] - exactly(address_of(own).ip for own in guest_addresses(network, port))).ranges()
+    if node := node_of(network, port.name):
+        # A node returns the packets for services to its gateway router. Any other VIP is the address of some node.
+        services = (vip for vip in balanced(network) if node.router_port.datapath in translating(network, vip))
+        return exactly(address_of(vip).ip for vip in services if vip not in ips_of(node.router_port)).ranges()
+    return ()

@@ -1,0 +1,93 @@
+"""Finds the traffic whose outcome OVN leaves undefined, because two rows claim it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from pyovn.diagnostics.checks.contested import contested_addresses
+from pyovn.diagnostics.network.fetch import present
+from pyovn.diagnostics.network.stages import ACL_EVAL, stage_named
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import place
+from pyovn.diagnostics.reach.exchange import Journey
+from pyovn.diagnostics.reach.space import intersect
+from pyovn.diagnostics.reach.steps import Doubt, marked_ports
+from pyovn.diagnostics.reach.ties import decision_of
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.northd.pipeline import Stage
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import ChassisConfig, FlowIds
+
+_RULES = {
+    **dict.fromkeys(ACL_EVAL, "ACLs"),
+    Stage.LR_IN_POLICY: "routing policies",
+    Stage.LR_IN_IP_ROUTING: "routes",
+    Stage.LR_IN_DNAT: "NAT rules",
+    Stage.LS_IN_LB: "load balancers",
+}
+"""The stages whose flows come from northbound rules that can contradict each other."""
+_ABOVE_ACLS = 34000
+"""Flows from this priority upward are ovn-northd's own."""
+_ADDED_TO_MATCH = re.compile(r"(?:reg[078](?:\[[\d.]+\])? == \d+|!?ct\.\w+) && ")
+_NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
+
+
+def undefined_outcomes(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    for find in (contested_addresses, _ties, _contested_ports, _not_interconnected):
+        yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
+
+
+def _contested_ports(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    for port, other, boxes in marked_ports(network, journey, _subport_with_same_tag):
+        yield f"the path depends on {port.name}, a subport with the same parent and VLAN tag as {other}", boxes
+
+
+def _ties(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report the northbound rules that disagree about a packet and have the same priority."""
+    ties = [tie for tie in journey.ties if tie.flow.priority < _ABOVE_ACLS]
+    conditions = [["_uuid", "==", ["uuid", tie.flow.uuid]] for tie in ties]
+    for tie, rows in zip(ties, network.southbound.fetch(sb.LogicalFlow, conditions, ("_uuid", "external_ids")) if ties else ()):
+        stage = stage_named(FlowIds.stage_name(rows[0].external_ids)) if rows else None
+        if stage is Stage.LR_OUT_UNDNAT:
+            fact = "two load balancers or NAT rules of a router disagree on translating the sender's address back"
+            yield f"{fact}, and it is undefined which applies; compare their options, such as skip_snat", tie.boxes
+        elif stage in _RULES:
+            kind = "load balancers" if "ct_lb" in tie.flow.actions + tie.rival.actions else _RULES[stage]
+            fact = f"two {kind} of {place(tie.datapath)} match with the same priority, and it is undefined which applies"
+            yield f"{fact}: {_rule(tie.flow)}, or {_rule(tie.rival)}", tie.boxes
+
+
+def _rule(flow: sb.LogicalFlow) -> str:
+    """A flow's match without ovn-northd's tests of registers, and its decision."""
+    match = _ADDED_TO_MATCH.sub("", flow.match)
+    decision = ", ".join(each for each in decision_of(flow.actions) if each != "ct_dnat" and not each.startswith("reg8"))
+    return f"{match} ⇒ {_NEXT_HOP.sub('via ', decision) or 'continue'}"
+
+
+def _subport_with_same_tag(network: ReadNetwork, port: LogicalPort) -> str:
+    """The name of another port with this port's parent and tag, if any. It is undefined which of them gets the tagged frames."""
+    own = network.southbound.one(sb.PortBinding, "logical_port", port.name)
+    if own is None or not present(own.parent_port) or not present(own.tag):
+        return ""
+    rows = network.southbound.where(sb.PortBinding, columns="logical_port parent_port tag")
+    twins = (row.logical_port for row in rows if (row.parent_port, row.tag) == (own.parent_port, own.tag))
+    return min(set(twins) - {port.name}, default="")
+
+
+_BETWEEN_ZONES = ChassisConfig.is_interconn, ChassisConfig.is_remote
+
+
+def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Report hosts without `ovn-is-interconn` that exchange packets with another availability zone. Only pyovn's ovn-controller gives
+    them the tunnels.
+    """
+    steps = [each for each in journey.steps if not each.datapath.is_router and network.remote_ports(each.datapath.uuid)]
+    ends = ((step, network.port_at(step.fields[at])) for step in steps for at in (INPORT, OUTPORT))
+    crossing = [box for step, port in ends if port and port.kind == "remote" for box in step.boxes]
+    for step in steps if crossing else ():
+        for host, boxes in cases(step.fields[HOST], intersect(step.boxes, crossing)):
+            if (chassis := network.chassis(host)) and not any(flag(chassis.other_config) for flag in _BETWEEN_ZONES):
+                fact = f"{chassis.name} lacks external_ids:ovn-is-interconn=true"
+                yield f"{fact}, without which upstream's ovn-controller makes no tunnels to other availability zones", boxes

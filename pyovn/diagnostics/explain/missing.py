@@ -1,0 +1,192 @@
+"""Finds the traffic whose outcome depends on a fact that the model of the outside lacks.
+
+The engine follows the model's defaults. These functions look at the places where a path crosses the edge of the logical network, and
+report the packets for which the databases suggest a second possibility. `external_router.py` does so for the routes of physical routers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.diagnostics.explain.segments import crossings, switch_outputs
+from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, address_of, addresses_in, parse_address, text_of
+from pyovn.diagnostics.network.endpoints import INTERNET, owners
+from pyovn.diagnostics.network.hosts import is_mapped
+from pyovn.diagnostics.network.links import has_gateway, own_addresses
+from pyovn.diagnostics.network.prefixes import PUBLIC, subnets
+from pyovn.diagnostics.network.ranges import exactly
+from pyovn.diagnostics.network.routes import published_prefixes
+from pyovn.diagnostics.network.translations import balanced
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import called, place
+from pyovn.diagnostics.outside.facts import missing_place, missing_routes, replies_symmetrically
+from pyovn.diagnostics.outside.gateway_bridge import node_of
+from pyovn.diagnostics.outside.guests import behind_port, doubtful_routers, further_addresses, held_by, likely_ports_before
+from pyovn.diagnostics.outside.inner_networks import inner_exits
+from pyovn.diagnostics.outside.routers import tenant_subnets
+from pyovn.diagnostics.outside.segments import l2_segment, physical_ports, segment_at, segments_of
+from pyovn.diagnostics.outside.zones import all_remote_ports, ports_on_route
+from pyovn.diagnostics.reach.exchange import Journey
+from pyovn.diagnostics.reach.routing import in_networks
+from pyovn.diagnostics.reach.space import Box, intersect, subtract
+from pyovn.diagnostics.reach.steps import Doubt, router_ports
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases, cut, equal, within
+from pyovn.diagnostics.reach.walk import Step
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.packet import slot
+
+_INTERNET = {ipv6: subnets(map(parse_address, INTERNET.addresses), ipv6=ipv6).ranges() for ipv6 in (False, True)}
+_LINK_LOCAL = [address_of("fe80::/10")]
+
+
+class Missing(NamedTuple):
+    sentence: str
+    fact: str
+    """The entry of the model that would decide the outcome."""
+    boxes: list[Box]
+
+
+def missing_facts(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
+    of_requests = (_place_of_sender, _place_of_receiver, _routes_of_zones) if journey.is_request else ()
+    for find in (*of_requests, _routes_of_guests, _cabling):
+        yield from (missing for missing in find(network, journey) if missing.fact and missing.boxes)
+
+
+def _place_of_sender(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
+    sent, entry = journey.sent, network.localnet_at(journey.sent.fields[INPORT])
+    if entry is None:
+        return
+    for number, boxes in cases(sent.source, within(sent.source, _INTERNET[sent.ipv6], sent.boxes)[1]):
+        address = PortAddress(number, sent.ipv6, -1)
+        fact, exits = missing_place(network, str(address)), inner_exits(network, address)
+        if ports := likely_ports_before(network, address):
+            yield Missing(behind_port(str(address), ports[0]), fact, boxes)
+        if all(each.localnet.datapath != entry.datapath for each in exits):
+            for localnet, router, _ in exits:
+                sentence = f"{address} may send through {localnet.name} instead, where a router sends its replies"
+                yield Missing(sentence, fact, intersect(boxes, _visiting(journey, router)))
+        elif len(names := sorted({each.localnet.name for each in exits if each.is_only_way})) > 1:
+            leaving = [box for step, port in router_ports(network, journey, OUTPORT) if has_gateway(port) for box in step.boxes]
+            yield Missing(f"{address} may be behind {' or '.join(names)}, because their subnets overlap", fact, intersect(boxes, leaving))
+
+
+def _visiting(journey: Journey, datapath: str) -> list[Box]:
+    return [box for step in journey.steps if step.datapath.uuid == datapath for box in step.boxes]
+
+
+def _place_of_receiver(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
+    """The requests that leave for a physical network, although their destination may be somewhere else."""
+    for step in journey.steps:
+        localnet = network.localnet_at(step.fields[OUTPORT])
+        if localnet is None:
+            continue
+        for address, ports in further_addresses(network, localnet.datapath).items():
+            if boxes := in_networks(step.destination, [address], step.boxes)[0]:
+                numbers = exactly(network.port_number(port.name) for port in ports).ranges()
+                at_vm = (box for each in journey.steps for box in within(each.fields[OUTPORT], numbers, each.boxes)[0])
+                yield Missing(held_by(str(address), ports[0]), missing_place(network, str(address)), subtract(boxes, at_vm))
+        named = within(step.destination, _INTERNET[journey.sent.ipv6], step.boxes)[1]
+        if named and (routed := in_networks(step.destination, [own for _, own in network.routers(localnet.datapath)], named)[1]):
+            for sentence, boxes in _beyond_router(network, journey, step._replace(boxes=routed), localnet):
+                yield from _unless_placed(network, step._replace(boxes=boxes), localnet, sentence)
+
+
+def _unless_placed(network: ReadNetwork, step: Step, localnet: LogicalPort, sentence: str) -> Iterator[Missing]:
+    for number, boxes in cases(step.destination, step.boxes):
+        address = text_of(number, ipv6=number >> 32 > 0)
+        fact = missing_routes(network, localnet) if owners(network, address) else missing_place(network, address)
+        yield Missing(sentence, fact, boxes)
+
+
+def _beyond_router(network: ReadNetwork, journey: Journey, step: Step, localnet: LogicalPort) -> Iterator[Doubt]:
+    """The packets for a physical router whose destination the logical network has behind a VM, on a VLAN, or in another zone."""
+    ipv6, unknown = journey.sent.ipv6, "and the databases do not show whether a physical router leads"
+    if public := within(step.destination, PUBLIC[ipv6].ranges(), step.boxes)[0]:
+        for prefix, port in published_prefixes(network, ipv6):
+            yield (
+                f"a route sends {prefix.with_length} to {called(port)}, {unknown} there",
+                in_networks(step.destination, [prefix], public)[0],
+            )
+    exits = set(map(network.segment, network.localnets(localnet.datapath)))
+    for switch, ports in physical_ports(network).items():
+        if exits.isdisjoint(map(network.segment, ports)) and (
+            boxes := in_networks(step.destination, tenant_subnets(network, switch), step.boxes)[0]
+        ):
+            inside = exactly(own_addresses(network, switch)) | subnets(map(parse_address, balanced(network)), ipv6=ipv6)
+            boxes = subtract(within(step.destination, inside.ranges(), boxes)[1], _visiting(journey, switch))
+            yield f"the destination is in the subnet of {place(network.datapath(switch))}, {unknown} to its VLAN", boxes
+    inport = network.port_at(step.fields[INPORT])
+    if inport and all_remote_ports(network) and (side := network.peer(inport)):
+        router = network.datapath(side.datapath)
+        for number, boxes in cases(step.destination, step.boxes):
+            if ports_on_route(network, router.northbound, address := PortAddress(number, ipv6, -1)):
+                yield (
+                    f"{place(router)} has a route to another availability zone for {address}, but sends the packets to a physical network",
+                    boxes,
+                )
+
+
+def _routes_of_zones(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
+    """The requests for another zone that has its own way back to their sender: its gateway router, or its copy of a transit router."""
+    sent = journey.sent
+    for step in journey.steps:
+        port = network.port_at(step.fields[OUTPORT])
+        if port is None or port.kind != "remote" or replies_symmetrically(network, port):
+            continue
+        fact = f"that the [[zone]] behind {port.name} is symmetric"
+        if network.localnet_at(sent.fields[INPORT]) and any(network.kind_at(each.fields[OUTPORT]) == "l3gateway" for each in journey.steps):
+            sentence = "packets from outside enter another availability zone without SNAT, so their replies may leave by another way"
+            yield Missing(sentence, fact, equal(step.source, sent.source, step.boxes)[0])
+        routed = in_networks(step.source, [own for _, own in network.routers(port.datapath)], step.boxes)[1]
+        for router in dict.fromkeys(each.datapath for each in journey.steps):
+            if router.is_router and router is not step.datapath and network.remote_ports(router.uuid):
+                sentence = f"the replies may return through the transit router {called(router)}, which is not analyzed"
+                yield Missing(sentence, fact, intersect(routed, _visiting(journey, router.uuid)))
+
+
+def _routes_of_guests(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
+    sent, inport = journey.sent, journey.sent.fields[INPORT]
+    if sent.ipv6 and journey.is_request:
+        boxes = in_networks(sent.source, _LINK_LOCAL, in_networks(sent.destination, _LINK_LOCAL, sent.boxes)[0])[1]
+        sentence = "a VM sends to a link-local address from its own one; name both, as in PORT@ADDRESS"
+        yield Missing(sentence, "the link-local address of the [[guest]]", boxes)
+    if not sent.ipv6 and journey.next_hop is not None:
+        for number, direct, sentence in doubtful_routers(network, sent.datapath.uuid, inport if isinstance(inport, int) else None):
+            boxes = within(sent.destination, direct.ranges(), equal(inport, number, sent.boxes)[0])[1]
+            yield Missing(sentence, f"the routes of the [[guest]] {network.port_number.names[number]}", boxes)
+
+
+def _cabling(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
+    """The packets that change segments although their sender may use no router, and those on a host that maps several segments."""
+    fact = "the physical networks that form one [[segment]]"
+    for router, step in crossings(network, journey):
+        if step.fields[slot.ETH_SRC] != UNKNOWN_MAC:
+            boxes = equal(cut(step.source, 64, 64), cut(step.destination, 64, 64), step.boxes)[0] if journey.sent.ipv6 else step.boxes
+            yield Missing(f"the path needs {router}", fact, boxes)
+    for step in switch_outputs(journey):
+        if not segment_at(network, step.fields[INPORT]) and not segment_at(network, step.fields[OUTPORT]):
+            continue
+        for host, boxes in cases(step.fields[HOST], step.boxes):
+            used = segments_of(network, step.datapath.uuid, host)
+            if (
+                len({l2_segment(network, port) for port in used}) > 1
+                and (chassis := network.chassis(host))
+                and is_mapped(network, host, used[0])
+            ):
+                yield Missing(f"{chassis.name} maps several localnet ports of {place(step.datapath)}, and may use any of them", fact, boxes)
+
+
+def bypassing_ovn(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """The requests that a machine outside decides, because they do not enter the logical network or need not do so."""
+    sent, entry = journey.sent, network.port_at(journey.sent.fields[INPORT])
+    if not journey.is_request or entry is None:
+        return
+    if entry.kind == "localnet":
+        for port in network.ports(entry.datapath, "external"):
+            boxes = within(sent.destination, exactly(own.ip for own in addresses_in(port.addresses)).ranges(), sent.boxes)[0]
+            yield f"{port.name} is on the physical network of its sender, so the packets do not pass OVN", boxes
+    elif node := node_of(network, entry.name):
+        own = in_networks(sent.source, addresses_in(entry.addresses), sent.boxes)[0]
+        near = in_networks(sent.destination, addresses_in(node.router_port.addresses), own)[0]
+        yield "the node sends it straight to its physical network; ask in the receiver's zone, with the node's address as the source", near

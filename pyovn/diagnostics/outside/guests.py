@@ -1,0 +1,165 @@
+"""The configuration inside VMs. By default, a VM has the addresses of its port and the routes from DHCP (`leases.py`). It may also have
+the addresses in its port security, and those that routes send to it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import TypeAlias
+
+from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, allowed_by, is_within, parse_address
+from pyovn.diagnostics.network.endpoints import owners
+from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.prefixes import subnets
+from pyovn.diagnostics.network.ranges import RangeSet, exactly
+from pyovn.diagnostics.network.routes import external_hops, published_prefixes, vms_on_routes
+from pyovn.diagnostics.network.translations import translated_to
+from pyovn.diagnostics.network.view import MACHINES, OUTWARD, PAIRED, ReadNetwork
+from pyovn.diagnostics.outside.facts import missing_guest, missing_place
+from pyovn.diagnostics.outside.leases import ON_LINK, clients, default_routes, routing_tables
+from pyovn.diagnostics.outside.routers import external_gateways
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.logical.sets import Range
+from pyovn.schemas import nb
+from pyovn.schemas.nb_settings import RouterAdvertisements, SwitchPortOptions
+
+RoutingTable: TypeAlias = tuple[Sequence[Range], PortAddress | None, list[tuple[PortAddress, int]]]
+"""The numbers of some VMs' ports, the sources to which their routes apply (None for all), and the prefixes with their next hops."""
+
+
+def ports_before(network: ReadNetwork, address: PortAddress) -> list[LogicalPort]:
+    """The VM ports from which packets with this source may come, although it is not their address: by a route, by their port security,
+    or because they have `unknown` addresses on a switch with its subnet and no physical network.
+    """
+    ports = [*vms_on_routes(network, address), *_allowed_in_subnet(network, address)]
+    return [port for port in ports if missing_guest(network, port) and missing_place(network, str(address))]
+
+
+@remembered
+def likely_ports_before(network: ReadNetwork, address: PortAddress) -> list[LogicalPort]:
+    """Like `ports_before`, without the routes and port security entries that are too wide to be a VM's own."""
+    if owners(network, str(address)):
+        return []
+    routed = (port for prefix, port in published_prefixes(network, address.ipv6) if prefix.covers(address))
+    allowed = (port for port in _allowed_in_subnet(network, address) if not network.localnets(port.datapath) or _has_single(port, address))
+    return [port for port in (*routed, *allowed) if missing_guest(network, port)]
+
+
+def pairs_behind(network: ReadNetwork, address: PortAddress) -> Iterator[tuple[PortAddress, LogicalPort]]:
+    """The backends, NAT targets and next hops for an address that only the `port_security` of a VM has, each with that VM."""
+    inner = [*filter(None, map(parse_address, sorted(translated_to(network, str(address))))), *external_hops(network, address)]
+    unowned = (each for each in inner if each.ip != address.ip and not owners(network, str(each)))
+    yield from (
+        (each, port)
+        for each in unowned
+        for port in _allowed_in_subnet(network, each)
+        if _has_single(port, each) and missing_guest(network, port)
+    )
+
+
+def _has_single(port: LogicalPort, address: PortAddress) -> bool:
+    return any(each.ip == address.ip for each in allowed_by(port.security))
+
+
+def behind_port(address: str, port: LogicalPort) -> str:
+    """The sentence for a source address that may not be outside."""
+    return f"{address} may be behind a port, and not outside; name it, as in {port.name}@{address}"
+
+
+def _allowed_in_subnet(network: ReadNetwork, address: PortAddress) -> Iterator[LogicalPort]:
+    switches = (each.uuid for each in network.switches() if any(own.covers(address) for _, own in network.routers(each.uuid)))
+    for port in (port for switch in switches for port in network.ports(switch, "")):
+        if may_use(port, address) or ("unknown" in port.addresses and not network.localnets(port.datapath)):
+            yield port
+
+
+def may_use(port: LogicalPort, address: PortAddress) -> bool:
+    """Whether a port's `port_security` has an address."""
+    return any(_allows(each, address) for each in allowed_by(port.security))
+
+
+@remembered
+def further_addresses(network: ReadNetwork, switch: str) -> dict[PortAddress, list[LogicalPort]]:
+    """The single addresses in the `port_security` of a switch's VMs that no port has in `addresses`, like Neutron's address pairs."""
+    listed = {own.ip for port in network.ports(switch) for own in addresses_in(port.addresses)}
+    found: dict[PortAddress, list[LogicalPort]] = {}
+    for port in (each for each in network.ports(switch, "") if each.addresses and missing_guest(network, each)):
+        for address in (each for each in allowed_by(port.security) if each.ip not in listed and not each.has_subnet):
+            found.setdefault(PortAddress(address.ip, address.ipv6, address.mask), []).append(port)
+    return found
+
+
+def held_by(address: str, port: LogicalPort) -> str:
+    """The sentence for a destination that only a port's `port_security` has."""
+    return f"only the port security of {port.name} has {address}; if that VM uses the address, write {port.name}@{address}"
+
+
+def _allows(entry: PortAddress, address: PortAddress) -> bool:
+    """Whether an entry of `port_security` has an address. One with host bits stands only for itself."""
+    return entry.ip == address.ip or (not entry.ip & ~entry.mask and entry.covers(address))
+
+
+@remembered
+def stated_routes(network: ReadNetwork, switch: str) -> list[RoutingTable]:
+    """The user's routes for the VMs of a switch."""
+    tables: list[RoutingTable] = []
+    for guest in network.outside.guest:
+        if guest.routes and (port := network.port(guest.port)) and port.datapath == switch:
+            routes = [(address_of(route.prefix), address_of(route.via).ip) for route in guest.routes]
+            near = (*(own for _, own in network.routers(switch)), *external_gateways(network, switch))
+            routes += [(subnet, ON_LINK) for subnet in near if any(map(subnet.covers, addresses_in(port.addresses)))]
+            tables.append((exactly([network.port_number(port.name)]).ranges(), None, sorted(routes, key=lambda route: -route[0].mask)))
+    return tables
+
+
+@remembered
+def doubtful_routers(network: ReadNetwork, switch: str, number: int | None) -> list[tuple[int, RangeSet, str]]:
+    """For a port with a doubtful default router: its number, the destinations that do not need that router, and a sentence. Without a
+    number, for each such port of the switch.
+    """
+    found = []
+    for port, row in clients(network, switch, number):
+        routes = dict(reversed(routing_tables(row.options)[0]))
+        router = routes.pop("0.0.0.0/0", "")
+        fault = _fault_of_router(network, port.datapath, router)
+        fault = fault and f"the router {router}, {fault}"
+        if not router and default_routes(row.options):
+            fault = "classless routes without a default route, so most clients ignore the option router"
+        if fault and not (port.name in network.guests and network.guests[port.name].routes):
+            direct = subnets(map(parse_address, (row.cidr, *routes)), ipv6=False)
+            found.append((network.port_number(port.name), direct, f"DHCP gives {port.name} {fault}"))
+    return found
+
+
+@remembered
+def _fault_of_router(network: ReadNetwork, switch: str, router: str) -> str:
+    """A clause that says why an address is neither that of an OVN router on a switch nor an external one; otherwise empty."""
+    if parse_address(router) is None or any(str(own) == router for _, own in network.routers(switch)):
+        return ""
+    ports = network.ports(switch)
+    for port in (each for each in ports if router in map(str, addresses_in(each.addresses))):
+        return f"which is the address of {port.name}" if port.kind in MACHINES else ""
+    is_answered = any(port.kind in OUTWARD or _is_proxy_for(network, port, router) for port in ports)
+    return "" if is_answered else "which no port of its switch has"
+
+
+def _is_proxy_for(network: ReadNetwork, port: LogicalPort, address: str) -> bool:
+    """Whether a port that connects to a router answers ARP for an address, as ovn-kubernetes does for the gateway of KubeVirt's VMs."""
+    return any(is_within(address, word) for word in proxied_by(network, port))
+
+
+def proxied_by(network: ReadNetwork, port: LogicalPort) -> list[str]:
+    """The words of a switch port's `arp_proxy`, which is not in the southbound database."""
+    row = network.northbound.named(nb.LogicalSwitchPort, port.name) if port.kind in PAIRED else None
+    return SwitchPortOptions.arp_proxy(row.options).split() if row else []
+
+
+def advertised(network: ReadNetwork, switch: str) -> set[tuple[str, int, int, bool]]:
+    """The IPv6 prefixes that routers advertise on a switch: each router's northbound uuid, the prefix, its mask, and whether VMs need
+    DHCPv6 for an address.
+    """
+    prefixes = [(port, own) for port, own in network.routers(switch) if own.ipv6]
+    rows = network.northbound.among(nb.LogicalRouterPort, "name", [port.name for port, _ in prefixes], columns="name ipv6_ra_configs")
+    modes = {row.name: RouterAdvertisements.address_mode(row.ipv6_ra_configs) for row in rows}
+    advertising = ((network.datapath(port.datapath), own, mode) for port, own in prefixes if (mode := modes.get(port.name)))
+    return {(router.northbound, own.ip & own.mask, own.mask, mode == "dhcpv6_stateful") for router, own, mode in advertising}

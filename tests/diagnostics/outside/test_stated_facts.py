@@ -1,0 +1,124 @@
+"""Answers with the user's facts about the outside, compared with the packets of simulated machines that behave as stated."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.outside.file import parse_outside
+from tests.diagnostics.twin.test_pipeline import serving
+from tests.diagnostics.why.test_across_hosts import TENANTS, change
+
+UPLINK = """
+[[router]]
+name = "uplink"
+interfaces = [{ address = "172.16.0.1/24", network = "outside" }]
+complete = true
+"""
+ROUTES = 'routes = [{ prefix = "10.0.1.0/24", via = "172.16.0.10" }, { prefix = "10.0.2.0/24", via = "172.16.0.11" }]\n'
+
+
+@pytest.fixture
+def lab():
+    made = serving(TENANTS)
+    made.must("outside", "sysctl -w net.ipv4.ip_forward=1")
+    return made
+
+
+def run(lab, facts, command):
+    lab.nodes["node1"].shell.files.write("/outside.toml", facts)
+    return lab.sh("node1", command.replace("FACTS", "--outside=/outside.toml"))
+
+
+def statuses(lab, facts, question):
+    """The exit statuses of `why`, of `why` through the hosts' pipeline, and of a `must` line."""
+    commands = [f"pyovn why FACTS --no-preview {option} {question}" for option in ("", "--pipeline")]
+    return {run(lab, facts, command).status for command in (*commands, f"echo must {question} | pyovn check FACTS -")}
+
+
+def ping(lab, machine, address):
+    return lab.sh(machine, f"ping -c 3 {address}").status
+
+
+def add_routes(lab):
+    lab.must("outside", "ip route add 10.0.1.0/24 via 172.16.0.10 && ip route add 10.0.2.0/24 via 172.16.0.11")
+
+
+def test_routes_of_the_physical_router_connect_networks_without_nat(lab):
+    change(lab, "lr-nat-del r1 -- lr-nat-del r2")
+    assert "that no physical router behind outside-wire has a route to 10.0.2.2" in lab.sh("node1", "pyovn why --no-preview a b").out
+    assert statuses(lab, UPLINK, "a b") == {ping(lab, "a", "10.0.2.2")} == {1}
+    assert statuses(lab, UPLINK, "a 172.16.0.1") == {ping(lab, "a", "172.16.0.1")} == {1}
+    add_routes(lab)
+    assert statuses(lab, UPLINK + ROUTES, "a b") == {ping(lab, "a", "10.0.2.2")} == {0}
+    assert statuses(lab, UPLINK + ROUTES, "172.16.0.1 b") == {ping(lab, "outside", "10.0.2.2")} == {0}
+    assert "the route to 10.0.2.0/24 via 172.16.0.11 of the physical router uplink" in run(lab, UPLINK + ROUTES, "pyovn why FACTS a b").out
+    assert [statuses(lab, UPLINK + ROUTES + nat, "a internet") for nat in ("", "nat = true")] == [{1}, {0}]
+
+
+def test_never_line_names_the_routes_that_it_assumes_absent_and_fails_with_them(lab):
+    line = "echo never a b | pyovn check FACTS -"
+    guessed, complete, routed = (run(lab, facts, line) for facts in ("", UPLINK, UPLINK + ROUTES))
+    assert (guessed.status, complete.status, routed.status) == (0, 0, 1)
+    assert "routes of the physical router on outside" in guessed.out and "physical router" not in complete.out
+    change(lab, "lr-nat-del r2")
+    assert [run(lab, facts, line).status for facts in ("", UPLINK)] == [2, 0]
+
+
+def test_unknown_answer_names_the_missing_fact(lab):
+    change(lab, "lr-route-add r1 10.0.2.0/24 10.0.1.3")
+    answer = json.loads(lab.sh("node1", "pyovn why --json --no-preview a b").out)
+    assert (answer["certain"], answer["missing"]) == (False, ["all addresses of the [[guest]] c, and that it forwards nothing"])
+    assert statuses(lab, '[[guest]]\nport = "c"\ncomplete = true', "a b") == {ping(lab, "a", "10.0.2.2")} == {1}
+
+
+def test_guest_has_a_further_address_and_a_route(lab):
+    change(lab, "lsp-set-port-security c")
+    lab.must("c", "ip addr add 10.0.1.9/24 dev c && ip route add 172.16.0.0/24 via 10.0.1.77")
+    guest = '[[guest]]\nport = "c"\naddresses = ["10.0.1.9"]\nroutes = [{ prefix = "172.16.0.0/24", via = "10.0.1.77" }]'
+    assert [statuses(lab, "", question) for question in ("a 10.0.1.9", "c 172.16.0.1")] == [{1}, {0}]
+    assert statuses(lab, guest, "a 10.0.1.9") == {ping(lab, "a", "10.0.1.9")} == {0}
+    assert statuses(lab, guest, "c 172.16.0.1") == {ping(lab, "c", "172.16.0.1")} == {1}
+
+
+def test_check_accepts_a_new_next_hop_only_if_it_is_stated(lab):
+    command = "echo must a internet | ovn-nbctl --check=- FACTS --may-exist lr-route-add r1 0.0.0.0/0 172.16.0.2"
+    assert "it would need a machine with the address 172.16.0.2" in run(lab, "", command).err
+    assert run(lab, '[[machine]]\naddress = "172.16.0.2"\nnetwork = "outside"', command).status == 0
+
+
+def test_printed_model_reads_back_and_a_mistake_gets_one_line(lab):
+    printed = lab.must("node1", "pyovn outside")
+    assert '{ address = "172.16.0.1/24", network = "outside", vlan = 0 }' in printed
+    assert run(lab, printed, "pyovn outside FACTS").out == printed
+    assert json.loads(lab.must("node1", "pyovn outside --json"))["router"][0]["complete"] is False
+    assert "no logical switch is on a network" in run(lab, UPLINK.replace("outside", "typo"), "pyovn why FACTS a c").err
+    for command, status in (("pyovn why FACTS a c", 2), ("ovn-nbctl --preview FACTS ls-add x", 1)):
+        done = run(lab, "[[routers]]", command)
+        assert (done.status, done.out, done.err.count("\n")) == (status, "", 1) and "unknown field `routers`" in done.err
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("[[router", "Expected"),
+        (UPLINK.replace("/24", ""), "with a prefix length"),
+        (UPLINK + ROUTES.replace("172.16.0.10", "172.17.0.10"), "no interface for the route"),
+        (UPLINK.replace("true", '"yes"'), "Expected `bool`"),
+        ('[[machine]]\naddress = "10.0.0.1"', "either a network or a port"),
+        ('[[machine]]\naddress = "10.0.0.1"\nnetwork = "n"\nvlan = 4096', "out of range"),
+        ('[[guest]]\nport = "a"\n' * 2, "a has two entries"),
+    ],
+)
+def test_invalid_file_is_refused(text, message):
+    with pytest.raises(Unclear, match=f"^file: .*{message}"):
+        parse_outside("file", text)
+
+
+def test_example_of_the_manual_is_valid_also_as_windows_saves_it():
+    (example,) = re.findall("```toml\n(.*?)```", (Path(__file__).parents[3] / "docs/reference/outside.md").read_text(), re.DOTALL)
+    assert parse_outside("", "\ufeff" + example.replace("\n", "\r\n")).router[0].routes[0].via == "172.16.0.11"
