@@ -24,7 +24,7 @@ MAX_FOLDERS = 4
 
 LAYERS = (
     ("core",), ("packet", "ebpf"), ("vswitch.datapath.ebpf.program",), ("ovsdb",), ("runtime",), ("schemas",), ("query",),
-    ("query.edits",), ("openflow",), ("logical",),
+    ("query.edits",), ("openflow",), ("logical",), ("diagnostics.catalogue",),
     ("northd", "controller", "vswitch", "vswitch.ipsec", "interconnect", "vtep", "diagnostics.trace"),
     ("diagnostics.outside.model",), ("diagnostics.network",), ("diagnostics.outside",), ("diagnostics.reach",),
     ("diagnostics.twin",), ("diagnostics.checks",), ("diagnostics.explain", "diagnostics.picture"), ("diagnostics.policy",),

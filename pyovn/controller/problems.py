@@ -30,6 +30,8 @@ from pyovn.controller.host.settings import (
 )
 from pyovn.controller.network import foreign_version, is_encrypted
 from pyovn.controller.routing import PARTS, is_contested
+from pyovn.diagnostics.catalogue.reports import KEYS as REPORT_KEYS
+from pyovn.diagnostics.catalogue.reports import Report, encode
 from pyovn.logical.hosts import TUNNEL_TYPES, listed
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
@@ -40,8 +42,6 @@ from pyovn.schemas.sb_settings import ChassisReports, PortOptions
 from pyovn.schemas.setting import fault
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 
-KEY, REMEDIES = ChassisReports.ovn_problems, ChassisReports.ovn_remedies
-"""The keys in `Chassis_Private.external_ids`; each has one line for each problem."""
 TUNNELS_DOWN = ChassisReports.ovn_tunnels_down
 """The key in `Chassis_Private.external_ids` that lists, for `pyovn why`, the chassis to which BFD is down, separated by commas. They
 are not listed as problems, because BFD is normally down during startup.
@@ -55,6 +55,8 @@ class Problem(NamedTuple):
     level: int
     text: str
     remedy: str
+    subject: str = "host"
+    """See `Report.subject`."""
 
 
 def _setting(key: str, value: str) -> str:
@@ -175,7 +177,7 @@ def _of_mappings(db: Engine, _: str) -> Iterator[Problem]:
     for network, bridge in bridge_mappings(db):
         if not db.find(vswitch.Bridge, "name", bridge):
             fact = f"Bridge '{bridge}' not found for network '{network}'"
-            yield Problem("patch", logging.WARNING, fact, f"ovs-vsctl add-br {quote(bridge)}")
+            yield Problem("patch", logging.WARNING, fact, f"ovs-vsctl add-br {quote(bridge)}", f"network:{network}")
 
 
 def _of_port(db: Engine, ref: str) -> Iterator[Problem]:
@@ -207,13 +209,17 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
     found = row.external_ids.get(InterfaceIds.iface_id_ver) if row else None
     if wanted is not None and found != wanted:
         fact = f"Mismatch iface-id-ver for lport {name}, expected {wanted}, found {found or '<empty>'}"
-        yield Problem("binding", logging.INFO, fact, f"ovs-vsctl set Interface {ref} external_ids:iface-id-ver={quote(wanted)}")
+        yield Problem(
+            "binding", logging.INFO, fact, f"ovs-vsctl set Interface {ref} external_ids:iface-id-ver={quote(wanted)}", f"port:{name}"
+        )
     port = port_ref(db, name) if name and interface_of(db, name) == ref else None
     binding = db.get(sb.PortBinding, port) if port else None
     if port and binding and binding.type == VIF and chassis_ref(db) and place_here(db, port) is None:
         asked = binding.options.get(PortOptions.requested_chassis)
         fact = f"Not claiming lport {name}, chassis {chassis_name(db)} requested-chassis {asked}"
-        yield Problem("binding", logging.INFO, fact, _port_option(binding.logical_port, f"requested-chassis={chassis_name(db)}"))
+        yield Problem(
+            "binding", logging.INFO, fact, _port_option(binding.logical_port, f"requested-chassis={chassis_name(db)}"), f"port:{name}"
+        )
 
 
 def _of_chassis(db: Engine, ref: str) -> Iterator[Problem]:
@@ -236,7 +242,7 @@ def _of_claim(db: Engine, ref: str) -> Iterator[Problem]:
     contested = db.get(Contested, ref)
     if contested:
         fact = f"lport {contested.port} is plugged in here and on chassis {contested.chassis} at once"
-        yield Problem("binding", logging.INFO, fact, _port_option(contested.port, "requested-chassis=CHASSIS"))
+        yield Problem("binding", logging.INFO, fact, _port_option(contested.port, "requested-chassis=CHASSIS"), f"port:{contested.port}")
 
 
 def _of_table(db: Engine, number: int) -> Iterator[Problem]:
@@ -266,8 +272,8 @@ PROBLEMS = each(
 """All current problems."""
 
 
-def _all(_: Engine, problem: Problem) -> Iterator[tuple[str, tuple[str, ...]]]:
-    yield "", tuple(" ".join(text.splitlines()) for text in (problem.text, problem.remedy))
+def _all(_: Engine, problem: Problem) -> Iterator[tuple[str, Report]]:
+    yield "", Report._make(" ".join(text.splitlines()) for text in (problem.text, problem.remedy, problem.subject))
 
 
 _TEXTS = index((PROBLEMS, _all))
@@ -283,12 +289,12 @@ def problem_operations(db: Engine) -> tuple[Operation, ...]:
     """The operations that publish the current problems, and the tunnels that are down, in `Chassis_Private.external_ids`."""
     ref = private_ref(db)
     row = db.get(sb.ChassisPrivate, ref) if ref else None
-    wanted: dict[str, str] = dict(zip((KEY, REMEDIES), map("\n".join, zip(*_TEXTS(db, "")))))
+    wanted = encode(_TEXTS(db, ""))
     wanted |= {TUNNELS_DOWN: ",".join(bfd_down)} if (bfd_down := BFD_DOWN(db, "")) else {}
     if row is None:
         return ()
     held = row.external_ids
     new = {key: text for key, text in wanted.items() if held.get(key) != text}
-    resolved = {key: held[key] for key in (KEY, REMEDIES, TUNNELS_DOWN) if key in held and key not in wanted}
+    resolved = {key: held[key] for key in (*REPORT_KEYS, TUNNELS_DOWN) if key in held and key not in wanted}
     deletion = Mutate(sb.ChassisPrivate, by_uuid(row.uuid), [Mutation("external_ids", "delete", resolved)])
     return (*([set_keys(sb.ChassisPrivate, row.uuid, "external_ids", held, new)] if new else ()), *([deletion] if resolved else ()))

@@ -77,6 +77,9 @@ class ChassisConfig(Settings, of="Chassis.other_config"):
     is_remote = Flag("is-remote", readers=(COMPILER, AGENT))
     """Written by ovn-ic(8): the chassis belongs to another availability zone."""
 
+    is_pyovn = Flag("is-pyovn", readers=("pyovn",), only_here=True)
+    """The chassis runs pyovn's ovn-controller, 26.3.8 or later. Upstream's ovn-controller removes the key when it takes over."""
+
     port_up_notif = Flag("port-up-notif", readers=())
     """The chassis sets `up` in Port_Binding. Keys such as `ct-next-zone` announce other features; ovn-northd(8) uses those that all
     chassis support."""
@@ -269,6 +272,9 @@ class ChassisReports(Settings, of="Chassis_Private.external_ids"):
 
     ovn_remedies = Text("ovn-remedies", "lines", readers=("ovn-nbctl",), only_here=True)
     """For each line of `ovn-problems`, the command that fixes the problem."""
+
+    ovn_subjects = Text("ovn-subjects", "lines", readers=("pyovn",), only_here=True)
+    """For each line of `ovn-problems`, its subject: `port:NAME`, `network:NAME` for a missing bridge, or `host`."""
 
     ovn_tunnels_down = Text("ovn-tunnels-down", "names of chassis, separated by commas", readers=("pyovn",), only_here=True)
     """The chassis to which this host's tunnels are down according to BFD, for `pyovn why`."""

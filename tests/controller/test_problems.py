@@ -3,13 +3,14 @@
 import pytest
 
 from pyovn.controller.facts import IPSEC_MONITOR, IpsecMonitor
-from pyovn.controller.problems import KEY, PROBLEMS
+from pyovn.controller.problems import PROBLEMS
 from pyovn.lab import Network
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Update, by_uuid
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import Host
 from tests.controller.rows import OURS, chassis, feed, host, uuid
 
+KEY = "ovn-problems"
 SENSELESS = 'Open_vSwitch: external_ids:ovn-monitor-all "yes" is neither true nor false, and counts as not set'
 
 
@@ -89,7 +90,9 @@ def test_duplicate_encap_ip_is_skipped_and_reported(caplog):
     message = "'hv2' already has encap ip '192.0.2.2' and type 'geneve', cannot duplicate on 'hv1'"
     assert caplog.messages.count(message) == 1
     remedy = "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS"
-    assert [row.external_ids for row in rows(hv, sb.ChassisPrivate)] == [{KEY: message, "ovn-remedies": remedy}]
+    assert [row.external_ids for row in rows(hv, sb.ChassisPrivate)] == [
+        {KEY: message, "ovn-remedies": remedy, "ovn-subjects": "host"}
+    ]
     # Without a tunnel address of its own, the host removes its Chassis rows.
     set_ips(hv, "192.0.2.2")
     assert [row.name for row in rows(hv, sb.Chassis)] == ["hv2"]

@@ -71,6 +71,7 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
     return tuple({
         **FEATURES,
         **settings,
+        ChassisConfig.is_pyovn: "true",
         ChassisConfig.datapath_type: bridge.datapath_type if bridge else "",
         ChassisConfig.iface_types: ",".join(switch.iface_types) if switch else "",
         ChassisConfig.is_interconn: "true" if is_on(db, HostIds.ovn_is_interconn) else "false",

@@ -11,12 +11,12 @@ from collections.abc import Iterator
 from contextlib import suppress
 
 from pyovn.core.remote import RemoteError, parse_remote
+from pyovn.diagnostics.catalogue.hosts import Host
 from pyovn.diagnostics.doctor.daemons import are_all_behind
 from pyovn.diagnostics.doctor.node import RELAY, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster
 from pyovn.diagnostics.doctor.sockets import Listener, ip_versions, is_foreign, listeners_of, loopback_sessions
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
-from pyovn.diagnostics.network.chassis import Host
 from pyovn.diagnostics.network.words import command, some_of
 from pyovn.packet.address_list import is_loopback
 from pyovn.schemas import nb

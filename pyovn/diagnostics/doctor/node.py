@@ -10,11 +10,13 @@ from functools import cached_property, partial
 from typing import Any, TypeVar
 
 from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
-from pyovn.diagnostics.doctor.system import CannotCheck, Device, IpObject, System
-from pyovn.diagnostics.network.chassis import Host, hosts_of
+from pyovn.diagnostics.catalogue.hosts import Host, hosts_of
+from pyovn.diagnostics.doctor.system import THIS_HOST, CannotCheck, Device, IpObject, System
 from pyovn.diagnostics.network.fetch import Fetch, typed
+from pyovn.logical.hosts import listed
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, parse_cluster_status
 from pyovn.ovsdb.row import Table
+from pyovn.packet.address_list import canonical_ip
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas import server as server_schema
 from pyovn.schemas.sb_settings import GlobalOptions, PortOptions
@@ -435,6 +437,13 @@ class Node:
         if (row := next((row for row in self.all_chassis if row.name == name), None)) is None:
             raise CannotCheck(UNREGISTERED)
         return row
+
+    @property
+    def configured(self) -> Host:
+        """This host according to its own settings. It needs no Chassis row."""
+        ips = frozenset(map(canonical_ip, listed(HostIds.ovn_encap_ip(self.settings))))
+        types, zones = (listed(self.settings.get(key)) for key in (HostIds.ovn_encap_type, HostIds.ovn_transport_zones))
+        return Host("", HostIds.system_id(self.settings), THIS_HOST, self.settings, zones, ips, frozenset(types))
 
     @property
     def is_unregistered(self) -> bool:

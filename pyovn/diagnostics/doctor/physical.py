@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
 
+from pyovn.diagnostics.catalogue.hosts import mapping_fix, missing_bridge, unmapped
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.routing import bridged_redirects, centralized_ports, routed_switches
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note, finding_of
 from pyovn.diagnostics.doctor.tunnels import tunnels
 from pyovn.diagnostics.network.addresses import addresses_in, parse_address
-from pyovn.diagnostics.network.view import bridge_mappings
 from pyovn.diagnostics.network.words import command, nearest, some_of, vsctl
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.logical.hosts import parse_bridge_mappings
@@ -100,11 +100,11 @@ def _missing_uplinks(node: Node) -> Iterator[Finding]:
     for network, bridge in mapped_bridges(node).items():
         add_port = ("add-port", bridge, "DEVICE")
         if bridge not in node.bridges:
-            problem = f"the bridge {bridge} of the physical network {network} does not exist"
+            fault = missing_bridge(node.configured, network)
             unused = sorted(node.bridges.keys() - {node.integration_bridge, *mapped_bridges(node).values()})
-            meant = nearest(bridge, unused, 0.8)
-            fix = _mapping(node, network, meant[0]) if meant else vsctl("add-br", bridge, "--", *add_port)
-            yield Finding(problem, f"the bridges are {some_of(sorted(node.bridges))}", fix)
+            if meant := nearest(bridge, unused, 0.8):
+                fault = fault._replace(fix=mapping_fix("", mapped_bridges(node) | {network: meant[0]}))
+            yield finding_of(fault, f"the bridges are {some_of(sorted(node.bridges))}")
             continue
         findings = list(_down_uplinks(node, bridge))
         if not uplinks_of(node, bridge) and not _has_address(node, bridge):
@@ -193,29 +193,16 @@ def _sharing_mac(node: Node, bridge: str) -> Iterator[str]:
             yield row.logical_port
 
 
-def _mapping(node: Node, network: str, bridge: str) -> str:
-    """The command that maps a network to a bridge, and keeps the other mappings."""
-    wanted = ",".join(f"{name}:{own}" for name, own in {**mapped_bridges(node), network: bridge}.items())
-    return vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-bridge-mappings={wanted}")
-
-
 def mappings(node: Node) -> Iterator[Finding]:
     """Check that the host has a bridge for each physical network that its gateways, floating IPs and VMs need, and a MAC address where
     its routers need one. Of a switch with several localnet ports, it needs only one network.
     """
-    mapped, missing = mapped_bridges(node), dict[tuple[str, ...], str]()
-    for localnets, reason in _needed_localnets(node, lambda rows: all(network_of(row) not in mapped for row in rows)):
-        missing.setdefault(tuple(sorted(set(map(network_of, localnets)))), reason)
-    for networks, reason in missing.items():
-        if len(networks) > 1:
-            fix = _mapping(node, "NETWORK", "BRIDGE") + "  # with the one that this host is attached to"
-            yield Finding(f"this host maps no bridge to any of the physical networks {some_of(networks)}", reason, fix)
-            continue
-        (network,) = networks
-        bridge = next((other[network] for other in map(bridge_mappings, node.all_chassis) if network in other), "BRIDGE")
-        # Do not suggest a bridge that is already mapped, because it would join two physical networks.
-        fix = _mapping(node, network, "BRIDGE" if bridge in mapped.values() else bridge)
-        yield Finding(f"this host maps no bridge to the physical network {network}", reason, fix)
+    mapped, reported = mapped_bridges(node), set()
+    for localnets, reason in _needed_localnets(node, lambda rows: mapped.keys().isdisjoint(map(network_of, rows))):
+        ports = {network_of(row): row.logical_port for row in localnets}
+        if frozenset(ports) not in reported and (fault := unmapped(node.configured, ports, node.all_chassis)):
+            reported.add(frozenset(ports))
+            yield finding_of(fault, reason)
     yield from _missing_chassis_macs(node)
 
 
@@ -246,7 +233,7 @@ def _needed_localnets(node: Node, is_cut_off: Callable[[list[sb.PortBinding]], b
     cut_off = {switch: rows for switch, rows in node.localnets.items() if is_cut_off(rows)}
     vms = {row.logical_port: row.datapath for row in node.bound_ports if not row.type}
     # Require only networks that some host maps. If no host maps a logical switch's network, its VMs use the tunnels.
-    elsewhere = {network for row in node.all_chassis for network in bridge_mappings(row)}
+    elsewhere = {network for row in node.all_chassis for network in row.mappings}
     for name, switch in vms.items():
         if any(network_of(row) in elsewhere for row in cut_off.get(switch, ())):
             yield node.localnets[switch], f"the switch of {name} is on that network"

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 
+from pyovn.diagnostics.catalogue.placement import changed_hostname
 from pyovn.diagnostics.checks.vm_mac import mac_mismatch
 from pyovn.diagnostics.clouds.needs import Rebind
 from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding, Note
+from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding, Note, finding_of
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
 from pyovn.diagnostics.network.words import atom, command, nearest, set_port, some_of, vsctl
+from pyovn.logical.hosts import listed
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import PortOptions
@@ -95,9 +98,15 @@ def _is_down(node: Node, interface: vswitch.Interface) -> bool:
 def bindings(node: Node) -> Iterator[Finding]:
     """Check that each `iface-id` names a logical port that this host has bound."""
     rows = {row.logical_port: row for row in node.bindings("logical_port", node.plugged)}
+    requests = Counter(name for row in rows.values() for name in listed(PortOptions.requested_chassis(row.options)))
+    former_names = set()
+    for name in requests:
+        if (fault := changed_hostname(name, node.all_chassis, requests)) and fault.column.uuid == node.chassis.uuid:
+            former_names.add(name)
+            yield finding_of(fault, f"their devices are here, and their requested-chassis is {name}")
     for port, interface in node.plugged.items():
         row = rows.get(port)
-        if interface.error:
+        if interface.error or (row and PortOptions.requested_chassis(row.options) in former_names):
             continue
         if row is None:
             yield _unknown_port(node, port, interface)

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple, Protocol, TypeAlias
 
+from pyovn.diagnostics.catalogue.fault import Fault
 from pyovn.diagnostics.network.fetch import PlainFetch
 
 IpObject: TypeAlias = dict[str, Any]
 """A device or route, as `ip -j` describes it."""
+THIS_HOST = "this host"
 UNUSABLE_TLS_FILES = "cannot load the TLS files"
 """The beginning of the error of `System.database` if a key or certificate is missing, damaged or mismatched."""
 
@@ -32,6 +34,11 @@ class Finding(NamedTuple):
     """A command that fixes the fault. Upper-case words in it are placeholders."""
     port: str = ""
     """The logical port, if the fault concerns only one port."""
+
+
+def finding_of(fault: Fault, evidence: str, port: str = "") -> Finding:
+    """The finding for a fault of the catalogue."""
+    return Finding(fault.sentence, evidence, fault.fix.line(here=THIS_HOST), port)
 
 
 class Note(Finding):

@@ -6,20 +6,18 @@ import json
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from ipaddress import ip_address
-from typing import NamedTuple
 
+from pyovn.diagnostics.catalogue.fault import Column, Kind
+from pyovn.diagnostics.catalogue.hosts import Host
+from pyovn.diagnostics.catalogue.placement import GATEWAYS, Gateway, without_host
+from pyovn.diagnostics.catalogue.tunnels import large_datapath_key, large_port_key, obstacles, tunnel_fault
 from pyovn.diagnostics.doctor.node import UNREGISTERED, Node
-from pyovn.diagnostics.doctor.other_zones import needed_peers
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding, IpObject, Note
-from pyovn.diagnostics.explain.absent_hosts import GATEWAYS, list_hosts, start_or_correct
+from pyovn.diagnostics.doctor.peers import needed_peers
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding, IpObject, Note, finding_of
 from pyovn.diagnostics.explain.notes import MORE_FOR_IPV6, OVERHEAD
 from pyovn.diagnostics.network.addresses import parse_address
-from pyovn.diagnostics.network.chassis import Host
-from pyovn.diagnostics.network.hosts import share_family
 from pyovn.diagnostics.network.view import datapath_of
-from pyovn.diagnostics.network.words import atom, called, command, nbctl, place, some_of, vsctl
-from pyovn.logical.hosts import share_zone
-from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY, VXLAN_FLOOD_KEY
+from pyovn.diagnostics.network.words import atom, called, command, nbctl, some_of, vsctl
 from pyovn.packet.address_list import is_loopback
 from pyovn.packet.bfd_session import ADMINISTRATIVE, DIAGNOSTICS
 from pyovn.schemas import sb, vswitch
@@ -33,13 +31,9 @@ MAX_PEERS = 16
 """The maximum number of tunnel peers whose routes are looked up, or that are probed."""
 
 
-def _endpoints(node: Node) -> list[str]:
-    return [str(parse_address(text) or text) for text in HostIds.ovn_encap_ip(node.settings).replace(" ", "").split(",") if text]
-
-
 def rivals(node: Node) -> list[Host]:
     """The other chassis that have this host's tunnel endpoint."""
-    name, endpoints = HostIds.system_id(node.settings), _endpoints(node)
+    name, endpoints = HostIds.system_id(node.settings), node.configured.ips
     return [row for row in node.all_chassis if row.name != name and not row.ips.isdisjoint(endpoints)]
 
 
@@ -66,7 +60,10 @@ def gateways(node: Node) -> Iterator[Finding]:
     yield from (_without_remote_host(row) for row in remote if row.datapath in placed_by_cms and not row.chassis)
     unclaimed = _gateways_without_host(node)
     here = [wanted for wanted in unclaimed if node.is_unregistered and HostIds.system_id(node.settings) in wanted]
-    yield from (_unclaimed(node, wanted, found) for wanted, found in sorted(unclaimed.items()) if wanted not in here)
+    for wanted, found in sorted(unclaimed.items()):
+        if wanted not in here:
+            fault = without_host(sorted(found, key=lambda gateway: gateway.column.row), wanted, node.all_chassis)
+            yield finding_of(fault, "no chassis has the port binding; that also happens if a host's system-id changes")
     yield from _transit_gateways(node, {row.datapath for row in remote} - placed_by_cms)
     if here:
         # The checks of the host report the reason.
@@ -84,47 +81,27 @@ def _without_remote_host(port: sb.PortBinding) -> Finding:
     return Finding(problem, "it lacks options:requested-chassis, which other remote ports of its switch have", fix)
 
 
-class _Gateway(NamedTuple):
-    """A gateway router, or a router's distributed gateway port, that has no host."""
-
-    name: str
-    move: str
-    """The command that assigns it to another host."""
-    was_in_use: bool
-
-
-def _unclaimed(node: Node, wanted: tuple[str, ...], found: list[_Gateway]) -> Finding:
-    """One finding for all gateways that are assigned to the same hosts."""
-    hosts = sorted(row.name for row in _hypervisors(node) if not ChassisConfig.is_remote(row.other_config))
-    fix, others = min(found).move, "and likewise for the others" * (len(found) > 1)
-    if wanted and set(wanted).isdisjoint(hosts) and any(each.was_in_use for each in found):
-        fix = start_or_correct(wanted, f"{fix}, {others}" if others else fix)
-    elif others:
-        fix += f"  # {others}"
-    names = some_of(sorted(each.name for each in found))
-    problem = f"no host is the gateway of {names}; is its chassis down, or has that host's system-id changed?"
-    return Finding(problem, f"{'they are' if others else 'it is'} assigned to {some_of(wanted)}; {list_hosts(hosts)}", fix)
-
-
-def _gateways_without_host(node: Node) -> dict[tuple[str, ...], list[_Gateway]]:
+def _gateways_without_host(node: Node) -> dict[tuple[str, ...], list[Gateway]]:
     """The unbound gateways, by the names of the hosts that they are assigned to. The switches' ports only follow their routers'."""
     ports = [row for row in node.bindings("type", GATEWAYS) if not row.chassis]
-    asked = (["uuid", uuid] for uuid in sorted({row.datapath for row in ports}))
-    datapaths = map(datapath_of, node.rows(sb.DatapathBinding, "tunnel_key external_ids", "_uuid", asked))
-    routers, groups = {each.uuid: each for each in datapaths if each.is_router}, _group_members(node, ports)
-    found: dict[tuple[str, ...], dict[str, _Gateway]] = {}
-    for row in (row for row in ports if row.datapath in routers):
-        if name := PortOptions.distributed_port(row.options):
-            wanted = [HAChassisIds.chassis_name(each.external_ids) for each in groups.get(row.ha_chassis_group, ())]
-            key, move = row.logical_port, nbctl("lrp-set-gateway-chassis", name, "HOST")
+    groups = _group_members(node, ports)
+    found: dict[tuple[str, ...], dict[Column, Gateway]] = {}
+    for row, datapath in _with_datapaths(node, ports):
+        router = datapath_of(datapath)
+        if record := PortOptions.distributed_port(row.options):
+            wanted = [HAChassisIds.chassis_name(member.external_ids) for member in groups.get(row.ha_chassis_group, ())]
+            column = Column("Logical_Router_Port", record, "gateway_chassis")
         elif host := PortOptions.l3gateway_chassis(row.options):
-            router = routers[row.datapath]
-            wanted, key, name = [host], router.uuid, called(router)
-            move = nbctl("set", "Logical_Router", router.name or router.northbound, "options:chassis=HOST")
-        else:
-            continue
-        found.setdefault(tuple(sorted(filter(None, wanted))), {})[key] = _Gateway(name, move, bool(row.up))
+            wanted, record = [host], router.name or router.northbound
+            column = Column("Logical_Router", called(router), "options", router.northbound)
+        if record and router.is_router:
+            found.setdefault(tuple(sorted(filter(None, wanted))), {})[column] = Gateway(column, record, bool(row.up))
     return {wanted: list(some.values()) for wanted, some in found.items()}
+
+
+def _with_datapaths(node: Node, ports: list[sb.PortBinding]) -> list[tuple[sb.PortBinding, sb.DatapathBinding]]:
+    datapaths = {row.uuid: row for row in node.with_uuids(sb.DatapathBinding, "tunnel_key external_ids", (row.datapath for row in ports))}
+    return [(row, datapaths[row.datapath]) for row in ports if row.datapath in datapaths]
 
 
 def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Finding]:
@@ -132,8 +109,7 @@ def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Finding]:
 
     `shared` has the datapaths with ovn-ic's remote ports. Those that are transit routers need no gateway.
     """
-    asked = (["uuid", uuid] for uuid in sorted(shared))
-    datapaths = node.rows(sb.DatapathBinding, "external_ids", "_uuid", asked)
+    datapaths = node.with_uuids(sb.DatapathBinding, "external_ids", shared)
     sides = node.ports_on(row.uuid for row in datapaths if DatapathIds.logical_router not in row.external_ids)
     ports = node.bindings("logical_port", filter(None, (PortOptions.peer(side.options) for side in sides)))
     redirects = node.bindings("logical_port", filter(None, (PortOptions.chassis_redirect_port(row.options) for row in ports)))
@@ -165,12 +141,10 @@ def endpoint(node: Node) -> Iterator[Finding]:
     """Check that the host has its tunnel endpoint and a usable tunnel type, and that BFD is up wherever it runs."""
     # Check BFD only if the endpoints are right. A wrong endpoint also takes BFD down, which would be mistaken for a firewall.
     yield from list(wrong_endpoints(node)) or _broken_tunnels(node)
-    wrong_types = list(_wrong_types(node))
-    yield from wrong_types
     yield from _large_keys(node)
     if remote := [row for row in node.all_chassis if ChassisConfig.is_remote(row.other_config)]:
         yield from _not_interconnected(node, remote)
-        yield from () if wrong_types else _remote_types(node, remote)
+    yield from list(_wrong_types(node)) or _missing_tunnels(node, Kind.TUNNEL_TYPE)
 
 
 def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Finding]:
@@ -189,19 +163,14 @@ def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Finding]:
         )
 
 
-def _remote_types(node: Node, remote: list[Host]) -> Iterator[Finding]:
-    """The finding for the `remote` chassis to which this host needs a tunnel, but with which it shares no tunnel type."""
-    own = node.chassis.types
-    if needed := needed_peers(node, [row for row in remote if row.types and row.types.isdisjoint(own)]):
-        (chassis, port), names = needed[0], some_of([each.chassis.name for each in needed])
-        ours, theirs = ",".join(sorted(own)), ",".join(sorted(chassis.types))
-        problem = (
-            f"there is no tunnel to {names}, because {'they have' if needed[1:] else 'it has'} no tunnel type in common with this host"
-        )
-        # Suggest Geneve, because VXLAN cannot carry the usual tunnel keys of transit switches.
-        host, types = (chassis.name, theirs) if "geneve" in own else (node.chassis.name, ours)
-        fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-type={atom(f'geneve,{types}')}")
-        yield Finding(problem, f"{port} needs one to {chassis.name}, which has {theirs}; this host has {ours}", f"{fix}  # on {host}")
+def _missing_tunnels(node: Node, kind: Kind) -> Iterator[Finding]:
+    """The findings for the hosts to which this one needs a tunnel that a fault of this kind prevents: one for each fix."""
+    own, findings = node.configured, dict[str, Finding]()
+    apart = [host for host in node.all_chassis if host.name != own.name and kind in obstacles(own, host)]
+    for peer, port in needed_peers(node, apart):
+        finding = finding_of(tunnel_fault(kind, peer, own, node.all_chassis), f"{port} needs that tunnel")
+        findings.setdefault(finding.fix, finding)
+    yield from findings.values()
 
 
 def _hypervisors(node: Node) -> list[Host]:
@@ -213,67 +182,37 @@ def _large_keys(node: Node) -> Iterator[Finding]:
     hosts = {ip for row in _hypervisors(node) for ip in row.ips}
     if not any(tunnel.type == "vxlan" and remote_of(tunnel) in hosts for tunnel in tunnels(node)):
         return
-    ports = [row for row in node.bound_ports if row.datapath not in node.localnets]
-    asked = (["uuid", uuid] for uuid in sorted({row.datapath for row in ports}))
-    for datapath in map(datapath_of, node.rows(sb.DatapathBinding, "tunnel_key external_ids", "_uuid", asked)):
-        table, column = ("Logical_Router", "options") if datapath.is_router else ("Logical_Switch", "other_config")
-        if datapath.key > MAX_VXLAN_DATAPATH_KEY:
-            fix = nbctl("set", table, datapath.northbound, f"{column}:requested-tnl-key=KEY")
-            yield _too_large(place(datapath), datapath.key, MAX_VXLAN_DATAPATH_KEY, fix)
-        for row in (row for row in ports if row.datapath == datapath.uuid and row.tunnel_key > VXLAN_FLOOD_KEY):
-            name = row.logical_port
-            fix = nbctl("set", f"{table}_Port", name, "options:requested-tnl-key=KEY")
-            if row.type == "chassisredirect":
-                fix = f"{command('ovn-sbctl', 'destroy', 'Port_Binding', name)}  # ovn-northd creates it again, with a new key"
-            yield _too_large(name, row.tunnel_key, MAX_VXLAN_PORT_KEY, fix)._replace(port=name)
-
-
-def _too_large(subject: str, key: int, limit: int, fix: str) -> Finding:
-    return Finding(f"the VXLAN tunnels cannot carry packets for {subject}", f"its tunnel key is {key}, and the limit is {limit}", fix)
+    ports = _with_datapaths(node, [row for row in node.bound_ports if row.datapath not in node.localnets])
+    evidence = "this host has a VXLAN tunnel to another host"
+    for fault in dict.fromkeys(large_datapath_key(datapath) for _, datapath in ports):
+        if fault:
+            yield finding_of(fault, evidence)
+    for port, datapath in ports:
+        if fault := large_port_key(port, datapath):
+            yield finding_of(fault, evidence, port.logical_port)
 
 
 def _wrong_types(node: Node) -> Iterator[Finding]:
     text = node.settings.get(HostIds.ovn_encap_type, "")
-    own = set(text.replace(" ", "").split(","))
-    others = [row.types for row in _hypervisors(node) if row.ips.isdisjoint(_endpoints(node))]
+    own = node.configured
+    others = [row.types for row in _hypervisors(node) if row.ips.isdisjoint(own.ips)]
     usable = sorted(set().union(*others) or {*UDP_PORTS, *(kind for row in node.all_chassis for kind in row.types)})
-    if own.isdisjoint(usable):
+    if own.types.isdisjoint(usable):
         fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-type={usable[0]}")
         yield Finding("this host has no tunnel type that other hosts use", f"ovn-encap-type is {text or 'not set'}", fix)
 
 
 def transport_zones(node: Node) -> Iterator[Finding]:
     """Check that the host has a transport zone in common with each host that its VMs can reach only through a tunnel."""
-    rows = {row.uuid: row for row in node.all_chassis}
-    if (own := rows.get(node.chassis.uuid)) is None:
-        return
-    apart = {uuid for uuid, row in rows.items() if not share_zone(own.transport_zones, row.transport_zones)}
-    switches = {row.datapath for row in node.bound_ports if row.type == ""} - node.localnets.keys() if apart else set()
-    vms: dict[str | None, str] = {row.chassis: row.logical_port for row in node.ports_on(switches) if row.type == ""}
-    for other in sorted((rows[uuid] for uuid in apart & vms.keys()), key=lambda row: row.name):
-        # Suggest changing the host that has fewer tunnel peers to lose.
-        odd, usual = sorted(
-            (own, other),
-            key=lambda row: sum(share_zone(row.transport_zones, each.transport_zones) for each in rows.values()),
-        )
-        zones = _zones(usual)
-        change = ("set", f"external_ids:ovn-transport-zones={atom(zones)}") if zones else ("remove", "external_ids", "ovn-transport-zones")
-        yield Finding(
-            f"there is no tunnel to {other.name}, because it has no transport zone in common with this host",
-            f"its VM {vms[other.uuid]} is on the same switch as a VM of this host; its zones are {_zones(other) or 'not set'}",
-            f"{vsctl(change[0], 'Open_vSwitch', '.', *change[1:])}  # on {odd.name}",
-        )
-
-
-def _zones(chassis: Host) -> str:
-    return ",".join(chassis.transport_zones)
+    _ = node.chassis
+    yield from _missing_tunnels(node, Kind.TRANSPORT_ZONE)
 
 
 def wrong_endpoints(node: Node) -> Iterator[Finding]:
     """Check that other hosts can use each tunnel endpoint to reach this host."""
     own = sorted({info["local"] for device in node.devices.values() for info in device["addr_info"] if info["scope"] == "global"})
     fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-ip={atom(own[0]) if len(own) == 1 else 'IP'}")
-    for address in _endpoints(node) or [""]:
+    for address in sorted(node.configured.ips) or [""]:
         if is_loopback(address):
             yield from [Finding(f"the tunnel endpoint {address} is a loopback address", "other hosts exist", fix)] if tunnels(node) else ()
         elif address not in own:
@@ -284,11 +223,13 @@ def wrong_endpoints(node: Node) -> Iterator[Finding]:
 def _broken_tunnels(node: Node) -> Iterator[Finding]:
     # Raise `CannotCheck` unless ovs-vswitchd answers, because `bfd_status` is up to date only while it runs.
     _ = node.switch_version
+    own, peers = node.configured, list(map(remote_of, tunnels(node)))
     for at, tunnel in enumerate(tunnels(node)):
-        if not share_family(_endpoints(node), [remote_of(tunnel)]):
-            problem = f"the tunnel to {remote_of(tunnel)} cannot work, because its two ends have different address families"
-            fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-encap-ip=IP")
-            yield Finding(problem, f"this host's endpoint is {some_of(_endpoints(node))}", f"{fix}  # on the host with the wrong family")
+        # Describe the peer by the tunnel alone, because this fault may also cut the host off from the southbound database.
+        peer = own._replace(hostname="its peer", ips=frozenset([remote_of(tunnel)]))
+        if Kind.ADDRESS_FAMILY in obstacles(own, peer):
+            hosts = [own, *(own._replace(ips=frozenset([address])) for address in peers)]
+            yield finding_of(tunnel_fault(Kind.ADDRESS_FAMILY, peer, own, hosts), f"{tunnel.name} leads to that address")
         elif at < MAX_PEERS and (reason := _missing_route(node, tunnel)):
             fix = command("ip", "route", "add", remote_of(tunnel), "via", "GATEWAY") + "  # or correct the endpoint's prefix length"
             yield Finding(f"there is no route to the tunnel peer {remote_of(tunnel)}", reason, fix)

@@ -8,36 +8,28 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
-from shlex import quote
+from shlex import quote, split
 
+from pyovn.diagnostics.catalogue.fault import Column, Fault, Fix
+from pyovn.diagnostics.catalogue.placement import GATEWAYS, START_CONTROLLER, is_registered, unclaimed
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.endpoints import End
+from pyovn.diagnostics.network.hosts import all_hosts
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
 from pyovn.diagnostics.network.words import Command, on_host, some_of
 from pyovn.diagnostics.reach.values import HOST
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import sb
-from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
-
-GATEWAYS = ("chassisredirect", "l3gateway")
-_START = "ovn-ctl start_controller"
+from pyovn.schemas.sb_settings import PortOptions
 
 
-def local_hosts(network: ReadNetwork) -> list[str]:
-    """The names of the chassis that can take a port of this availability zone."""
-    flags = ChassisConfig.is_remote, ChassisConfig.is_vtep
-    return sorted(row.name for row in network.southbound.where(sb.Chassis) if not any(flag(row.other_config) for flag in flags))
-
-
-def list_hosts(names: Sequence[str]) -> str:
-    return f"the hosts are {some_of(names)}" if names else "no host is registered"
-
-
-def is_registered(network: ReadNetwork, names: Sequence[str]) -> bool:
-    """Whether a chassis has one of these names or hostnames."""
-    return any(name and name in names for row in network.southbound.where(sb.Chassis) for name in (row.name, row.hostname))
+def cause_of(fault: Fault, *, certain: bool = True) -> Cause:
+    """A fault of the catalogue as the cause of an answer."""
+    program, *arguments = fault.fix.words
+    remedy = Command(fault.fix.line(), arguments if program == "ovn-nbctl" else None)
+    return Cause(fault.sentence, Row(*fault.column), (remedy,), certain)
 
 
 def is_stranded(network: ReadNetwork, port: LogicalPort) -> bool:
@@ -51,7 +43,7 @@ def _stranded(network: ReadNetwork, condition: list[object]) -> list[LogicalPort
     names = sorted(row.logical_port for row in rows if row.up)
     network.southbound.prefetch(sb.PortBinding, "logical_port", names)
     ports = (port for port in map(network.port, names) if port and not port.chassis and port.kind in ("", *GATEWAYS))
-    return [port for port in ports if not is_registered(network, PortOptions.requested_chassis(port.options).split(","))]
+    return [port for port in ports if not is_registered(PortOptions.requested_chassis(port.options).split(","), all_hosts(network))]
 
 
 @remembered
@@ -65,26 +57,18 @@ def on_absent_host(question: Question, port: LogicalPort, subject: str, wanted: 
     """The cause if none of the hosts that are `wanted` for a port is registered. `subject` is the sentence up to their names, and
     `correction` is the fix if those are wrong.
     """
-    fact = f"{subject} {some_of(wanted)}, which does not exist, or whose ovn-controller has been stopped"
-    words = correction.words if isinstance(correction, Command) else None
-    fix: str = Command(f"{correction}  # only if the name is wrong; otherwise run {_START} there", words)
-    if is_stranded(question.network, port):
-        fix = start_or_correct(wanted, correction)
-    return Cause(f"{fact}; {list_hosts(local_hosts(question.network))}", row, (fix,), _needs_tunnel(question))
-
-
-def start_or_correct(wanted: Sequence[str], correction: str) -> str:
-    """The fix for a port that was in use on one of these hosts."""
-    return Command(f"{on_host(_START, ' or '.join(wanted))}; only if that host is gone: {correction}")
+    column, fix = Column(row.table, row.name, row.column, row.uuid), Fix(tuple(split(correction)))
+    fault = unclaimed(subject, wanted, all_hosts(question.network), column=column, fix=fix, was_up=is_stranded(question.network, port))
+    return cause_of(fault, certain=needs_tunnel(question))
 
 
 def without_last_host(question: Question, port: LogicalPort, row: Row) -> Cause:
     """The cause for a stranded port that names no host."""
     fact = f"{port.name} is not bound to a host: its last host has been removed, or the ovn-controller there has been stopped"
-    return Cause(fact, row, (on_host(_START, "its host"),), _needs_tunnel(question))
+    return Cause(fact, row, (on_host(START_CONTROLLER, "its host"),), needs_tunnel(question))
 
 
-def _needs_tunnel(question: Question) -> bool:
+def needs_tunnel(question: Question) -> bool:
     """Whether the packet or its reply needs a tunnel between a registered host and an absent one."""
     for before, after in (pair for leg in question.legs for pair in pairwise(leg.tables)):
         is_sent, is_received = before.host and after.packet[HOST] == NO_HOST, after.host and before.packet[HOST] == NO_HOST

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterator
 
 from pyovn.core.number import whole_number
+from pyovn.diagnostics.catalogue.reports import decode
 from pyovn.diagnostics.explain.causes.hosts import own_tunnel, tunnels
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path
 from pyovn.diagnostics.explain.dhcp import without_lease
@@ -12,7 +13,7 @@ from pyovn.diagnostics.explain.near_misses import near_miss
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.endpoints import INTERNET, End
-from pyovn.diagnostics.network.hosts import behind, is_compiled, reported
+from pyovn.diagnostics.network.hosts import behind, is_compiled
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
 from pyovn.diagnostics.network.words import in_order, nbctl, some_of
 from pyovn.diagnostics.outside.machines import stated_ports
@@ -73,11 +74,11 @@ def used_by(network: ReadNetwork, ends: Collection[End], hosts: frozenset[int]) 
 
 def _reports(question: Question) -> Iterator[str]:
     """The problems that any ovn-controller reports for the two ports."""
-    names = [end.port.name for end in (question.start, question.goal) if end.port]
+    subjects = [f"port:{end.port.name}" for end in (question.start, question.goal) if end.port]
     for row in question.southbound.where(sb.ChassisPrivate):
-        for line in reported(row):
-            if any(f"lport {name}," in line or f"lport {name} " in line for name in names):
-                yield f"chassis {row.name} reports: {line}"
+        for report in decode(row.external_ids):
+            if report.subject in subjects:
+                yield f"chassis {row.name} reports: {report.text}"
 
 
 def overhead(question: Question, host: int) -> int:

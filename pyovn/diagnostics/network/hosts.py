@@ -2,26 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
+from pyovn.diagnostics.catalogue.hosts import Host, hosts_of
+from pyovn.diagnostics.catalogue.reports import decode
+from pyovn.diagnostics.catalogue.tunnels import obstacles
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, ReadNetwork, bridge_mappings
 from pyovn.diagnostics.trace.network import LogicalPort
-from pyovn.logical.hosts import share_zone
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import ChassisReports, PortOptions
 
 _TUNNELS_DOWN = ChassisReports.ovn_tunnels_down
 
 
-def _private(network: ReadNetwork, chassis: sb.Chassis) -> sb.ChassisPrivate:
+def _private(network: ReadNetwork, chassis: sb.Chassis | Host) -> sb.ChassisPrivate:
     """The `Chassis_Private` row of a chassis, without `nb_cfg`, which changes often."""
     return next(iter(network.southbound.where(sb.ChassisPrivate, "name", chassis.name, columns="external_ids")), sb.ChassisPrivate())
-
-
-def reported(private: sb.ChassisPrivate) -> list[str]:
-    """The problems that pyovn's ovn-controller reports in its `Chassis_Private` row."""
-    return ChassisReports.ovn_problems(private.external_ids).splitlines()
 
 
 @remembered
@@ -30,7 +25,7 @@ def is_mapped(network: ReadNetwork, host: int, localnet: LogicalPort) -> bool:
     chassis, name = network.chassis(host), PortOptions.network_name(localnet.options)
     if chassis is None or name not in bridge_mappings(chassis):
         return host == ANY_HOST
-    return not any(line.endswith(f"not found for network '{name}'") for line in reported(_private(network, chassis)))
+    return all(report.subject != f"network:{name}" for report in decode(_private(network, chassis).external_ids))
 
 
 @remembered
@@ -46,12 +41,7 @@ def is_compiled(network: ReadNetwork) -> bool:
     return all(row.sb_cfg >= row.nb_cfg for row in network.northbound.where(nb.NBGlobal))
 
 
-def share_family(near: Iterable[str], far: Iterable[str]) -> bool:
-    """Whether the tunnel endpoints of two chassis have an address family in common."""
-    return not {":" in ip for ip in near}.isdisjoint(":" in ip for ip in far)
-
-
-def is_bfd_down(network: ReadNetwork, near: sb.Chassis, far: sb.Chassis) -> bool:
+def is_bfd_down(network: ReadNetwork, near: Host, far: Host) -> bool:
     """Whether either chassis reports that BFD is down on the tunnel between them."""
     both = (near, far), (far, near)
     return any(other.name in _TUNNELS_DOWN(_private(network, one).external_ids).split(",") for one, other in both)
@@ -70,9 +60,17 @@ def is_linked(network: ReadNetwork, datapath: str, near: int, far: int) -> bool:
 
 @remembered
 def _has_tunnel(network: ReadNetwork, near: int, far: int) -> bool:
-    one, other = network.chassis(near), network.chassis(far)
-    if one is None or other is None:
-        return True
-    has_type = not network.tunnel_types(one).isdisjoint(network.tunnel_types(other))
-    has_family = share_family(*([row.ip for row in network.encapsulations(each)] for each in (one, other)))
-    return share_zone(one.transport_zones, other.transport_zones) and has_type and has_family and not is_bfd_down(network, one, other)
+    one, other = host_at(network, near), host_at(network, far)
+    return one is None or other is None or not (obstacles(one, other) or is_bfd_down(network, one, other))
+
+
+@remembered
+def host_at(network: ReadNetwork, number: int) -> Host | None:
+    """The host with a number; None for `ANY_HOST` and `NO_HOST`."""
+    chassis = network.chassis(number)
+    return hosts_of([chassis], network.encapsulations(chassis))[0] if chassis else None
+
+
+@remembered
+def all_hosts(network: ReadNetwork) -> list[Host]:
+    return hosts_of(network.southbound.where(sb.Chassis), network.southbound.where(sb.Encap))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from enum import Enum, auto
+
 from pyovn.northd.pipeline import Stage
 
 ACL_EVAL = (Stage.LS_IN_ACL_EVAL, Stage.LS_IN_ACL_AFTER_LB_EVAL, Stage.LS_OUT_ACL_EVAL)
@@ -10,6 +12,33 @@ PORT_SECURITY = (Stage.LS_IN_APPLY_PORT_SEC, Stage.LS_OUT_APPLY_PORT_SEC)
 REFUSING = (*ACL_EVAL, *ACL_ACTION, *PORT_SECURITY)
 """The stages that drop packets by policy. Before 23.06, the stage that evaluates ACLs also drops."""
 ROUTING = (Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP)
+
+
+class Drop(Enum):
+    """The reasons for which stages drop packets. `why` adds the northbound row to each, and `observe` has only the flow."""
+
+    ACL = auto()
+    PORT_SECURITY = auto()
+    NO_BACKEND = auto()
+    DISABLED_PORT = auto()
+    UNKNOWN_ADDRESS = auto()
+    ROUTER_PORT = auto()
+    ROUTER_ADDRESS = auto()
+    ROUTE = auto()
+    POLICY = auto()
+
+
+DROPS: dict[Stage | None, Drop] = {
+    **dict.fromkeys((*ACL_EVAL, *ACL_ACTION), Drop.ACL),
+    **dict.fromkeys(PORT_SECURITY, Drop.PORT_SECURITY),
+    **dict.fromkeys((Stage.LS_IN_LB, Stage.LR_IN_DNAT), Drop.NO_BACKEND),
+    Stage.LS_IN_L2_LKUP: Drop.DISABLED_PORT,
+    Stage.LS_IN_L2_UNKNOWN: Drop.UNKNOWN_ADDRESS,
+    **dict.fromkeys((Stage.LR_IN_ADMISSION, Stage.LR_OUT_DELIVERY), Drop.ROUTER_PORT),
+    **dict.fromkeys((Stage.LR_IN_IP_INPUT, Stage.LR_IN_ARP_RESOLVE), Drop.ROUTER_ADDRESS),
+    **dict.fromkeys(ROUTING, Drop.ROUTE),
+    Stage.LR_IN_POLICY: Drop.POLICY,
+}
 
 _BY_NAME = {stage.stage_name: stage for stage in Stage} | {
     "ls_in_acl": Stage.LS_IN_ACL_EVAL,

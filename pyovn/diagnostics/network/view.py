@@ -7,7 +7,6 @@ from operator import attrgetter
 from typing import Any
 
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, parse_address
-from pyovn.diagnostics.network.chassis import Host
 from pyovn.diagnostics.network.fetch import Fetch, present
 from pyovn.diagnostics.network.memory import ResultCache, RowListCache, remembered
 from pyovn.diagnostics.network.rows import NORTHBOUND, SOUTHBOUND, FetchedRows
@@ -255,7 +254,7 @@ def segment_of(binding: sb.PortBinding) -> tuple[str, int]:
     return PortOptions.network_name(binding.options), binding.tag or 0
 
 
-def bridge_mappings(chassis: sb.Chassis | Host | None) -> dict[str, str]:
+def bridge_mappings(chassis: sb.Chassis | None) -> dict[str, str]:
     """The bridge of each physical network of a host."""
     return dict(parse_bridge_mappings(MAPPINGS(chassis.other_config))) if chassis else {}
 

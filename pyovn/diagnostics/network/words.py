@@ -8,6 +8,8 @@ from collections.abc import Iterable, Sequence
 from shlex import quote
 from typing import TYPE_CHECKING
 
+from pyovn.core.listing import counted as counted
+from pyovn.core.listing import some_of as some_of
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 
 if TYPE_CHECKING:
@@ -101,16 +103,6 @@ def place(datapath: Datapath) -> str:
 def on_host(command: str, host: str) -> str:
     """Append a shell comment that names the host on which to run a command."""
     return f"{command}  # on {host}"
-
-
-def some_of(names: Sequence[str], limit: int = 8) -> str:
-    """The first few names, and how many more there are."""
-    return ", ".join(names[:limit]) + (f" and {len(names) - limit} more" if len(names) > limit else "") or "none"
-
-
-def counted(number: int, noun: str) -> str:
-    """A number with a noun, such as `1 pair` or `2 pairs`."""
-    return f"{number:,} {noun}{'' if number == 1 else 's'}"
 
 
 def nearest(text: str, names: Iterable[str], likeness: float) -> list[str]:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from pyovn.diagnostics.network.stages import ACL_ACTION, ACL_EVAL, PORT_SECURITY, ROUTING, stage_named
+from pyovn.diagnostics.network.stages import ACL_EVAL, DROPS, Drop, stage_named
 from pyovn.diagnostics.observe.event import Cause, Sampled
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import ACL_DROP, ACL_REJECT, PORT_SEC_DROP
@@ -46,27 +46,27 @@ def is_refusal(last: TraceStep) -> bool:
 def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
     """The reason why the last logical flow in `passed` dropped the packet."""
     last = passed[-1]
-    stage, flow = last.stage, last.flow
-    if stage in (*ACL_EVAL, *ACL_ACTION):
+    reason, flow = DROPS.get(last.stage), last.flow
+    if reason is Drop.ACL:
         return _by_acl(passed)
     if cause := _disabled_port(packet, passed):
         return cause
-    if stage in PORT_SECURITY and is_refusal(last):
+    if reason is Drop.PORT_SECURITY and is_refusal(last):
         whose = (
             f"the sender may not use {packet.eth_src} {packet.src}"
             if flow.pipeline == "ingress"
             else f"the port may not receive packets for {packet.dst}"
         )
         return last.cause("port-security", f"port security on {last.place}: {whose}".rstrip())
-    if stage in (Stage.LS_IN_LB, Stage.LR_IN_DNAT):
+    if reason is Drop.NO_BACKEND:
         return last.cause("no-backend", f"load balancer {_balancer(db, packet, last)} has no backend")
-    if stage in ROUTING:
+    if reason is Drop.ROUTE:
         return last.cause(
             "route", f"a route of {last.place} discards it" if flow.priority else f"{last.place} has no route to {packet.dst}"
         )
-    if stage is Stage.LR_IN_POLICY:
+    if reason is Drop.POLICY:
         return last.cause("policy", f"policy {flow.priority} of {last.place}")
-    if stage is Stage.LS_IN_L2_UNKNOWN and is_refusal(last):
+    if reason is Drop.UNKNOWN_ADDRESS and is_refusal(last):
         return last.cause("unknown-address", f"no port of {last.place} has {packet.eth_dst}")
     if "ip.ttl" in flow.match:
         return last.cause("ttl", f"its TTL expires at {last.place}")
@@ -80,7 +80,7 @@ def _disabled_port(packet: Sampled, passed: Sequence[TraceStep]) -> Cause | None
     last = passed[-1]
     if last.stage is Stage.LS_IN_APPLY_PORT_SEC and len(passed) > 1 and passed[-2].flow.actions.startswith(f"{PORT_SEC_DROP} = 1;"):
         return passed[-2].cause("disabled", f"the sender's port on {last.place} is disabled")
-    is_for_port = last.stage is Stage.LS_IN_L2_LKUP and _FOR_ONE_MAC.fullmatch(last.flow.match) is not None
+    is_for_port = DROPS.get(last.stage) is Drop.DISABLED_PORT and _FOR_ONE_MAC.fullmatch(last.flow.match) is not None
     is_for_port = is_for_port or (last.stage is Stage.LS_IN_L2_UNKNOWN and last.flow.match != 'outport == "none"')
     if is_for_port and is_refusal(last):
         return last.cause("disabled", f"the port of {last.place} that has {packet.eth_dst} is disabled")

@@ -6,8 +6,12 @@ from collections.abc import Sequence
 from functools import cache, partial
 
 from msgspec import DecodeError, json
+from msgspec.structs import replace
 
+from pyovn.controller.host.chassis import chassis_ref
 from pyovn.core.management import CommandError
+from pyovn.diagnostics.catalogue.hosts import hosts_of
+from pyovn.diagnostics.catalogue.tunnels import obstacles, tunnel_fault
 from pyovn.diagnostics.observe.causes import TraceStep, cause_of, is_refusal
 from pyovn.diagnostics.observe.ends import Directory, name_of
 from pyovn.diagnostics.observe.event import Answer, Cause, Described, End, Question, Sampled
@@ -65,14 +69,23 @@ def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequenc
     receiver = directory.behind(packet.out_port) or directory.owner(destination, near)
     to = directory.end(destination, receiver)
     cause = by_switch(packet) or (cause_of(db, packet, passed) if passed else by_table(packet))
-    if cause.kind == "undelivered" and receiver is not None and not receiver.type and receiver.chassis is None:
-        cause = Cause(
-            "unbound", f"port {next(iter(to.names), receiver.logical_port)} is not bound to a host", logical_flow=cause.logical_flow
-        )
+    if cause.kind == "undelivered" and receiver is not None and not receiver.type:
+        cause = _undelivered(db, cause, receiver, next(iter(to.names), receiver.logical_port))
     if (is_chatter(packet) and cause.kind not in _ON_PURPOSE) or (passed and _answers_too_big(passed[-1])):
         return None
     sender = directory.end(source, directory.behind(packet.in_port) or directory.owner(source, near))
     return Described(sender, to, packet.fate != "new", cause)
+
+
+def _undelivered(db: Engine, cause: Cause, receiver: sb.PortBinding, name: str) -> Cause:
+    """The `cause` with the reason why this host cannot send to a VM, if that is known."""
+    if receiver.chassis is None:
+        return Cause("unbound", f"port {name} is not bound to a host", logical_flow=cause.logical_flow)
+    rows = list(filter(None, (db.get(sb.Chassis, ref) for ref in (chassis_ref(db) or "", receiver.chassis))))
+    hosts = hosts_of(rows, filter(None, (db.get(sb.Encap, ref) for row in rows for ref in row.encaps)))
+    if len(hosts) == 2 and (kinds := obstacles(*hosts)):
+        return replace(cause, text=tunnel_fault(kinds[0], hosts[0], hosts[1], hosts).sentence)
+    return cause
 
 
 def without_agent(packet: Sampled) -> Described | None:

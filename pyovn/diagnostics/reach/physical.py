@@ -28,6 +28,7 @@ from pyovn.diagnostics.reach.space import Box, divide, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, Bits, cases, cut, within
 from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.logical.hosts import best_type
 from pyovn.logical.sets import Range, contains, merge
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet import slot
@@ -106,7 +107,7 @@ def _has_vxlan(network: ReadNetwork) -> bool:
 def is_vxlan(network: ReadNetwork, near: int, far: int) -> bool:
     """Whether two hosts use VXLAN. They prefer Geneve if both support it."""
     one, other = network.chassis(near), network.chassis(far)
-    return one is not None and other is not None and network.tunnel_types(one) & network.tunnel_types(other) == {"vxlan"}
+    return one is not None and other is not None and best_type(network.tunnel_types(one), network.tunnel_types(other)) == "vxlan"
 
 
 class Attachment(NamedTuple):

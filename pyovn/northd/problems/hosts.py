@@ -6,12 +6,19 @@ problems` and the network map show them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from difflib import get_close_matches
+from itertools import combinations
 from shlex import quote
 from typing import Any
 
-from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY, VXLAN_FLOOD_KEY
+from pyovn.diagnostics.catalogue.fault import Fault
+from pyovn.diagnostics.catalogue.hosts import Host, hosts_of, unmapped
+from pyovn.diagnostics.catalogue.placement import GATEWAYS, changed_hostname
+from pyovn.diagnostics.catalogue.reports import decode
+from pyovn.diagnostics.catalogue.tunnels import families, large_datapath_key, large_port_key, obstacles, tunnel_fault
+from pyovn.logical.hosts import listed, parse_bridge_mappings
+from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.packet.address_list import canonical_ip, is_loopback, is_unicast
 from pyovn.query import Engine, index, query, some
@@ -22,11 +29,24 @@ from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports, DatapathIds
 
 REPORTED = ChassisReports.ovn_problems
 """The key in `external_ids` under which a host reports its problems, one on each line."""
-REMEDIES = ChassisReports.ovn_remedies
-"""The key in `external_ids` under which a host lists the commands that fix its problems. `ovs-vsctl` commands must be run on that host."""
 
 PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
-_TYPES = "vxlan", "geneve"
+
+
+def problem_of(fault: Fault) -> Problem:
+    return Problem(fault.column.table, fault.column.row, fault.sentence, fault.fix.line(), fault.column.uuid)
+
+
+@query
+def all_hosts(db: Engine) -> dict[str, Host]:
+    """The hosts by the UUIDs of their Chassis rows."""
+    rows = filter(None, (db.get(sb.Chassis, ref) for ref in db.every(sb.Chassis)))
+    encaps = filter(None, (db.get(sb.Encap, ref) for ref in db.every(sb.Encap)))
+    return {host.uuid: host for host in hosts_of(rows, encaps)}
+
+
+def bindings_with(db: Engine, column: str, value: str) -> list[sb.PortBinding]:
+    return list(filter(None, (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, column, value))))
 
 
 def _names(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -41,9 +61,8 @@ _CHASSIS = index((sb.Chassis, _names))
 
 def _mapped(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     row = db.get(sb.Chassis, ref)
-    for pair in ChassisConfig.ovn_bridge_mappings(row.other_config).split(",") if row else ():
-        network, _, bridge = pair.partition(":")
-        yield from (("", network), (network, network)) if bridge else ()
+    for network, _ in parse_bridge_mappings(ChassisConfig.ovn_bridge_mappings(row.other_config) if row else ""):
+        yield from (("", network), (network, network))
 
 
 _NETWORKS = index((sb.Chassis, _mapped))
@@ -97,10 +116,37 @@ def group(db: Engine, ref: str) -> Iterator[Problem]:
             yield Problem("HA_Chassis_Group", row.name, f"ha_chassis: {wrong[0]}", remedy)
 
 
+def _requests(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+    if row := db.get(LogicalSwitchPort, ref):
+        yield from ((name, row.name) for name in listed(SwitchPortOptions.requested_chassis(row.options)))
+
+
+_REQUESTING = some(LogicalSwitchPort, lambda row: SwitchPortOptions.requested_chassis in row.options)
+_REQUESTS = index((_REQUESTING, _requests))
+"""The ports that have each name in their `requested-chassis`."""
+
+
+@query
+def renamed(db: Engine, name: str) -> Iterator[Problem]:
+    """Reports a changed hostname, once for all ports that request it."""
+    if _CHASSIS(db, name):
+        return
+    hosts = list(all_hosts(db).values())
+    requests = {each: len(_REQUESTS(db, each)) for each in (name, *(host.hostname for host in hosts))}
+    if fault := changed_hostname(name, hosts, requests):
+        yield problem_of(fault)
+
+
+def awaits_renamed_host(db: Engine, port: str) -> bool:
+    """Whether `renamed` already reports why a port is unbound."""
+    names = [name for ref in db.find(LogicalSwitchPort, "name", port) for name, _ in _requests(db, ref)]
+    return len(names) == 1 and any(renamed(db, names[0]))
+
+
 def requested(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a switch port whose `requested-chassis` does not exist, or is not the host of its parent port."""
     row = db.get(LogicalSwitchPort, ref)
-    if row is None:
+    if row is None or awaits_renamed_host(db, row.name):
         return
     names = SwitchPortOptions.requested_chassis(row.options)
     away = _away_from_parent(db, row.name, names) if row.parent_name and names else None
@@ -121,7 +167,7 @@ def _away_from_parent(db: Engine, port: str, names: str) -> tuple[str, str] | No
 
 
 def _binding(db: Engine, port: str) -> sb.PortBinding | None:
-    return next((db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "logical_port", port)), None)
+    return next(iter(bindings_with(db, "logical_port", port)), None)
 
 
 def physical(db: Engine, ref: str) -> Iterator[Problem]:
@@ -144,17 +190,59 @@ def has_hosts(db: Engine) -> bool:
 
 def is_bound(db: Engine, port: str) -> bool:
     """Whether a port is bound to a chassis."""
-    bindings = (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "logical_port", port))
-    return any(binding and binding.chassis for binding in bindings)
+    return any(binding.chassis for binding in bindings_with(db, "logical_port", port))
 
 
 def reported(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports the problems that a host's ovn-controller has written to its Chassis_Private row."""
     row = db.get(sb.ChassisPrivate, ref)
     if row is not None:
-        remedies = iter(row.external_ids.get(REMEDIES, "").splitlines())
-        for fact in row.external_ids.get(REPORTED, "").splitlines():
-            yield Problem("Chassis", row.name, fact, next(remedies, ""), row.chassis or "")
+        for report in decode(row.external_ids):
+            kind, _, name = report.subject.partition(":")
+            if kind != "port" or not awaits_renamed_host(db, name):
+                yield Problem("Chassis", row.name, report.text, report.remedy, row.chassis or "")
+
+
+def gateway_mapping(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports an active gateway that lacks a bridge mapping which other hosts have."""
+    row = db.get(sb.PortBinding, ref)
+    port = row and (_binding(db, PortOptions.distributed_port(row.options)) or row)
+    side = _binding(db, PortOptions.peer(port.options)) if port else None
+    if row and side and (host := all_hosts(db).get(row.chassis or "")):
+        localnets = dict(_LOCALNETS(db, side.datapath))
+        if any(_NETWORKS(db, network) for network in localnets) and (fault := unmapped(host, localnets, list(all_hosts(db).values()))):
+            yield problem_of(fault)
+
+
+def _localnet(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
+    if row := db.get(sb.PortBinding, ref):
+        yield row.datapath, (PortOptions.network_name(row.options), row.logical_port)
+
+
+_LOCALNETS = index((some(sb.PortBinding, lambda row: row.type == "localnet"), _localnet))
+"""The physical network and the name of each localnet port, by datapath."""
+
+
+def _distinct(hosts: Iterable[Host]) -> list[Host]:
+    """One host for each combination of tunnel settings."""
+    by_name = sorted(hosts, key=lambda host: host.name)
+    return list({(host.types, host.transport_zones, families(host)): host for host in by_name}.values())
+
+
+@query
+def _hosts_differ(db: Engine) -> bool:
+    return len(_distinct(all_hosts(db).values())) > 1
+
+
+def missing_tunnels(db: Engine, datapath: str) -> Iterator[Problem]:
+    """Reports hosts that can have no tunnel, although both have VMs on a switch without a localnet port."""
+    if not _hosts_differ(db) or _LOCALNETS(db, datapath):
+        return
+    hosts = all_hosts(db)
+    used = [hosts[row.chassis] for row in bindings_with(db, "datapath", datapath) if row.chassis in hosts and not row.type]
+    for near, far in combinations(_distinct(used), 2):
+        for kind in obstacles(near, far):
+            yield problem_of(tunnel_fault(kind, near, far, list(hosts.values())))
 
 
 def _by_reach(db: Engine, ref: str) -> Iterator[tuple[bool, str]]:
@@ -201,45 +289,33 @@ def endpoints(db: Engine, ref: str) -> Iterator[Problem]:
 @query
 def _uses_vxlan(db: Engine) -> bool:
     """Whether two hosts have a VXLAN tunnel between them: both support VXLAN, and one of them does not support Geneve."""
-    vxlan, geneve = ({row.chassis_name for ref in db.find(sb.Encap, "type", kind) if (row := db.get(sb.Encap, ref))} for kind in _TYPES)
-    rows = (db.get(sb.Chassis, ref) for name in vxlan for ref in db.find(sb.Chassis, "name", name))
-    hosts = {row.name for row in rows if row and not ChassisConfig.is_vtep(row.other_config)}
-    return len(hosts) > 1 and not hosts <= geneve
+    hosts = [host for host in all_hosts(db).values() if "vxlan" in host.types and not ChassisConfig.is_vtep(host.other_config)]
+    return len(hosts) > 1 and any("geneve" not in host.types for host in hosts)
 
 
 def datapath_key(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a switch or router whose tunnel key is too large for VXLAN. ovn-northd keeps the keys that it has assigned for Geneve."""
     row = db.get(sb.DatapathBinding, ref)
-    if row is not None and DatapathIds.interconn_ts not in row.external_ids and _uses_vxlan(db):
-        router = DatapathIds.logical_router(row.external_ids)
-        table, column = ("Logical_Router", "options") if router else ("Logical_Switch", "other_config")
-        uuid = router or DatapathIds.logical_switch(row.external_ids)
-        remedy = nbctl("set", table, uuid, f"{column}:requested-tnl-key=KEY")
-        yield Problem(table, DatapathIds.name(row.external_ids), _too_large(row.tunnel_key, MAX_VXLAN_DATAPATH_KEY), remedy, uuid)
+    if row is not None and DatapathIds.interconn_ts not in row.external_ids and _uses_vxlan(db) and (fault := large_datapath_key(row)):
+        yield problem_of(fault)
 
 
 def port_key(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a bound port whose tunnel key is too large for VXLAN."""
     row = db.get(sb.PortBinding, ref)
-    if row is None or not _uses_vxlan(db):
-        return
-    fact = _too_large(row.tunnel_key, MAX_VXLAN_PORT_KEY)
-    if row.type == "chassisredirect":
-        yield Problem(ROUTER_PORT, PortOptions.distributed_port(row.options), f"{row.logical_port}: {fact}")
-    else:
-        table = ROUTER_PORT if db.find(LogicalRouterPort, "name", row.logical_port) else PORT
-        yield Problem(table, row.logical_port, fact, nbctl("set", table, row.logical_port, "options:requested-tnl-key=KEY"))
-
-
-def _too_large(key: int, limit: int) -> str:
-    return f"the tunnel key {key} is above {limit}, so VXLAN tunnels cannot carry its packets"
+    datapath = db.get(sb.DatapathBinding, row.datapath) if row else None
+    if row and datapath and _uses_vxlan(db) and (fault := large_port_key(row, datapath)):
+        yield problem_of(fault)
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (some(LogicalRouterPort, lambda row: bool(row.gateway_chassis)), gateway),
     (some(LogicalRouter, lambda row: RouterOptions.chassis in row.options), gateway_router),
     (HAChassisGroup, group),
-    (some(LogicalSwitchPort, lambda row: SwitchPortOptions.requested_chassis in row.options), requested),
+    (_REQUESTING, requested),
+    (_REQUESTS, lambda db, name: iter(renamed(db, name))),
+    (sb.DatapathBinding, missing_tunnels),
+    (some(sb.PortBinding, lambda row: row.type in GATEWAYS and bool(row.chassis)), gateway_mapping),
     (some(LogicalSwitchPort, lambda row: row.type in ("localnet", "l2gateway")), physical),
     (sb.Chassis, endpoints),
     (sb.ChassisPrivate, reported),

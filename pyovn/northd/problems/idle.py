@@ -12,7 +12,7 @@ from typing import Any
 
 from pyovn.northd import topology
 from pyovn.northd.flow import Problem, nbctl
-from pyovn.northd.problems.hosts import has_hosts, is_bound
+from pyovn.northd.problems.hosts import awaits_renamed_host, has_hosts, is_bound
 from pyovn.northd.switch.dhcp import is_within
 from pyovn.query import Engine, some
 from pyovn.schemas.nb import (
@@ -45,7 +45,7 @@ def machine(db: Engine, ref: str) -> Iterator[Problem]:
         return
     if row.enabled is False and is_bound(db, row.name):
         yield Problem(PORT, row.name, "is disabled, although its VM is attached to a host", nbctl("lsp-set-enabled", row.name, "enabled"))
-    elif row.enabled is not False and not is_bound(db, row.name):
+    elif row.enabled is not False and not is_bound(db, row.name) and not awaits_renamed_host(db, row.name):
         fact = f"is not bound to a host: no interface has external_ids:iface-id={row.name}"
         yield Problem(PORT, row.name, fact, f"ovs-vsctl set Interface DEVICE external_ids:iface-id={quote(row.name)}")
 

@@ -4,11 +4,11 @@ from unittest.mock import Mock
 
 import pytest
 
+from pyovn.diagnostics.catalogue.hosts import Host
 from pyovn.diagnostics.doctor import physical, ports, probes, tunnels
 from pyovn.diagnostics.doctor.listeners import southbound_listeners
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck
-from pyovn.diagnostics.network.chassis import Host
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import sb, vswitch
 from tests.diagnostics.doctor.test_listeners import LOCAL, Central, unbound

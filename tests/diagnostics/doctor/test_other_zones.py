@@ -7,7 +7,7 @@ from tests.diagnostics.doctor.test_kubernetes_node import DEVICE, node_with, pro
 from tests.diagnostics.doctor.test_transit_switches import binding
 
 NO_TUNNEL = "there is no tunnel to the other availability zones"
-OTHER_TYPE = "there is no tunnel to far, because it has no tunnel type in common with this host"
+OTHER_TYPE = "no tunnel between far and this host: far has vxlan and this host has geneve"
 
 
 def link(router, switch, gateway="", kind="patch"):
@@ -83,4 +83,4 @@ def test_host_that_has_its_tunnel_or_is_kept_apart_on_purpose_passes(name, state
 
 def test_fix_for_another_tunnel_type_adds_geneve_because_vxlan_has_too_few_keys():
     (finding,) = tunnels.endpoint(host(NEEDS_TUNNEL["gateway port"], flag="true", types=["vxlan"]))
-    assert finding.fix == """ovs-vsctl set Open_vSwitch . 'external_ids:ovn-encap-type="geneve,vxlan"'  # on far"""
+    assert finding.fix == """ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-type=geneve,vxlan  # on far"""

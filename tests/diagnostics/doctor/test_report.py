@@ -195,14 +195,18 @@ FAULTS = {
     "transport zone": (
         f"{SETTING}ovn-transport-zones=edge",
         "no transport zone in common",
-        "ovs-vsctl remove Open_vSwitch . external_ids ovn-transport-zones  # on node2",
+        "ovs-vsctl remove Open_vSwitch . external_ids ovn-transport-zones",
     ),
     "provider flows": (
         "ovs-ofctl del-flows br-ex",
         "br-ex has no flows",
         "ovs-ofctl add-flow br-ex priority=0,actions=NORMAL  # unless a controller manages it",
     ),
-    "bridge name": (f"{SETTING}ovn-bridge-mappings=physnet1:br-exx", "not exist", f"{SETTING}ovn-bridge-mappings=physnet1:br-ex"),
+    "bridge name": (
+        f"{SETTING}ovn-bridge-mappings=physnet1:br-exx",
+        "has no bridge br-exx",
+        f"{SETTING}ovn-bridge-mappings=physnet1:br-ex",
+    ),
     "paused": ("ovn-appctl -t ovn-controller debug/pause", "is paused", "ovn-appctl -t ovn-controller debug/resume"),
     "flow-restore-wait": (
         "ovs-vsctl set Open_vSwitch . other_config:flow-restore-wait=true",
@@ -441,7 +445,7 @@ def test_tunnel_between_different_address_families_is_a_fault():
     lab.wait(1)
     system = LabSystem(lab)
     system.replies["ip -j route get fd00::1"] = CannotCheck("ip: Network is unreachable")
-    assert "fault: the tunnel to fd00::1 cannot work, because its two ends have different address families" in run(system)[1]
+    assert "their endpoints are of different address families (its peer has fd00::1" in run(system)[1]
 
 
 def test_tunnel_keys_are_faults_only_if_the_tunnels_cannot_carry_them():
@@ -453,7 +457,10 @@ def test_tunnel_keys_are_faults_only_if_the_tunnels_cannot_carry_them():
         lab.must(host, f"{SETTING}ovn-encap-type=vxlan")
     lab.wait(1)
     faults = {line for line in run(LabSystem(lab))[1].splitlines() if line.startswith("fault: ")}
-    assert faults == {f"fault: the VXLAN tunnels cannot carry packets for {name}" for name in ("switch db", "vm3")}
+    assert faults == {
+        f"fault: {name} has the tunnel key {key}, which is too large for the VXLAN tunnels"
+        for name, key in (("switch db", 5000), ("vm3", 3000))
+    }
 
 
 def test_next_hops_of_both_families_are_probed():

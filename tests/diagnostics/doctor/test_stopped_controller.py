@@ -24,7 +24,7 @@ def test_stopped_controller_comes_first_and_hides_its_consequences():
     net.wait(1)
     stopped, misspelled = faults(net)
     assert stopped["problem"] == "ovn-controller does not answer"
-    assert misspelled["fix"] == "ovn-nbctl set Logical_Router r3 options:chassis=HOST" and "far" not in misspelled["evidence"]
+    assert misspelled["fix"].startswith("ovn-nbctl set Logical_Router r3 options:chassis=node2") and "far" not in misspelled["problem"]
 
 
 def test_gateways_of_another_stopped_host_are_one_fault_that_names_no_switch_port():
@@ -33,7 +33,7 @@ def test_gateways_of_another_stopped_host_are_one_fault_that_names_no_switch_por
     net.must("node2", "ovn-appctl -t ovn-controller exit")
     net.wait(1)
     (fault,) = faults(net)
-    assert fault["problem"].startswith("no host is the gateway of r1-web, r2;") and "assigned to node2" in fault["evidence"]
+    assert fault["problem"].startswith("no host is the gateway of r1-web, r2: they are assigned to node2,")
     assert fault["fix"].startswith(
         "ovn-ctl start_controller  # on node2; only if that host is gone: ovn-nbctl lrp-set-gateway-chassis r1-web"
     )

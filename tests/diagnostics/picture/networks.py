@@ -23,6 +23,7 @@ ovn-nbctl lsp-add web vm2 -- lsp-set-addresses vm2 "02:00:00:00:01:02 10.0.1.11"
 ovn-nbctl lsp-add db vm3 -- lsp-set-addresses vm3 "02:00:00:00:02:01 10.0.2.10" -- lsp-set-enabled vm3 disabled
 ovn-nbctl set Logical_Switch_Port vm2 external_ids:a=b -- set Logical_Switch_Port vm3 external_ids:a=b
 ovn-sbctl set Chassis hv2 other_config:ovn-bridge-mappings=physnet:br-ex hostname=node2
+ovn-sbctl set Chassis hv1 other_config:ovn-bridge-mappings=physnet:br-ex
 ovn-sbctl lsp-bind vm1 hv1
 ovn-sbctl lsp-bind cr-r1-public hv1
 """

@@ -482,7 +482,7 @@ def test_tunnel_key_that_is_too_large_for_vxlan_blocks_traffic_between_hosts(lab
     change(lab, "sync")
     assert verdicts(lab, "a", "10.0.1.3") == (False, False, False)
     assert f"has the tunnel key {key}, which is too large for the VXLAN tunnel" in lab.sh("node1", "pyovn why a c").out
-    assert f"{row.rpartition(' ')[0]}: the tunnel key {key} is above" in lab.must("node1", "pyovn problems")
+    assert f"{row.split()[1]} has the tunnel key {key}, which is too large" in lab.must("node1", "pyovn problems")
 
 
 def test_hosts_whose_tunnel_endpoints_have_different_families_cannot_exchange_traffic(lab):

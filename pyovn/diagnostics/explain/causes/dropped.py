@@ -13,7 +13,7 @@ from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.endpoints import ips_of
-from pyovn.diagnostics.network.stages import ACL_ACTION, ACL_EVAL, PORT_SECURITY, REFUSING
+from pyovn.diagnostics.network.stages import DROPS, REFUSING, Drop
 from pyovn.diagnostics.network.words import place
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
@@ -39,22 +39,18 @@ def _for_router(question: Question, leg: Leg, last: TraceStep) -> Cause:
     return cause or Cause(f"{leg.destination} is {place(last.datapath)} itself, which answers only ping", row)
 
 
-STAGES: dict[Stage | None, Callable[[Question, Leg, TraceStep], Cause]] = {
-    **dict.fromkeys(PORT_SECURITY, by_port_security),
-    **dict.fromkeys((*ACL_EVAL, *ACL_ACTION), by_acl),
-    Stage.LS_IN_LB: without_backend,
-    Stage.LS_IN_L2_LKUP: _by_switch,
-    Stage.LS_IN_L2_UNKNOWN: unknown,
-    Stage.LR_IN_ADMISSION: closed_port,
-    Stage.LR_IN_DNAT: without_backend,
-    Stage.LR_IN_IP_INPUT: _for_router,
-    Stage.LR_IN_ARP_RESOLVE: _for_router,
-    Stage.LR_IN_IP_ROUTING: unrouted,
-    Stage.LR_IN_IP_ROUTING_ECMP: unrouted,
-    Stage.LR_IN_POLICY: by_policy,
-    Stage.LR_OUT_DELIVERY: closed_port,
+_EXPLAIN: dict[Drop, Callable[[Question, Leg, TraceStep], Cause]] = {
+    Drop.ACL: by_acl,
+    Drop.PORT_SECURITY: by_port_security,
+    Drop.NO_BACKEND: without_backend,
+    Drop.DISABLED_PORT: _by_switch,
+    Drop.UNKNOWN_ADDRESS: unknown,
+    Drop.ROUTER_PORT: closed_port,
+    Drop.ROUTER_ADDRESS: _for_router,
+    Drop.ROUTE: unrouted,
+    Drop.POLICY: by_policy,
 }
-"""Maps each dropping stage to the function that finds the responsible row."""
+"""Maps each reason to the function that finds the responsible row."""
 
 
 def dropped(question: Question, leg: Leg) -> Cause:
@@ -72,8 +68,8 @@ def dropped(question: Question, leg: Leg) -> Cause:
     if leg.resolved and leg.departed:
         return strayed(question, leg, leg.departed)
     is_refused = last is not None and not leg.departed and last.stage in REFUSING
-    if last is not None and last.stage in STAGES and (leg.resolved or is_refused):
-        return STAGES[last.stage](question, leg, last)
+    if last is not None and last.stage in DROPS and (leg.resolved or is_refused):
+        return _EXPLAIN[DROPS[last.stage]](question, leg, last)
     return unanswered(question, leg) if last is None or not leg.resolved else _unexplained(last)
 
 

@@ -4,19 +4,22 @@ binding.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 
+from pyovn.diagnostics.catalogue.placement import changed_hostname, is_registered
 from pyovn.diagnostics.checks.duplicates import duplicates_on
 from pyovn.diagnostics.checks.vm_mac import mac_mismatch
 from pyovn.diagnostics.clouds.needs import EnablePort, PlugLocalPort, Rebind
-from pyovn.diagnostics.explain.absent_hosts import is_registered, is_stranded, on_absent_host, without_last_host
+from pyovn.diagnostics.explain.absent_hosts import cause_of, is_stranded, on_absent_host, without_last_host
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import mac_in
 from pyovn.diagnostics.network.endpoints import ips_of
+from pyovn.diagnostics.network.hosts import all_hosts
 from pyovn.diagnostics.network.view import PAIRED
-from pyovn.diagnostics.network.words import Command, atom, called, command, counted, nbctl, nearest, on_host, set_port, vsctl
+from pyovn.diagnostics.network.words import Command, atom, called, command, nbctl, nearest, on_host, set_port, vsctl
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_address_lists
@@ -109,7 +112,7 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
         return
     wanted = REQUESTED(row.options)
     remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED, need=Rebind(port.name, _this_host(question)))
-    if wanted and not is_registered(question.network, wanted.split(",")):
+    if wanted and not is_registered(wanted.split(","), all_hosts(question.network)):
         yield _renamed_host(question, port, wanted) or on_absent_host(
             question, port, f"{called(port)} may only be on host", wanted.split(","), row=_of(row, "options"), correction=remedy
         )
@@ -122,20 +125,10 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
 
 
 def _renamed_host(question: Question, port: LogicalPort, wanted: str) -> Cause | None:
-    """The cause if one host has the requested name, but with or without a domain."""
-    names = [row.hostname for row in question.southbound.where(sb.Chassis)]
-    similar = [name for name in names if wanted.startswith(f"{name}.") or name.startswith(f"{wanted}.")]
-    if len(similar) != 1 or "," in wanted:
-        return None
     ports = question.northbound.where(nb.LogicalSwitchPort, columns="options")
-    requests = [name for row in ports for name in REQUESTED(row.options).split(",")]
-    if similar[0] in requests:
-        # Renaming the host would disconnect the ports that use its present name.
-        return None
-    affected = counted(requests.count(wanted), "port")
-    fact = f"host {wanted} now calls itself {similar[0]}, which disconnects {affected}, including {called(port)}"
-    remedy = vsctl("set", "Open_vSwitch", ".", f"external_ids:hostname={atom(wanted)}")
-    return Cause(fact, Row("Chassis", similar[0], "hostname"), (on_host(remedy, similar[0]),))
+    requests = Counter(name for row in ports for name in REQUESTED(row.options).split(","))
+    fault = changed_hostname(wanted, all_hosts(question.network), requests)
+    return fault and cause_of(fault._replace(sentence=f"{fault.sentence}, including {called(port)}"))
 
 
 def is_plugged_here(question: Question, port: LogicalPort) -> bool:

@@ -1,12 +1,15 @@
-"""Finds the chassis of other availability zones to which a host sends packets directly, and not through another host."""
+"""Finds the chassis to which a host sends packets directly, and not through another host.
+
+ovn-controller has no rule for this: it makes a tunnel to every chassis that it can, whether packets need it or not.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from pyovn.diagnostics.catalogue.hosts import Host, runs_controller
 from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.network.chassis import Host
 from pyovn.diagnostics.network.fetch import present
 from pyovn.logical.hosts import share_zone
 from pyovn.schemas import sb
@@ -17,22 +20,29 @@ DISTRIBUTED_HOPS = 2
 
 
 class Peer(NamedTuple):
-    """A remote chassis, and a port of this host whose packets need the tunnel to it."""
+    """A chassis, and a port of this host whose packets need the tunnel to it."""
 
     chassis: Host
     port: str
 
 
-def needed_peers(node: Node, remote: list[Host]) -> list[Peer]:
-    """Those of the `remote` chassis to which this host needs a tunnel, by name. Chassis in other transport zones are apart on purpose."""
-    if not remote:
+def needed_peers(node: Node, candidates: list[Host]) -> list[Peer]:
+    """The `candidates` that have a VM on a tunneled switch of a local VM, or a remote port that a local port reaches. Remote chassis in
+    other transport zones are apart on purpose.
+    """
+    if not candidates:
         return []
-    chassis: dict[str, Host] = {row.uuid: row for row in remote if share_zone(node.chassis.transport_zones, row.transport_zones)}
-    ports = [row for row in node.bindings("type", ["remote"]) if row.chassis in chassis and row.datapath not in node.localnets]
+    in_zone = {host.uuid for host in candidates if share_zone(node.chassis.transport_zones, host.transport_zones)}
+    ports = [row for row in node.bindings("type", ["remote"]) if row.chassis in in_zone and row.datapath not in node.localnets]
     # With ovn-ic, a distributed router on a transit switch needs a gateway chassis instead, which the central node's check reports.
     placed_by_cms = [row for row in ports if PortOptions.requested_chassis(row.options)]
     senders = dict([*_senders(node, placed_by_cms, DISTRIBUTED_HOPS), *_senders(node, ports, 0)])
-    return sorted((Peer(chassis[uuid], port) for uuid, port in senders.items()), key=lambda peer: peer.chassis.name)
+    if any(map(runs_controller, candidates)):
+        vms = {row.datapath: row.logical_port for row in node.bound_ports if not row.type and row.datapath not in node.localnets}
+        for row in node.ports_on(vms):
+            if row.chassis and not row.type:
+                senders[row.chassis] = vms[row.datapath]
+    return [Peer(host, senders[host.uuid]) for host in sorted(candidates, key=lambda host: host.name) if host.uuid in senders]
 
 
 def _senders(node: Node, ports: list[sb.PortBinding], hops: int) -> Iterator[tuple[str, str]]:

@@ -1,0 +1,86 @@
+"""A chassis together with its tunnel endpoints, and the faults of its bridge mappings."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from pyovn.core.listing import some_of
+from pyovn.diagnostics.catalogue.fault import Column, Fault, Fix, Kind, northbound_fix, setting_fix
+from pyovn.logical.hosts import parse_bridge_mappings
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import ChassisConfig
+
+
+class Host(NamedTuple):
+    """The columns of a Chassis row, and the addresses and tunnel types of its Encap rows."""
+
+    uuid: str
+    name: str
+    hostname: str
+    other_config: Mapping[str, str]
+    transport_zones: tuple[str, ...]
+    ips: frozenset[str]
+    types: frozenset[str]
+
+    @property
+    def title(self) -> str:
+        """The name for messages."""
+        return self.hostname or self.name
+
+    @property
+    def mappings(self) -> dict[str, str]:
+        """The bridge of each physical network."""
+        return dict(parse_bridge_mappings(ChassisConfig.ovn_bridge_mappings(self.other_config)))
+
+    def column(self, name: str) -> Column:
+        return Column("Chassis", self.title, name, self.uuid)
+
+
+def runs_controller(chassis: Host | sb.Chassis) -> bool:
+    """Whether a chassis is a host of this availability zone, and no VTEP gateway."""
+    return not ChassisConfig.is_remote(chassis.other_config) and not ChassisConfig.is_vtep(chassis.other_config)
+
+
+def hosts_of(rows: Iterable[sb.Chassis], encaps: Iterable[sb.Encap]) -> list[Host]:
+    by_uuid = {encap.uuid: encap for encap in encaps}
+    hosts = []
+    for row in rows:
+        own = [by_uuid[uuid] for uuid in row.encaps if uuid in by_uuid]
+        ips, types = frozenset(encap.ip for encap in own), frozenset(encap.type for encap in own)
+        hosts.append(Host(row.uuid, row.name, row.hostname, row.other_config, row.transport_zones, ips, types))
+    return hosts
+
+
+def mapping_fix(host: str, mappings: Mapping[str, str], advice: str = "") -> Fix:
+    value = ",".join(f"{network}:{bridge}" for network, bridge in mappings.items())
+    return setting_fix(host, ChassisConfig.ovn_bridge_mappings, value, advice)
+
+
+def unmapped(host: Host, localnets: Mapping[str, str], hosts: Sequence[Host]) -> Fault | None:
+    """The fault if a host maps none of a switch's physical networks. `localnets` has the localnet port of each."""
+    mapped, column = host.mappings, host.column("other_config")
+    if not localnets or not mapped.keys().isdisjoint(localnets):
+        return None
+    if len(localnets) > 1:
+        sentence = f"{host.title} maps no bridge to any of the physical networks {some_of(sorted(localnets))}"
+        fix = mapping_fix(host.title, mapped | {"NETWORK": "BRIDGE"}, "with the one that this host is attached to")
+        return Fault(Kind.BRIDGE_MAPPING, sentence, column, fix)
+    ((network, port),) = localnets.items()
+    sentence = f"{host.title} maps no bridge to the physical network {network or '(none is named)'} of {port}"
+    usual = next((other.mappings[network] for other in hosts if network in other.mappings), "")
+    if not usual and len(mapped) == 1:
+        # No host knows that network, so the port's `network_name` is probably wrong.
+        (name,) = mapped
+        fix = northbound_fix("set", "Logical_Switch_Port", port, f"options:network_name={name}")
+        return Fault(Kind.BRIDGE_MAPPING, f"{sentence}, only to {name}", Column("Logical_Switch_Port", port, "options"), fix)
+    # A bridge that is already mapped would join two physical networks.
+    bridge = usual if usual and usual not in mapped.values() else "BRIDGE"
+    return Fault(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}))
+
+
+def missing_bridge(host: Host, network: str) -> Fault:
+    bridge = host.mappings[network]
+    fix = Fix(("ovs-vsctl", "add-br", bridge, "--", "add-port", bridge, "DEVICE"), host.title)
+    sentence = f"{host.title} has no bridge {bridge} for the physical network {network}"
+    return Fault(Kind.MISSING_BRIDGE, sentence, host.column("other_config"), fix)

@@ -1,0 +1,79 @@
+"""Gateways and VMs that none of their hosts has bound."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+from pyovn.core.listing import counted, some_of
+from pyovn.diagnostics.catalogue.fault import Column, Fault, Fix, Kind, northbound_fix, setting_fix
+from pyovn.diagnostics.catalogue.hosts import Host, runs_controller
+from pyovn.schemas.vswitch_settings import HostIds
+
+GATEWAYS = ("chassisredirect", "l3gateway")
+START_CONTROLLER = "ovn-ctl start_controller"
+
+
+def is_registered(names: Sequence[str], hosts: Sequence[Host]) -> bool:
+    """Whether a chassis has one of these names or hostnames."""
+    return any(host.name in names or host.title in names for host in hosts)
+
+
+def unclaimed(subject: str, wanted: Sequence[str], hosts: Sequence[Host], *, column: Column, fix: Fix, was_up: bool) -> Fault:
+    """The fault of a port that none of the `wanted` hosts has bound. `subject` is the sentence up to their names, and `fix` corrects them.
+
+    A stopped ovn-controller removes its chassis. The only trace of it is that its ports stay `up`.
+    """
+    names = sorted(host.name for host in hosts if runs_controller(host))
+    known = f"the hosts are {some_of(names)}" if names else "no host is registered"
+    if not wanted or is_registered(wanted, hosts):
+        reason = f"but {known}" if set(names).isdisjoint(wanted) else "whose ovn-controller has not claimed it"
+    else:
+        reason = f"which does not exist, or whose ovn-controller has been stopped; {known}"
+        if was_up:
+            fix = Fix(tuple(START_CONTROLLER.split()), " or ".join(wanted), f"only if that host is gone: {fix.line()}")
+        else:
+            fix = fix._replace(advice=f"only if the name is wrong; otherwise run {START_CONTROLLER} there")
+    return Fault(Kind.UNCLAIMED_PORT, f"{subject} {some_of(wanted)}, {reason}", column, fix)
+
+
+class Gateway(NamedTuple):
+    """A gateway router, or a distributed gateway port, that has no host."""
+
+    column: Column
+    """The column that assigns it to hosts."""
+    record: str
+    """The router, the router port or the HA chassis group, as ovn-nbctl accepts it."""
+    was_up: bool
+
+
+def without_host(gateways: Sequence[Gateway], wanted: Sequence[str], hosts: Sequence[Host]) -> Fault:
+    """One fault for all gateways that are assigned to the `wanted` hosts. The fix is for the first one."""
+    column, record, _ = gateways[0]
+    other = min((host.name for host in hosts if runs_controller(host) and host.name not in wanted), default="HOST")
+    subject = f"no host is the gateway of {column.row}: it is assigned to"
+    if column.table == "Logical_Router":
+        subject = f"gateway router {column.row} is assigned to host"
+        fix = northbound_fix("set", "Logical_Router", record, f"options:chassis={other}")
+    elif column.name == "ha_chassis_group":
+        fix = northbound_fix("ha-chassis-group-add-chassis", record, other, "1")
+    else:
+        fix = northbound_fix("lrp-set-gateway-chassis", record, other)
+    if len(gateways) > 1:
+        subject = f"no host is the gateway of {some_of([gateway.column.row for gateway in gateways])}: they are assigned to"
+    return unclaimed(subject, wanted, hosts, column=column, fix=fix, was_up=any(gateway.was_up for gateway in gateways))
+
+
+def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, int]) -> Fault | None:
+    """The fault if exactly one host has the `wanted` name, but with or without a domain. `requests` counts the ports that request each
+    name.
+    """
+    similar = [host for host in hosts if wanted.startswith(f"{host.hostname}.") or host.hostname.startswith(f"{wanted}.")]
+    if len(similar) != 1 or "," in wanted or is_registered([wanted], hosts):
+        return None
+    (host,) = similar
+    if requests.get(host.hostname):
+        # The fix would disconnect the ports that use the present name.
+        return None
+    sentence = f"host {wanted} now calls itself {host.hostname}, which disconnects {counted(requests.get(wanted, 0), 'port')}"
+    return Fault(Kind.CHANGED_HOSTNAME, sentence, host.column("hostname"), setting_fix(host.title, HostIds.hostname, wanted))

@@ -1,0 +1,40 @@
+"""The problems that pyovn's ovn-controller publishes in its Chassis_Private row."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from itertools import chain, repeat
+from typing import NamedTuple
+
+from pyovn.schemas.sb_settings import ChassisReports
+
+KEYS = ChassisReports.ovn_problems, ChassisReports.ovn_remedies, ChassisReports.ovn_subjects
+"""The key for each field of `Report`. Each has one line for each problem."""
+_BEFORE_26_3_8 = {"port": r"\blport ([^, ]+)", "network": r"not found for network '(.*)'$"}
+"""Earlier releases publish no subjects. Their messages, which cannot change any more, have them at these places."""
+
+
+class Report(NamedTuple):
+    text: str
+    remedy: str
+    subject: str
+    """`port:NAME` for a port that the host cannot bind, `network:NAME` for a physical network without its bridge, or else `host`."""
+
+
+def encode(reports: Sequence[Report]) -> dict[str, str]:
+    return {key: "\n".join(lines) for key, lines in zip(KEYS, zip(*reports))}
+
+
+def decode(external_ids: Mapping[str, str]) -> list[Report]:
+    texts, remedies, subjects = (key(external_ids).splitlines() for key in KEYS)
+    if len(subjects) != len(texts):
+        subjects = list(map(_earlier_subject, texts))
+    return list(map(Report, texts, chain(remedies, repeat("")), subjects))
+
+
+def _earlier_subject(text: str) -> str:
+    for kind, pattern in _BEFORE_26_3_8.items():
+        if found := re.search(pattern, text):
+            return f"{kind}:{found[1]}"
+    return "host"
