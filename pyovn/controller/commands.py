@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
@@ -12,7 +13,7 @@ from pyovn.controller.evpn import dumps as evpn_dumps
 from pyovn.controller.host.settings import is_on
 from pyovn.controller.ofctrl.desired import every_flow
 from pyovn.controller.registration import chassis_status
-from pyovn.core.management import CHASSIS_STATUS, FLOWS_INSTALLED, FLOWS_STATUS, CommandError, Commands
+from pyovn.core.management import CHASSIS_STATUS, FLOW_COUNTS, FLOWS_INSTALLED, FLOWS_STATUS, CommandError, Commands
 from pyovn.core.number import whole_number
 from pyovn.logical.actions.groups import group_text
 from pyovn.query import Engine
@@ -42,6 +43,7 @@ def register(commands: Commands, machine: Controller, is_connected: Callable[[],
     offer("connection-status", lambda _: "connected\n" if is_connected() else "not connected\n")
     offer(CHASSIS_STATUS, lambda _: f"{chassis_status(machine, is_connected=is_connected())}\n")
     offer(FLOWS_STATUS, lambda _: f"{FLOWS_INSTALLED if machine.has_installed_flows else 'waiting'}\n")
+    offer(FLOW_COUNTS, lambda _: _flow_counts(machine))
     offer("ct-zone-list", lambda _: "".join(f"{name} {zone}\n" for name, zone in machine.zones.of.items()))
     offer("group-table-list", lambda _: _numbers({group_text(spec): number for spec, number in machine.allocators.groups.of.items()}))
     offer("meter-table-list", lambda _: _numbers(machine.allocators.meters.of))
@@ -75,6 +77,13 @@ def _dump(machine: Controller, dump: Callable[[Engine], str], _: Sequence[str]) 
 
 def _numbers(given: Mapping[str, int]) -> str:
     return "".join(f"{name}: {given[name]}\n" for name in sorted(given))
+
+
+def _flow_counts(machine: Controller) -> str:
+    if not machine.has_installed_flows:
+        return ""
+    counts = Counter(key.table for key in machine.switch.desired.rules)
+    return "".join(f"{table} {count}\n" for table, count in sorted(counts.items()))
 
 
 def _recompute(machine: Controller) -> str:

@@ -21,6 +21,7 @@ CHASSIS_STATUS, CHASSIS_READY, CHASSIS_FAILED = "chassis-status", "ready", "fail
 after a persistent failure.
 """
 CHASSIS_UNREGISTERED = f"{CHASSIS_FAILED}not registered: "
+FLOW_COUNTS = "debug/flow-counts"
 FLOWS_STATUS, FLOWS_INSTALLED = "flows-status", "installed"
 """The command that reports whether the switch has all flows that ovn-controller wants, and the reply if it has."""
 STANDBY, NOT_ON_STANDBY = "bfd/standby", "not on standby"

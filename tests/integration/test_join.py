@@ -32,7 +32,7 @@ def test_ovn_ctl_join_fails_until_the_host_is_a_reachable_chassis(hosts):
     run(hosts, FIRST, "ovn-sbctl chassis-del old")
     run(hosts, SECOND, "until ovn-appctl -t ovn-controller chassis-status | grep -qx ready; do sleep 0.1; done; ovn-ctl join")
 
-    assert "127.0.0.1 is a loopback address" in run(hosts, FIRST, "ovn-nbctl problems")
+    assert "which is the loopback address 127.0.0.1" in run(hosts, FIRST, "ovn-nbctl problems")
     assert "cannot reach the tunnel endpoint 127.0.0.1" in refusal(hosts, FIRST, "")
     run(hosts, FIRST, "ip route add default via 192.0.2.254; ovn-ctl join")
     assert sorted(run(hosts, FIRST, ENDPOINTS).split()) == ["192.0.2.1", "192.0.2.2"]

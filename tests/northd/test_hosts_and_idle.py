@@ -83,7 +83,7 @@ def test_network_without_hosts_reports_no_unbound_ports():
 
 
 def test_unreachable_and_shared_tunnel_endpoints_are_reported():
-    assert "127.0.0.1 is a loopback address" in found("ovn-sbctl chassis-add hv3 geneve 127.0.0.1")["Chassis hv3"][0]
+    assert "which is the loopback address 127.0.0.1" in found("ovn-sbctl chassis-add hv3 geneve 127.0.0.1")["Chassis hv3"][0]
     for ip in ("0.0.0.0", "224.0.0.1", "255.255.255.255", "ff02::1"):
         assert found(f"ovn-sbctl chassis-add hv3 geneve {ip}")["Chassis hv3"][0] == f"tunnel endpoint {ip} is not a unicast IP address"
     shared = found("ovn-sbctl chassis-add hv3 vxlan 192.0.2.2")

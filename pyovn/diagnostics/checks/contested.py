@@ -1,6 +1,6 @@
 """Finds the traffic that depends on an IP or MAC address which has two owners on one physical network.
 
-Both owners answer ARP for such an IP address. A physical switch sends the frames for such a MAC address to the host that used it last.
+`catalogue/addresses.py` has the rule. Addresses are counted first, because finding their owners takes a request for each router.
 `duplicates.py` covers two ports of one logical switch.
 """
 
@@ -8,15 +8,16 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
-from typing import NamedTuple
+from itertools import chain
 
-from pyovn.diagnostics.checks.duplicates import routers_by_address
-from pyovn.diagnostics.network.addresses import addresses_in, mac_in, macs_in, parse_address
+from pyovn.diagnostics.catalogue.addresses import SHARED, Owner, rivals, two_owners
+from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, mac_in, macs_in, parse_address
+from pyovn.diagnostics.network.endpoints import plain_address
 from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.translations import FloatingIp, distributed_addresses, external_macs
-from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.view import ReadNetwork, datapath_of
 from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.outside.segments import Segment, physical_ports
 from pyovn.diagnostics.reach.exchange import Journey
@@ -24,20 +25,11 @@ from pyovn.diagnostics.reach.physical import attachments
 from pyovn.diagnostics.reach.steps import Doubt, is_gateway_port
 from pyovn.diagnostics.reach.values import equal
 from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.northd.vip_sets import set_name
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
-
-
-class _Owner(NamedTuple):
-    """A VM, router or distributed floating IP that has a MAC address."""
-
-    name: str
-    place: str
-    """The port or chassis that decides from which host its frames come. Owners with the same place can share an address."""
-    switch: str = ""
-    """The logical switch of its port; empty for a floating IP."""
 
 
 def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
@@ -45,28 +37,11 @@ def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     ipv6 = journey.sent.ipv6
     for step in (each for each in journey.steps if not each.datapath.is_router):
         for segment in map(network.segment, network.localnets(step.datapath.uuid)):
-            for address, sentence in (*_contested_ips(network, segment, ipv6), *_shared_by_routers(network, step.datapath.uuid, ipv6)):
+            for address, sentence in _contested_ips(network, step.datapath.uuid, segment, ipv6):
                 yield sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address, step.boxes)[0]
             for mac, sentence in _contested_macs(network, segment):
                 # The source address counts too, because replies are sent to it.
                 yield from ((sentence, equal(step.fields[at], mac, step.boxes)[0]) for at in (slot.ETH_SRC, slot.ETH_DST))
-
-
-@remembered
-def _shared_by_routers(network: ReadNetwork, switch: str, ipv6: bool) -> list[tuple[int, str]]:
-    """The addresses in a switch's subnets for which several routers on its physical network answer. Gateway routers do not count, because
-    those of ovn-kubernetes share addresses on purpose.
-    """
-    own = [address for port, address in network.routers(switch) if is_gateway_port(port)]
-    on_link, found = subnets(own, ipv6=ipv6), []
-    shared = ((parse_address(text), owners) for text, owners in routers_by_address(network).items() if len(owners) > 1) if on_link else ()
-    for address, owners in ((each, owners) for each, owners in shared if each and each.ipv6 == ipv6 and on_link.has(each.ip)):
-        switches = {each for port in network.localnets(switch) for each in _switches_on(network, network.segment(port))}
-        ports = {port for each in switches for port, subnet in network.routers(each) if port.kind == "patch" and subnet.covers(address)}
-        ports = {port for port in ports if network.datapath(port.datapath).northbound in owners and _is_live_gateway(network, port)}
-        if len(names := sorted(map(called, {network.datapath(port.datapath) for port in ports}))) > 1:
-            found.append((address.ip, f"routers {names[0]} and {names[1]} both have the address {address} on a physical network"))
-    return found
 
 
 def _switches_on(network: ReadNetwork, segment: Segment) -> list[str]:
@@ -74,50 +49,107 @@ def _switches_on(network: ReadNetwork, segment: Segment) -> list[str]:
 
 
 @remembered
-def _contested_ips(network: ReadNetwork, segment: Segment, ipv6: bool) -> list[tuple[int, str]]:
-    """The addresses of running VMs that a router has as a NAT address or VIP. An unbound port does not count, because clouds reserve a
-    VIP with such a port.
-    """
-    if not any(each.has_vms for each in attachments(network, segment)):
+def _contested_ips(network: ReadNetwork, switch: str, segment: Segment, ipv6: bool) -> list[tuple[int, str]]:
+    """The contested ones among the addresses of a physical network's VMs, and those in the subnets of a switch's gateway ports."""
+    on_link = subnets([address for port, address in network.routers(switch) if is_gateway_port(port)], ipv6=ipv6)
+    vms = _vms_by_address(network, segment)
+    if not on_link and not vms:
         return []
-    switches = _switches_on(network, segment)
-    vms = [(port, own) for each in switches for port in network.ports(each, "") if port.chassis for own in addresses_in(port.addresses)]
     found = []
-    for vm, address in ((vm, own) for vm, own in vms if own.ipv6 == ipv6 and str(own) in routers_by_address(network)):
-        sides = (side for each in switches for side, own in network.routers(each) if own.covers(address) and own.ip != address.ip)
-        for router in (network.datapath(side.datapath) for side in sides):
-            if router.northbound in routers_by_address(network)[str(address)]:
-                found.append((address.ip, f"{vm.name} and router {called(router)} both have the address {address} on a physical network"))
+    for text, claims in _claims_of_routers(network).items():
+        address = parse_address(text) if text in vms or len(claims) > 1 else None
+        if address is None or address.ipv6 != ipv6 or not (text in vms or on_link.has(address.ip)):
+            continue
+        if pair := rivals([*vms.get(text, ()), *_answering(network, segment, address, claims)]):
+            found.append((address.ip, two_owners(text, *pair)))
     return found
+
+
+@remembered
+def _vms_by_address(network: ReadNetwork, segment: Segment) -> dict[str, list[Owner]]:
+    found: dict[str, list[Owner]] = {}
+    if any(each.has_vms for each in attachments(network, segment)):
+        for port, owner in _running_vms(network, segment):
+            for address in addresses_in(port.addresses):
+                found.setdefault(str(address), []).append(owner)
+    return found
+
+
+def _running_vms(network: ReadNetwork, segment: Segment) -> Iterator[tuple[LogicalPort, Owner]]:
+    """An unbound port does not count, because clouds reserve a VIP with such a port."""
+    for switch in _switches_on(network, segment):
+        for port in network.ports(switch, ""):
+            if port.chassis:
+                yield port, Owner(port.name, _outermost(network, port.name), switch)
+
+
+@remembered
+def _claims_of_routers(network: ReadNetwork) -> dict[str, set[tuple[str, str]]]:
+    """The routers that have each address on a port, in a NAT rule, or as a VIP for which they answer ARP or ND. Each comes with the VM
+    of a distributed floating IP, or else with "".
+    """
+    northbound, claims = network.northbound, dict[str, set[tuple[str, str]]]()
+    rules = northbound.where(nb.NAT)
+    vms: dict[str, str] = {row.uuid: row.logical_port for row in rules if row.external_mac and row.logical_port}
+    texts: dict[str, tuple[str, ...]] = {row.uuid: row.networks for row in northbound.where(nb.LogicalRouterPort, columns="networks")}
+    texts |= {row.uuid: (row.external_ip,) for row in rules}
+    for router in northbound.where(nb.LogicalRouter, columns="nat ports"):
+        for uuid in chain[str](router.nat, router.ports):
+            for text in texts[uuid]:
+                claims.setdefault(plain_address(text.partition("/")[0]), set()).add((router.uuid, vms.get(uuid, "")))
+    routers = (each for each in map(datapath_of, network.southbound.where(sb.DatapathBinding)) if each.is_router)
+    by_set = {set_name(router.key, ipv6=ipv6): router.northbound for router in routers for ipv6 in (False, True)}
+    for row in network.southbound.among(sb.AddressSet, "name", list(by_set)):
+        for text in row.addresses:
+            claims.setdefault(plain_address(text), set()).add((by_set[row.name], ""))
+    return claims
+
+
+@remembered
+def routers_by_address(network: ReadNetwork) -> dict[str, set[str]]:
+    return {address: {router for router, _ in claims} for address, claims in _claims_of_routers(network).items()}
+
+
+def _answering(network: ReadNetwork, segment: Segment, address: PortAddress, claims: set[tuple[str, str]]) -> Iterator[Owner]:
+    """The routers and floating IPs among the `claims` for an address that answer for it on a physical network."""
+    for switch in _switches_on(network, segment):
+        for port, own in network.routers(switch):
+            router = network.datapath(port.datapath)
+            vms = {vm for uuid, vm in claims if uuid == router.northbound and own.covers(address)}
+            if not vms or (has_gateway(port) and not _is_live_gateway(network, port)):
+                continue
+            is_distributed = is_gateway_port(port)
+            if is_distributed:
+                yield from (_floating_ip(network, address, vm) for vm in vms if vm)
+            if "" in vms or not is_distributed:
+                yield Owner(f"router {called(router)}", router.uuid if is_distributed else SHARED, switch if own.ip == address.ip else "")
+
+
+def _floating_ip(network: ReadNetwork, address: PortAddress, vm: str) -> Owner:
+    return Owner(f"the floating IP {address} of {vm}", _outermost(network, vm))
 
 
 @remembered
 def _contested_macs(network: ReadNetwork, segment: Segment) -> list[tuple[int, str]]:
     """The MAC addresses that two hosts may use, unless two ports of one logical switch have them."""
-    # Count the addresses first, because finding their owners takes a request for each router.
     counts = Counter(mac for each in attachments(network, segment) for first, last in each.macs for mac in range(first, last + 1))
     counts.update(external_macs(network))
-    owners: dict[int, list[_Owner]] = {mac: [] for mac, count in counts.items() if count > 1}
+    owners: dict[int, list[Owner]] = {mac: [] for mac, count in counts.items() if count > 1}
     for mac, owner in _owners(network, segment) if owners else ():
         owners.get(mac, []).append(owner)
-    found = []
-    for mac, some in sorted(owners.items()):
-        pairs = ((one, other) for one in sorted(some) for other in sorted(some) if one.place != other.place)
-        if pair := next(((one, other) for one, other in pairs if not one.switch or one.switch != other.switch), None):
-            found.append((mac, f"{pair[0].name} and {pair[1].name} both have the MAC address {format_mac(mac)} on a physical network"))
-    return found
+    return [(mac, two_owners(format_mac(mac), *pair)) for mac, some in sorted(owners.items()) if (pair := rivals(some))]
 
 
-def _owners(network: ReadNetwork, segment: Segment) -> Iterator[tuple[int, _Owner]]:
+def _owners(network: ReadNetwork, segment: Segment) -> Iterator[tuple[int, Owner]]:
     """The running VMs, the gateways and the distributed floating IPs on a physical network, each with its MAC address."""
+    for vm, owner in _running_vms(network, segment):
+        yield from ((mac, owner) for mac in macs_in(vm.addresses))
     for switch in _switches_on(network, segment):
-        for port in (each for each in network.ports(switch, "") if each.chassis):
-            yield from ((mac, _Owner(port.name, _outermost(network, port.name), switch)) for mac in macs_in(port.addresses))
         for port in (each for each in dict.fromkeys(port for port, _ in network.routers(switch)) if _is_live_gateway(network, each)):
             place = PortOptions.l3gateway_chassis(port.options) or port.name
-            yield mac_in(port.addresses), _Owner(f"router {called(network.datapath(port.datapath))}", place, switch)
-            floating = _floating_ips(network, port)
-            yield from ((each.outer.mac, _Owner(f"the floating IP {each.outer}", _outermost(network, each.port))) for each in floating)
+            yield mac_in(port.addresses), Owner(f"router {called(network.datapath(port.datapath))}", place, switch)
+            for floating in _floating_ips(network, port):
+                yield floating.outer.mac, _floating_ip(network, floating.outer, floating.port)
 
 
 def _is_live_gateway(network: ReadNetwork, port: LogicalPort) -> bool:

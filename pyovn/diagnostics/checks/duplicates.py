@@ -6,22 +6,20 @@ installs. If the switch does not answer ARP for the ports, both VMs do.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from functools import lru_cache
-from itertools import chain, combinations
+from itertools import combinations
 from typing import NamedTuple
 
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in, text_of
-from pyovn.diagnostics.network.endpoints import plain_address
 from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.view import PAIRED, ReadNetwork, datapath_of
+from pyovn.diagnostics.network.view import PAIRED, ReadNetwork
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import OUTPORT, equal, within
 from pyovn.diagnostics.reach.walk import Step
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import merge
-from pyovn.northd.vip_sets import set_name
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.schemas import nb, sb
@@ -114,23 +112,6 @@ def _entries(network: ReadNetwork, switch: str) -> dict[str, tuple[str, ...]]:
     for row in network.southbound.among(sb.PortBinding, "logical_port", list(sides), columns="logical_port mac"):
         entries[sides[row.logical_port]] += row.mac
     return entries
-
-
-@remembered
-def routers_by_address(network: ReadNetwork) -> dict[str, set[str]]:
-    """The routers that have each address, in a NAT rule, on a port, or as a VIP for which they answer ARP or ND."""
-    northbound, owners = network.northbound, dict[str, set[str]]()
-    texts: dict[str, Sequence[str]] = {row.uuid: [row.external_ip] for row in northbound.where(nb.NAT)}
-    texts |= {row.uuid: row.networks for row in northbound.where(nb.LogicalRouterPort, columns="networks")}
-    for router in northbound.where(nb.LogicalRouter, columns="nat ports"):
-        for text in (text for uuid in chain[str](router.nat, router.ports) for text in texts[uuid]):
-            owners.setdefault(plain_address(text.partition("/")[0]), set()).add(router.uuid)
-    routers = (each for each in map(datapath_of, network.southbound.where(sb.DatapathBinding)) if each.is_router)
-    by_set = {set_name(router.key, ipv6=ipv6): router.northbound for router in routers for ipv6 in (False, True)}
-    for row in network.southbound.among(sb.AddressSet, "name", list(by_set)):
-        for text in row.addresses:
-            owners.setdefault(plain_address(text), set()).add(by_set[row.name])
-    return owners
 
 
 def _is_enabled(network: ReadNetwork, port: LogicalPort) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from pyovn.diagnostics.catalogue.upstream import Difference, runs_upstream
 from pyovn.diagnostics.checks.contested import contested_addresses
 from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.stages import ACL_EVAL, stage_named
@@ -76,9 +77,6 @@ def _subport_with_same_tag(network: ReadNetwork, port: LogicalPort) -> str:
     return min(set(twins) - {port.name}, default="")
 
 
-_BETWEEN_ZONES = ChassisConfig.is_interconn, ChassisConfig.is_remote
-
-
 def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """Report hosts without `ovn-is-interconn` that exchange packets with another availability zone. Only pyovn's ovn-controller gives
     them the tunnels.
@@ -88,6 +86,6 @@ def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     crossing = [box for step, port in ends if port and port.kind == "remote" for box in step.boxes]
     for step in steps if crossing else ():
         for host, boxes in cases(step.fields[HOST], intersect(step.boxes, crossing)):
-            if (chassis := network.chassis(host)) and not any(flag(chassis.other_config) for flag in _BETWEEN_ZONES):
+            if (chassis := network.chassis(host)) and runs_upstream(chassis) and not ChassisConfig.is_interconn(chassis.other_config):
                 fact = f"{chassis.name} lacks external_ids:ovn-is-interconn=true"
-                yield f"{fact}, without which upstream's ovn-controller makes no tunnels to other availability zones", boxes
+                yield f"{fact}, and {Difference.INTERCONNECTION.sentence}", boxes

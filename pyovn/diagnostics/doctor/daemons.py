@@ -65,7 +65,10 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
     if reason := _failure(lambda: node.switch_version):
         yield Finding("ovs-vswitchd does not answer", reason, "ovs-ctl restart")
         return
-    if any(SwitchSettings.flow_restore_wait(row.other_config) for row in node.rows(vswitch.OpenvSwitch, "other_config")):
+    if node.is_restart_unfinished:
+        problem = "a restart of the switch has been interrupted, unless ovs-ctl is still running; ovn-controller waits for its end"
+        yield Finding(problem, f"external_ids:{HostIds.ovs_ctl_restores_flows} is set", "ovs-ctl start")
+    elif any(SwitchSettings.flow_restore_wait(row.other_config) for row in node.rows(vswitch.OpenvSwitch, "other_config")):
         fix = "ovs-vsctl remove Open_vSwitch . other_config flow-restore-wait"
         yield Finding("ovs-vswitchd waits for its flows to be restored, unless it is just restarting", "flow-restore-wait is true", fix)
     counter = partial(node.counter, SWITCH)

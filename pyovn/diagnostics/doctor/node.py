@@ -74,7 +74,7 @@ class Node:
     """A host, a central node, or both. `options` may name the databases (`nb`, `sb`) and TLS files."""
 
     def __init__(self, system: System, env: Mapping[str, str], options: Mapping[str, str]) -> None:
-        self.system, self._options = system, options
+        self.system, self._env, self._options = system, env, options
         self.remotes = {SWITCH: f"unix:{ovs_paths(env).rundir}/db.sock", NORTHBOUND: options.get("nb") or default_nb_db(env)}
         self._default_southbound, self._rundir = default_sb_db(env), ovs_paths(env).rundir
         self._ovn_rundir = str(paths_of("ovn-", env).rundir).rstrip("/")
@@ -89,6 +89,12 @@ class Node:
         self.port_of: dict[str, vswitch.Port] = {}
         """The Port row of each interface of `bridges`, by the interface's name."""
         self._other_ends: dict[str, Device | CannotCheck | None] = {}
+
+    def afresh(self) -> Node:
+        """The same machine, with the same connections and an empty cache."""
+        node = Node(self.system, self._env, self._options)
+        node._connections = self._connections
+        return node
 
     @cached_property
     def has_switch(self) -> bool:
@@ -370,6 +376,13 @@ class Node:
         for bridge in self.rows(vswitch.Bridge, "name ports"):
             bridges[bridge.name] = [row for uuid in bridge.ports for row in members.get(uuid, ())]
         return bridges
+
+    @property
+    def is_restart_unfinished(self) -> bool:
+        """Whether `ovs-ctl` has begun to restore the switch's flows, and has not finished."""
+        with suppress(CannotCheck):
+            return self.has_switch and HostIds.ovs_ctl_restores_flows(self.settings)
+        return False
 
     @property
     def integration_bridge(self) -> str:

@@ -55,15 +55,16 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
     if not as_host or not node.is_host:
         return
     # Import late: a central node does not need these modules, and loading them would delay every answer.
-    from pyovn.diagnostics.doctor.physical import down_underlay, uplinks
-    from pyovn.diagnostics.doctor.report import BOTH, HOST, Check, result_of
+    from pyovn.diagnostics.doctor import report
+    from pyovn.diagnostics.doctor.physical import down_underlay, flows, uplinks
 
-    checks: dict[str, Check] = HOST | BOTH | {"uplinks": partial(uplinks, with_underlay=False), "underlay": down_underlay}
+    checks = {name: check.test for name, check in report.CHECKS.items()}
+    checks |= {"flows": partial(flows, with_counts=False), "uplinks": partial(uplinks, with_underlay=False), "underlay": down_underlay}
     faults, subports = list[LocalFault](), dict[str, list[str]]()
     with suppress(CannotCheck):
         host = _host_name(node)
         for check in CHECKS:
-            result = result_of(check, checks[check], node)
+            result = report.result_of(check, checks[check], node)
             # The path of an answer can show that the host needs an uplink after all.
             faults += (LocalFault(host, check, each) for each in (*result.findings, *(result.notes if check == "uplinks" else ())))
         subports = _subports(node, {fault.finding.port for fault in faults if fault.finding.port})

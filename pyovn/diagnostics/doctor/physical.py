@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterator
 
+from pyovn.core.management import FLOW_COUNTS
 from pyovn.diagnostics.catalogue.hosts import mapping_fix, missing_bridge, unmapped
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.routing import bridged_redirects, centralized_ports, routed_switches
@@ -62,7 +64,7 @@ def _has_address(node: Node, bridge: str) -> bool:
 
 def uplinks(node: Node, *, with_underlay: bool = True) -> Iterator[Finding]:
     """Check that each mapped bridge exists and has a live uplink that carries the VLANs in use. A bridge with an IP address needs no uplink
-    for untagged frames, because the host may route them. With `with_underlay`, also check the link that the tunnels use.
+    for untagged frames, because the host may route them. Also check the link that the tunnels use.
     """
     yield from _missing_uplinks(node)
     yield from down_underlay(node, skipped=mapped_bridges(node).values()) if with_underlay else ()
@@ -167,8 +169,10 @@ def underlay_addresses(node: Node) -> Iterator[tuple[str, str]]:
         yield from ((name, info["local"]) for info in device["addr_info"] if parse_address(info["local"]) in endpoints)
 
 
-def flows(node: Node) -> Iterator[Finding]:
-    """Check that the integration bridge and the provider bridges have OpenFlow flows."""
+def flows(node: Node, *, with_counts: bool = True) -> Iterator[Finding]:
+    """Check that the integration bridge and the provider bridges have OpenFlow flows. With pyovn's `ovn-controller`, also check that
+    no table has fewer flows than that daemon needs.
+    """
     _ = node.switch_version
     for bridge in sorted({node.integration_bridge, *mapped_bridges(node).values()} & node.bridges.keys()):
         output = node.system.run(*node.ofctl(bridge), "dump-aggregate", bridge, "table=0")
@@ -177,11 +181,31 @@ def flows(node: Node) -> Iterator[Finding]:
             add_flow = command(*node.ofctl(bridge), "add-flow", bridge, "priority=0,actions=NORMAL") + "  # unless a controller manages it"
             fix = add_flow if is_provider else "ovn-ctl restart_controller"
             yield Finding(f"the bridge {bridge} has no flows, so it drops all packets", "its table 0 is empty", fix)
+        elif with_counts and not is_provider:
+            yield from _missing_flows(node, bridge)
         elif "flow_count=1" in output.split() and is_provider:
             for port in _sharing_mac(node, bridge):
                 problem = f"the bridge {bridge} lacks the flows that divide packets between the host and {port}"
                 evidence = "both have the same MAC address, and table 0 has only one flow"
                 yield Finding(problem, evidence, "kubectl -n NAMESPACE delete pod OVNKUBE_NODE_POD  # or restart what manages the bridge")
+
+
+def _missing_flows(node: Node, bridge: str) -> Iterator[Finding]:
+    try:
+        needed = node.system.ask("ovn-controller", FLOW_COUNTS)
+    except CannotCheck:
+        # Upstream's ovn-controller lacks the command.
+        return
+    tables = node.system.run(*node.ofctl(bridge), "dump-tables", bridge)
+    active = {int(table): int(count) for table, count in re.findall(r"table (\d+)\b.*:\n +active=(\d+)", tables)}
+    for line in needed.splitlines():
+        table, count = map(int, line.split())
+        # ovs-ofctl prints `ditto` for a table that equals the one before it.
+        present = active[max(number for number in active if number <= table)]
+        if present < count:
+            fix = "ovn-appctl -t ovn-controller recompute  # if the switch refuses the flows, the daemon's log has the reason"
+            yield Finding(f"{bridge} lacks flows of ovn-controller", f"table {table} has {present} flows, and needs {count}", fix)
+            return
 
 
 def _sharing_mac(node: Node, bridge: str) -> Iterator[str]:

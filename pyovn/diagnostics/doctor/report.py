@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from enum import Enum
 from typing import NamedTuple
 
 from pyovn.diagnostics.doctor import daemons, datapath, listeners, mtus, optional, physical, port_config, ports, probes, redundancy, tunnels
@@ -10,37 +11,70 @@ from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.owners import with_owners_fix
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 
-Check = Callable[[Node], Iterator[Finding]]
+Test = Callable[[Node], Iterator[Finding]]
+CHANGE_S = 3
+"""The time that a change in progress gets to finish, such as the start or migration of a VM."""
 _DENIED = ": Permission denied"
 
-HOST_DAEMONS: dict[str, Check] = {"switch": daemons.switch_daemons, "ovn-controller": daemons.controller}
-HOST: dict[str, Check] = {
-    **HOST_DAEMONS,
-    "identity": tunnels.identity,
-    "tunnels": tunnels.endpoint,
-    "transport zones": tunnels.transport_zones,
-    "bridge mappings": physical.mappings,
-    "uplinks": physical.uplinks,
-    "flows": physical.flows,
-    "OpenFlow ports": port_config.dropping_ports,
-    "MTUs": mtus.mtus,
-    "VM devices": ports.devices,
-    "port bindings": ports.bindings,
-    "conntrack": datapath.conntrack,
-    "slow path": datapath.slow_path,
+
+class Role(Enum):
+    """The machines on which a check runs. Each value is the description in pyovn-checks(7)."""
+
+    HOST = "a host"
+    CENTRAL = "a central node"
+    HOST_OR_CENTRAL = "a host or central node"
+    CLUSTER_MEMBER = "a cluster member"
+    COPY = "a backup server or relay"
+    SOUTHBOUND_SERVER = "the southbound server's machine"
+    RELAY = "a relay"
+    IPSEC_HOST = "a host with ovs-monitor-ipsec"
+    INTERCONNECTION = "a machine with ovn-ic"
+    DATABASE_FILES = "a machine with a database file"
+    PROBING_HOST = "a host, with --probe"
+    ANY = "every machine"
+
+
+class Check(NamedTuple):
+    test: Test
+    role: Role
+    needs_flows: bool = False
+    """Whether an unfinished restart of the switch causes faults of this check."""
+    sees_changes: bool = False
+    """Whether a change in progress looks like a fault."""
+
+
+CHECKS = {
+    "cluster": Check(redundancy.clusters, Role.CLUSTER_MEMBER),
+    "replication": Check(redundancy.replication, Role.COPY),
+    "central daemons": Check(daemons.central_daemons, Role.CENTRAL),
+    "switch": Check(daemons.switch_daemons, Role.HOST),
+    "ovn-controller": Check(daemons.controller, Role.HOST, needs_flows=True),
+    "southbound listeners": Check(listeners.southbound_listeners, Role.SOUTHBOUND_SERVER),
+    "relay listeners": Check(listeners.relay_listeners, Role.RELAY),
+    "other hosts": Check(daemons.all_controllers, Role.CENTRAL),
+    "gateways": Check(tunnels.gateways, Role.CENTRAL, sees_changes=True),
+    "identity": Check(tunnels.identity, Role.HOST),
+    "tunnels": Check(tunnels.endpoint, Role.HOST, needs_flows=True, sees_changes=True),
+    "transport zones": Check(tunnels.transport_zones, Role.HOST),
+    "bridge mappings": Check(physical.mappings, Role.HOST),
+    "uplinks": Check(physical.uplinks, Role.HOST),
+    "flows": Check(physical.flows, Role.HOST, needs_flows=True, sees_changes=True),
+    "OpenFlow ports": Check(port_config.dropping_ports, Role.HOST),
+    "MTUs": Check(mtus.mtus, Role.HOST),
+    "VM devices": Check(ports.devices, Role.HOST, sees_changes=True),
+    "port bindings": Check(ports.bindings, Role.HOST, needs_flows=True, sees_changes=True),
+    "conntrack": Check(datapath.conntrack, Role.HOST),
+    "slow path": Check(datapath.slow_path, Role.HOST),
+    "IPsec": Check(optional.ipsec, Role.IPSEC_HOST),
+    "ovn-ic": Check(optional.interconnection, Role.INTERCONNECTION),
+    "MAC bindings": Check(physical.mac_bindings, Role.HOST_OR_CENTRAL, sees_changes=True),
+    "disk space": Check(daemons.disk_space, Role.DATABASE_FILES),
+    "certificates": Check(daemons.certificates, Role.ANY),
+    "tunnel probes": Check(probes.tunnel_traffic, Role.PROBING_HOST, needs_flows=True),
+    "path MTUs": Check(probes.path_mtus, Role.PROBING_HOST),
+    "next hops": Check(probes.next_hops, Role.PROBING_HOST),
 }
-CENTRAL_DAEMONS: dict[str, Check] = {"central daemons": daemons.central_daemons}
-CENTRAL: dict[str, Check] = {"other hosts": daemons.all_controllers, "gateways": tunnels.gateways}
-SOUTHBOUND_SERVER: dict[str, Check] = {"southbound listeners": listeners.southbound_listeners}
-RELAY: dict[str, Check] = {"relay listeners": listeners.relay_listeners}
-CLUSTER_MEMBER: dict[str, Check] = {"cluster": redundancy.clusters}
-BACKUP_OR_RELAY: dict[str, Check] = {"replication": redundancy.replication}
-IPSEC_HOST: dict[str, Check] = {"IPsec": optional.ipsec}
-INTERCONNECTION: dict[str, Check] = {"ovn-ic": optional.interconnection}
-BOTH: dict[str, Check] = {"MAC bindings": physical.mac_bindings}
-DATABASE_FILES: dict[str, Check] = {"disk space": daemons.disk_space}
-ALL: dict[str, Check] = {"certificates": daemons.certificates}
-PROBES: dict[str, Check] = {"tunnel probes": probes.tunnel_traffic, "path MTUs": probes.path_mtus, "next hops": probes.next_hops}
+"""All checks by name. The daemons come first, because their faults cause others."""
 
 
 class Result(NamedTuple):
@@ -57,23 +91,48 @@ def examine(node: Node, *, probe: bool) -> list[Result]:
     """Run the checks that apply to the node. There are none if it runs neither an Open vSwitch configured for OVN, nor a northbound
     database, nor a cluster member, backup server, relay or `ovn-ic`.
     """
-    checks = (CLUSTER_MEMBER if node.settled_clusters else {}) | (BACKUP_OR_RELAY if node.has_relay or redundancy.copies(node) else {})
-    # The daemons come first, because their faults cause others.
-    checks |= (CENTRAL_DAEMONS if node.is_central else {}) | (HOST_DAEMONS if node.is_host else {})
-    checks |= (SOUTHBOUND_SERVER if node.has_southbound_server else {}) | (RELAY if node.has_relay else {})
-    checks |= CENTRAL if node.is_central else {}
-    checks |= (HOST if node.is_host else {}) | (IPSEC_HOST if node.is_host and node.has_ipsec_monitor else {})
-    checks |= INTERCONNECTION if node.has_interconnection_daemon else {}
-    if node.is_central or node.is_host:
-        checks |= BOTH
+    roles = _roles(node, probe=probe)
+    if Role.HOST_OR_CENTRAL in roles:
         daemons.read_sequence_numbers(node)
-    checks |= DATABASE_FILES if checks and node.database_files else {}
-    checks |= (ALL if checks else {}) | (PROBES if probe and node.is_host else {})
-    return [result_of(name, check, node) for name, check in checks.items()]
+    results = {name: result_of(name, check.test, node) for name, check in CHECKS.items() if check.role in roles}
+    if doubted := [name for name, result in results.items() if result.findings and CHECKS[name].sees_changes]:
+        node.system.sleep(CHANGE_S)
+        later = node.afresh()
+        for name in doubted:
+            results[name] = _lasting(results[name], result_of(name, CHECKS[name].test, later))
+    return list(results.values())
 
 
-def result_of(name: str, check: Check, node: Node) -> Result:
+def _roles(node: Node, *, probe: bool) -> set[Role]:
+    applies = {
+        Role.CLUSTER_MEMBER: bool(node.settled_clusters),
+        Role.COPY: node.has_relay or bool(redundancy.copies(node)),
+        Role.CENTRAL: node.is_central,
+        Role.HOST: node.is_host,
+        Role.HOST_OR_CENTRAL: node.is_host or node.is_central,
+        Role.SOUTHBOUND_SERVER: node.has_southbound_server,
+        Role.RELAY: node.has_relay,
+        Role.IPSEC_HOST: node.is_host and node.has_ipsec_monitor,
+        Role.INTERCONNECTION: node.has_interconnection_daemon,
+        Role.PROBING_HOST: node.is_host and probe,
+    }
+    if any(applies.values()):
+        applies |= {Role.ANY: True, Role.DATABASE_FILES: bool(node.database_files)}
+    return {role for role in applies if applies[role]}
+
+
+def _lasting(first: Result, second: Result) -> Result:
+    """The first result without the faults that have ended by the second. A fault's sentence may change, but not together with its fix."""
+    if second.not_checked:
+        return first
+    remaining = {text for finding in second.findings for text in (finding.problem, finding.fix)}
+    return first._replace(findings=[finding for finding in first.findings if finding.problem in remaining or finding.fix in remaining])
+
+
+def result_of(name: str, check: Test, node: Node) -> Result:
     """Run one check, and record a `CannotCheck` as the reason why it did not finish."""
+    if name in CHECKS and CHECKS[name].needs_flows and node.is_restart_unfinished:
+        return Result(name, [], "the restart of the switch is not finished")
     findings, notes = list[Finding](), list[Finding]()
     try:
         for finding in check(node):

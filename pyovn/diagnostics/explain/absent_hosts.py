@@ -18,7 +18,7 @@ from pyovn.diagnostics.network.endpoints import End
 from pyovn.diagnostics.network.hosts import all_hosts
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
-from pyovn.diagnostics.network.words import Command, on_host, some_of
+from pyovn.diagnostics.network.words import command_of, on_host, some_of
 from pyovn.diagnostics.reach.values import HOST
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import sb
@@ -27,9 +27,7 @@ from pyovn.schemas.sb_settings import PortOptions
 
 def cause_of(fault: Fault, *, certain: bool = True) -> Cause:
     """A fault of the catalogue as the cause of an answer."""
-    program, *arguments = fault.fix.words
-    remedy = Command(fault.fix.line(), arguments if program == "ovn-nbctl" else None)
-    return Cause(fault.sentence, Row(*fault.column), (remedy,), certain)
+    return Cause(fault.sentence, Row(*fault.column), (command_of(fault.fix),), certain)
 
 
 def is_stranded(network: ReadNetwork, port: LogicalPort) -> bool:

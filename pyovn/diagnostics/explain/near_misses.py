@@ -6,18 +6,20 @@ import re
 from collections.abc import Iterator
 from enum import IntEnum
 
+from pyovn.diagnostics.catalogue.upstream import Difference, optional_groups
 from pyovn.diagnostics.clouds.cloud import port_groups
 from pyovn.diagnostics.clouds.known import describe
 from pyovn.diagnostics.explain.causes.permissions import HeldAcl, acl_behind
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.endpoints import INTERNET
+from pyovn.diagnostics.network.hosts import may_run_upstream
 from pyovn.diagnostics.network.stages import ACL_ACTION, ACL_EVAL
 from pyovn.diagnostics.network.view import ANY_HOST
 from pyovn.diagnostics.network.words import called, some_of
 from pyovn.diagnostics.reach.conjuncts import conjuncts
 from pyovn.diagnostics.reach.flows import lets_pass, tables_in
-from pyovn.diagnostics.reach.matches import match_predicate
+from pyovn.diagnostics.reach.matches import empty_groups, match_predicate
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.logical.tables import Pipeline
@@ -113,6 +115,9 @@ def _by_port_group(question: Question, leg: Leg, step: TraceStep, condition: str
         return f"{called(leg.port)} is on another host, and a host knows only its own members of {some_of(list(titles.values()))}"
     if titles and not question.southbound.among(sb.PortGroup, "name", [f"{step.datapath.key}_{name}" for name in titles]):
         return f"{some_of(list(titles.values()))} has no member on this switch"
+    empty = empty_groups(question.network, step.datapath.key, optional_groups(condition))
+    if empty and may_run_upstream(question.network, step.host):
+        return f"{titles[empty[0]]} is empty here, and {Difference.EMPTY_PORT_GROUP.sentence}"
     return ""
 
 

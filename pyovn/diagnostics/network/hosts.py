@@ -5,6 +5,7 @@ from __future__ import annotations
 from pyovn.diagnostics.catalogue.hosts import Host, hosts_of
 from pyovn.diagnostics.catalogue.reports import decode
 from pyovn.diagnostics.catalogue.tunnels import obstacles
+from pyovn.diagnostics.catalogue.upstream import runs_upstream
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, ReadNetwork, bridge_mappings
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -74,3 +75,10 @@ def host_at(network: ReadNetwork, number: int) -> Host | None:
 @remembered
 def all_hosts(network: ReadNetwork) -> list[Host]:
     return hosts_of(network.southbound.where(sb.Chassis), network.southbound.where(sb.Encap))
+
+
+@remembered
+def may_run_upstream(network: ReadNetwork, host: int) -> bool:
+    """Whether a host runs upstream's ovn-controller. For `ANY_HOST` and `NO_HOST`, whether any host does."""
+    chassis = network.chassis(host)
+    return any(map(runs_upstream, [chassis] if chassis else network.southbound.where(sb.Chassis)))

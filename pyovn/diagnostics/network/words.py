@@ -13,6 +13,7 @@ from pyovn.core.listing import some_of as some_of
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 
 if TYPE_CHECKING:
+    from pyovn.diagnostics.catalogue.fault import Fix
     from pyovn.diagnostics.clouds.needs import Need
 
 CIDR = "CIDR"
@@ -48,6 +49,13 @@ def command(*words: object) -> str:
 
 def nbctl(*words: object, need: Need | None = None) -> str:
     return Command(command("ovn-nbctl", *words), words, need=need)
+
+
+def command_of(fix: Fix, here: str = "") -> str:
+    """The command line of a fix from the catalogue."""
+    if fix.words[0] == "ovn-nbctl":
+        return Command(fix.line(here), fix.words[1:])
+    return Command(fix.line(here)) if "ovn-nbctl" in fix.advice else fix.line(here)
 
 
 def nbctl_rule(*words: object, match: str, verdict: str, ipv6: bool, need: Need | None = None) -> Command:

@@ -8,7 +8,6 @@ from functools import cache, partial
 from msgspec import DecodeError, json
 from msgspec.structs import replace
 
-from pyovn.controller.host.chassis import chassis_ref
 from pyovn.core.management import CommandError
 from pyovn.diagnostics.catalogue.hosts import hosts_of
 from pyovn.diagnostics.catalogue.tunnels import obstacles, tunnel_fault
@@ -79,6 +78,9 @@ def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequenc
 
 def _undelivered(db: Engine, cause: Cause, receiver: sb.PortBinding, name: str) -> Cause:
     """The `cause` with the reason why this host cannot send to a VM, if that is known."""
+    # Import late, because the command `pyovn observe` loads this module too.
+    from pyovn.controller.host.chassis import chassis_ref
+
     if receiver.chassis is None:
         return Cause("unbound", f"port {name} is not bound to a host", logical_flow=cause.logical_flow)
     rows = list(filter(None, (db.get(sb.Chassis, ref) for ref in (chassis_ref(db) or "", receiver.chassis))))

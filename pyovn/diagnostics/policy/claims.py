@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.diagnostics.checks.duplicates import routers_by_address
+from pyovn.diagnostics.checks.contested import routers_by_address
 from pyovn.diagnostics.explain.survey import Reachability
 from pyovn.diagnostics.network.addresses import is_within, parse_address, text_of
 from pyovn.diagnostics.network.endpoints import gateways_of_one_host

@@ -1,6 +1,6 @@
-"""The cases in which upstream's ovn-northd compiles a network differently (docs/reference/differences.md).
+"""Finds the rows that upstream's ovn-northd compiles differently (`catalogue/upstream.py`).
 
-A preview is always compiled by pyovn's ovn-northd, so it needs these cases if the network runs upstream's.
+A preview is always compiled by pyovn's ovn-northd, so it needs them if the network runs upstream's.
 """
 
 from __future__ import annotations
@@ -8,33 +8,21 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 
+from pyovn.diagnostics.catalogue.upstream import Difference
 from pyovn.diagnostics.network.endpoints import plain_address
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.dependencies import PORT, Dependency
-from pyovn.northd.pipeline import Stage
-from pyovn.northd.router.bridged import BEFORE_NAT
 from pyovn.ovsdb.change import Change
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import FlowIds
 
-OWN_FLOWS = frozenset(
-    (stage.stage_name, priority)
-    for priority, stages in (
-        (BEFORE_NAT, (Stage.LR_IN_UNSNAT, Stage.LR_IN_DNAT, Stage.LR_IN_ARP_RESOLVE)),
-        (210, (Stage.LR_IN_GW_REDIRECT, Stage.LR_OUT_POST_UNDNAT, Stage.LR_IN_ARP_REQUEST)),
-        (119, (Stage.LR_OUT_UNDNAT,)),
-        (31, (Stage.LS_IN_ARP_RSP,)),
-    )
-    for stage in stages
-)
+OWN_FLOWS = frozenset(flow for difference in Difference for flow in difference.own_flows)
 """The stage names and priorities of the flows that only pyovn's ovn-northd makes."""
 _PRIORITIES = frozenset(priority for _, priority in OWN_FLOWS)
 
 
 def own_flows(flows: Iterable[sb.LogicalFlow], acls: Iterable[nb.ACL]) -> set[str]:
-    """The UUIDs of the flows that upstream's ovn-northd does not make. It also ignores an ACL that refuses packets and names a network
-    function group.
-    """
+    """The UUIDs of the flows that upstream's ovn-northd does not make, including those of `Difference.FUNCTION_GROUP`."""
     ignored = {acl.uuid[:8] for acl in acls if acl.network_function_group and acl.action in ("drop", "reject")}
     return {
         flow.uuid
@@ -48,9 +36,9 @@ def misread(before: ReadNetwork, after: ReadNetwork, changes: Sequence[Change]) 
     """The new configuration for which upstream's ovn-northd makes other flows, rather than only fewer."""
     for old, new in ((each.old, each.new) for each in changes if isinstance(each.new, nb.LogicalSwitchPort)):
         if "," in "".join(set(new.addresses) - set(getattr(old, "addresses", ()))):
-            yield Dependency(PORT, new.name, "addresses", "upstream's ovn-northd ignores the addresses after a comma", (new.name,))
+            yield Dependency(PORT, new.name, "addresses", Difference.COMMA.sentence, (new.name,))
     for name, address, ports in sorted(set(_vips_on_snat(after)) - set(_vips_on_snat(before))):
-        sentence = f"with upstream's ovn-northd, outgoing connections get no replies, because {address} is also a VIP without a port"
+        sentence = f"{Difference.VIP_ON_SNAT.sentence}, as {address} is"
         yield Dependency("Logical_Router", name, "load_balancer", sentence, ports)
 
 

@@ -6,7 +6,9 @@ import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import lru_cache, partial
 
+from pyovn.diagnostics.catalogue.upstream import optional_groups
 from pyovn.diagnostics.network.addresses import parse_address
+from pyovn.diagnostics.network.hosts import may_run_upstream
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.condition import ALWAYS, NEVER, Predicate, among, every, predicate_of
@@ -37,6 +39,8 @@ def match_predicate(match: str) -> Predicate:
     """The predicate for a match. A match that ovn-controller cannot parse matches nothing."""
     parts = sorted(conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)), key=_cost)
     later = list(map(_later, parts))
+    if groups := optional_groups(match):
+        later.append(partial(_unless_ignored, groups))
     return every(later if "$" in parts[0] or "@" in parts[0] else [_plain(parts[0]), *later[1:]])
 
 
@@ -75,6 +79,18 @@ def _split_group(at: int, name: str, network: ReadNetwork, packets: PacketSet, b
     if at == INPORT and packets.pipeline is Pipeline.EGRESS:
         return _on_each_host(packets, boxes, lambda host, some: within(port, _members(network, key, name, host), some))
     return within(port, _members(network, key, name, ANY_HOST), boxes)
+
+
+def _unless_ignored(groups: list[str], network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+    """Leave out the packets on hosts that ignore a flow with these port groups (`Difference.EMPTY_PORT_GROUP`)."""
+    if not empty_groups(network, packets.datapath.key, groups):
+        return boxes, []
+    return _on_each_host(packets, boxes, lambda host, some: ([], some) if may_run_upstream(network, host) else (some, []))
+
+
+def empty_groups(network: ReadNetwork, datapath_key: int, groups: list[str]) -> list[str]:
+    """The port groups that have no member on a datapath."""
+    return [name for name in groups if network.southbound.named(sb.PortGroup, f"{datapath_key}_{name}") is None]
 
 
 def _on_each_host(packets: PacketSet, boxes: list[Box], divide: Callable[[int, list[Box]], Divided]) -> Divided:

@@ -10,6 +10,7 @@ from typing import TypeVar
 
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
+from pyovn.diagnostics.catalogue.upstream import optional_groups, runs_upstream
 from pyovn.diagnostics.network.fetch import Fetch
 from pyovn.diagnostics.network.view import PAIRED
 from pyovn.logical.templates import expand_templates
@@ -22,6 +23,7 @@ T = TypeVar("T", bound=Table)
 
 _PORT_NAME = re.compile(r'(?:^|&& |\{ ?)(?:inport ==|outport ==?) "([^"]*)"')
 _WHOLE = (sb.SBGlobal, sb.Meter, sb.MeterBand, sb.DHCPOptions, sb.DHCPv6Options, sb.ACLID)
+_APPLIES = "applies_empty_port_groups"
 _OF_DATAPATH = (sb.PortBinding, sb.MulticastGroup, sb.MACBinding, sb.StaticMACBinding)
 
 
@@ -75,6 +77,8 @@ def copy_southbound(fetch: Fetch, datapaths: Collection[str], hosts: Collection[
         if not users.isdisjoint({*groups, *datapaths}):
             copy.keep([balancer])
     _pin_gateways(copy)
+    if any(map(runs_upstream, chassis)):
+        _ignore_like_upstream(copy, flows, chassis, variables)
     return _database_of(copy.rows)
 
 
@@ -101,6 +105,28 @@ def _copy_sets(copy: _Copy, flows: list[sb.LogicalFlow], variables: list[sb.Chas
     copy.take(sb.AddressSet, "name", sorted(set(SET_NAMES.findall(text))))
     groups = sorted(set(PORT_GROUP_NAMES.findall(text)))
     copy.take(sb.PortGroup, "name", [*groups, *(f"{key}_{name}" for key in keys for name in groups)])
+
+
+def _ignore_like_upstream(
+    copy: _Copy, flows: list[sb.LogicalFlow], hosts: list[sb.Chassis], variables: list[sb.ChassisTemplateVar]
+) -> None:
+    """Give upstream's hosts `Difference.EMPTY_PORT_GROUP`: such a flow also requires a template variable, which is 0 on those hosts."""
+    for host in hosts:
+        own = next((row for row in variables if row.chassis == host.name), sb.ChassisTemplateVar(f"{host.uuid}-vars", chassis=host.name))
+        copy.keep([replace(own, variables=own.variables | {_APPLIES: "0" if runs_upstream(host) else "1"})])
+    populated = {row.name for row in copy.rows.values() if isinstance(row, sb.PortGroup)}
+    keys = {row.uuid: row.tunnel_key for row in copy.rows.values() if isinstance(row, sb.DatapathBinding)}
+    members: dict[str, Collection[str]] = {row.uuid: row.datapaths for row in copy.rows.values() if isinstance(row, sb.LogicalDPGroup)}
+    for flow in flows:
+        if not (groups := optional_groups(flow.match)):
+            continue
+        del copy.rows[flow.uuid]
+        for datapath in sorted(keys.keys() & {flow.logical_datapath, *members.get(flow.logical_dp_group or "", ())}):
+            is_complete = all(f"{keys[datapath]}_{name}" in populated for name in groups)
+            match = flow.match if is_complete else f"^{_APPLIES} && ({flow.match})"
+            columns = {name: getattr(flow, name) for name in flow.__columns__}
+            columns |= {"match": match, "logical_datapath": datapath, "logical_dp_group": None}
+            copy.keep([sb.LogicalFlow(f"{flow.uuid}-{keys[datapath]}", **columns)])
 
 
 def _pin_gateways(copy: _Copy) -> None:

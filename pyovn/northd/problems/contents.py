@@ -7,7 +7,20 @@ from functools import wraps
 from typing import Any
 
 from pyovn.northd.flow import Problem
-from pyovn.northd.problems import dhcp, dynamic_routing, hosts, idle, matches, routers, settings, shadowed, switch_ports, switches
+from pyovn.northd.problems import (
+    addresses,
+    dhcp,
+    dynamic_routing,
+    hosts,
+    idle,
+    matches,
+    routers,
+    settings,
+    shadowed,
+    switch_ports,
+    switches,
+    upstream,
+)
 from pyovn.query import Engine, each
 
 Check = Callable[[Engine, Any], Iterator[Problem]]
@@ -28,12 +41,12 @@ def _with_rows(source: Any, check: Check, *, is_idle: bool = False) -> tuple[Any
 
 
 _MISTAKES = (*switch_ports.PARTS, *switches.PARTS, *routers.PARTS, *dhcp.PARTS, *dynamic_routing.PARTS, *matches.PARTS, *settings.PARTS)
-_UNLOGGED = (*hosts.PARTS, *shadowed.PARTS, *matches.SHOWN_PARTS, *routers.SHOWN_PARTS)
+_UNLOGGED = (*hosts.PARTS, *shadowed.PARTS, *matches.SHOWN_PARTS, *addresses.PARTS)
 
 PROBLEMS = each(*(_with_rows(*part) for part in _MISTAKES))
 """The mistakes that ovn-northd logs. Exhausted keys and addresses are reported separately, by their allocators."""
 
-SHOWN = each(*(_with_rows(*part) for part in _UNLOGGED), *(_with_rows(*part, is_idle=True) for part in idle.PARTS))
+SHOWN = each(*(_with_rows(*part) for part in _UNLOGGED), *(_with_rows(*part, is_idle=True) for part in (*idle.PARTS, *upstream.PARTS)))
 """The problems that ovn-northd does not log. Only tools such as `ovn-nbctl problems` compute them.
 
 They concern hosts, shadowed ACLs, ports named in policies, and rows that have no effect yet.

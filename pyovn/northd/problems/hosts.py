@@ -16,7 +16,7 @@ from pyovn.diagnostics.catalogue.fault import Fault
 from pyovn.diagnostics.catalogue.hosts import Host, hosts_of, unmapped
 from pyovn.diagnostics.catalogue.placement import GATEWAYS, changed_hostname
 from pyovn.diagnostics.catalogue.reports import decode
-from pyovn.diagnostics.catalogue.tunnels import families, large_datapath_key, large_port_key, obstacles, tunnel_fault
+from pyovn.diagnostics.catalogue.tunnels import families, large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.logical.hosts import listed, parse_bridge_mappings
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.northd.flow import Problem, nbctl
@@ -33,8 +33,10 @@ REPORTED = ChassisReports.ovn_problems
 PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
 
 
-def problem_of(fault: Fault) -> Problem:
-    return Problem(fault.column.table, fault.column.row, fault.sentence, fault.fix.line(), fault.column.uuid)
+def problem_of(db: Engine, fault: Fault) -> Problem:
+    """A fault of the catalogue as a problem, which names a chassis by its `name`."""
+    host = all_hosts(db).get(fault.column.uuid)
+    return Problem(fault.column.table, host.name if host else fault.column.row, fault.sentence, fault.fix.line(), fault.column.uuid)
 
 
 @query
@@ -134,7 +136,7 @@ def renamed(db: Engine, name: str) -> Iterator[Problem]:
     hosts = list(all_hosts(db).values())
     requests = {each: len(_REQUESTS(db, each)) for each in (name, *(host.hostname for host in hosts))}
     if fault := changed_hostname(name, hosts, requests):
-        yield problem_of(fault)
+        yield problem_of(db, fault)
 
 
 def awaits_renamed_host(db: Engine, port: str) -> bool:
@@ -211,7 +213,7 @@ def gateway_mapping(db: Engine, ref: str) -> Iterator[Problem]:
     if row and side and (host := all_hosts(db).get(row.chassis or "")):
         localnets = dict(_LOCALNETS(db, side.datapath))
         if any(_NETWORKS(db, network) for network in localnets) and (fault := unmapped(host, localnets, list(all_hosts(db).values()))):
-            yield problem_of(fault)
+            yield problem_of(db, fault)
 
 
 def _localnet(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
@@ -242,17 +244,7 @@ def missing_tunnels(db: Engine, datapath: str) -> Iterator[Problem]:
     used = [hosts[row.chassis] for row in bindings_with(db, "datapath", datapath) if row.chassis in hosts and not row.type]
     for near, far in combinations(_distinct(used), 2):
         for kind in obstacles(near, far):
-            yield problem_of(tunnel_fault(kind, near, far, list(hosts.values())))
-
-
-def _by_reach(db: Engine, ref: str) -> Iterator[tuple[bool, str]]:
-    row = db.get(sb.Encap, ref)
-    if row is not None:
-        yield is_loopback(row.ip), row.chassis_name
-
-
-_BY_LOOPBACK = index((sb.Encap, _by_reach))
-"""The names of chassis, by whether they have a tunnel endpoint at a loopback address."""
+            yield problem_of(db, tunnel_fault(kind, near, far, list(hosts.values())))
 
 
 def _by_address(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -264,26 +256,23 @@ _BY_ADDRESS = index((sb.Encap, _by_address))
 """The names of chassis, by the addresses of their tunnel endpoints."""
 
 
-@query
-def _routed_chassis(db: Engine) -> tuple[str, ...]:
-    """Up to two chassis whose tunnel endpoint is not a loopback address. If there are none, all chassis share one machine."""
-    return tuple(sorted(set(_BY_LOOPBACK(db, False)))[:2])
-
-
 def endpoints(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a tunnel endpoint that other hosts cannot reach, or whose address another chassis also uses."""
-    row = db.get(sb.Chassis, ref)
+    row = all_hosts(db).get(ref)
     if row is None:
         return
     remedy = "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS"
-    for ip in sorted({encap.ip for each in row.encaps if (encap := db.get(sb.Encap, each))}):
+    for ip in sorted(row.ips):
         sharing = set(_BY_ADDRESS(db, canonical_ip(ip))) - {row.name}
         if sharing:
             yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is also that of chassis {min(sharing)}", remedy, ref)
         elif not is_unicast(ip):
             yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is not a unicast IP address", remedy, ref)
-        elif is_loopback(ip) and set(_routed_chassis(db)) - {row.name}:
-            yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is a loopback address, which other hosts cannot reach", remedy, ref)
+        elif is_loopback(ip):
+            others = sorted((other for other in all_hosts(db).values() if other is not row), key=lambda other: other.name)
+            faults = (loopback_endpoint(row._replace(ips=frozenset([ip])), other) for other in others)
+            if fault := next(filter(None, faults), None):
+                yield problem_of(db, fault)
 
 
 @query
@@ -297,7 +286,7 @@ def datapath_key(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a switch or router whose tunnel key is too large for VXLAN. ovn-northd keeps the keys that it has assigned for Geneve."""
     row = db.get(sb.DatapathBinding, ref)
     if row is not None and DatapathIds.interconn_ts not in row.external_ids and _uses_vxlan(db) and (fault := large_datapath_key(row)):
-        yield problem_of(fault)
+        yield problem_of(db, fault)
 
 
 def port_key(db: Engine, ref: str) -> Iterator[Problem]:
@@ -305,7 +294,7 @@ def port_key(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(sb.PortBinding, ref)
     datapath = db.get(sb.DatapathBinding, row.datapath) if row else None
     if row and datapath and _uses_vxlan(db) and (fault := large_port_key(row, datapath)):
-        yield problem_of(fault)
+        yield problem_of(db, fault)
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

@@ -120,20 +120,11 @@ def routed(db: Engine, ref: str) -> Iterator[Problem]:
             yield Problem(PORT, port.name, fact, nbctl("lsp-set-addresses", port.name, "MAC IP"))
 
 
-def only_tag(db: Engine, ref: str) -> Iterator[Problem]:
-    """Warns of a VLAN that is only in `tag`, even in a CMS's row, because a change to upstream's ovn-northd would lose it."""
-    row = db.get(LogicalSwitchPort, ref)
-    if row is not None:
-        fact = f"VLAN {row.tag} is in tag but not in tag_request; upstream's ovn-northd 26.03 erases it"
-        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, f"tag_request={row.tag}"))
-
-
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (some(LogicalSwitchPort, _is_vm_port), machine), (some(LogicalSwitchPort, _is_vm_port), routed),
     (some(DHCPOptions, _is_not_from_cms), dhcp), (some(LoadBalancer, _is_not_from_cms), balancer),
     (some(PortGroup, _is_not_from_cms), members), (some(LogicalRouterPort, _is_not_from_cms), attached),
     (some(LogicalSwitchPort, _is_vm_port), unassigned),
     (some(LogicalSwitchPort, lambda row: row.type == "localnet" and _is_not_from_cms(row)), outlet),
-    (some(LogicalSwitchPort, lambda row: row.tag is not None and row.tag_request is None), only_tag),
 )  # fmt: skip
 """The checks of this module, each with the table or collection whose items it checks."""

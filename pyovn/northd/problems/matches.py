@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+from pyovn.diagnostics.catalogue.upstream import NAMED, optional_groups
 from pyovn.logical.expression import JOINTS, Compare
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
@@ -24,9 +25,6 @@ from pyovn.schemas.nb import (
     PortGroup,
     QoS,
 )
-
-NAMED = re.compile(r'"(?:[^"\\]|\\.)*"|([$@])([\w.]+)')
-"""Finds `$address_set` and `@port_group` references. Quoted strings are matched too, only so that their contents are skipped."""
 
 FAMILY = re.compile(r"_ip[46]$")
 """The suffix of the address sets that are generated for a port group."""
@@ -95,14 +93,9 @@ def _faults(db: Engine, table: type[Table], ref: str, match: str, name: str = ""
         if sign and not _exists(db, sign, group):
             remedy = nbctl("pg-add", group) if sign == "@" else nbctl("create", "Address_Set", f"name={group}")
             effect = "it has no effect"
-            if sign == "@" and has_alternatives(match):
+            if sign == "@" and optional_groups(match):
                 effect = "the group counts as empty, and upstream's ovn-controller ignores the whole match"
             yield Problem(kind, name or ref, f'match "{match}" names {sign}{group}, which does not exist; {effect}', remedy)
-
-
-def has_alternatives(match: str) -> bool:
-    """Whether a match may select packets although one of its port groups is empty."""
-    return "||" in match or "{" in match or "!(" in match.replace(" ", "")
 
 
 def _missing_ports(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:

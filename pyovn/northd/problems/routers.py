@@ -10,7 +10,6 @@ from pyovn.northd.addresses import parse_addresses, parse_network
 from pyovn.northd.ageing import NEVER, parse_thresholds
 from pyovn.northd.copp import PROTOCOLS
 from pyovn.northd.flow import Problem, nbctl, quoted
-from pyovn.northd.problems.hosts import is_bound
 from pyovn.northd.router.advertisements import MODES
 from pyovn.northd.router.connected import MAX_NETWORK_ID
 from pyovn.northd.router.force_snat import uses_port_addresses
@@ -22,7 +21,7 @@ from pyovn.northd.router.routes import ROUTES_TO, is_group, routes_to
 from pyovn.northd.router.routing_daemon import daemon, protocols
 from pyovn.northd.router.static_routes import configured_route
 from pyovn.northd.vips import parse_endpoint
-from pyovn.query import Engine, index
+from pyovn.query import Engine
 from pyovn.schemas.nb import (
     BFD,
     NAT,
@@ -266,53 +265,10 @@ def centralized_floating_ip(db: Engine, ref: str) -> Iterator[Problem]:
             yield Problem("NAT", f"{row.type} {row.external_ip} {row.logical_ip}", fact, nbctl("clear", "NAT", ref, "external_mac"))
 
 
-def _external_mac(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], tuple[str, str]]]:
-    facts = nat(db, ref)
-    switch = topology.switch_of(db, facts.port.peer) if facts and facts.mac and facts.port and facts.port.peer else None
-    if facts and facts.mac and facts.logical_port and switch:
-        ports = (db.get(LogicalSwitchPort, each) for each in db.find(LogicalSwitchPort, "name", facts.logical_port))
-        parent = next((port.parent_name for port in ports if port), None)
-        yield (switch, facts.mac), (facts.external.address, parent or facts.logical_port)
-
-
-_BY_EXTERNAL_MAC = index((NAT, _external_mac))
-"""The address and the logical port (or its parent) of each distributed floating IP, by (switch UUID, MAC address)."""
-
-
-def shared_mac(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a distributed floating IP whose `external_mac` another VM's floating IP on the same switch has too."""
-    row = db.get(NAT, ref)
-    for key, own in _external_mac(db, ref):
-        others = [other for other in _BY_EXTERNAL_MAC(db, key) if other[1] != own[1] and other < own]
-        if row and others:
-            fact = f"external_mac {key[1]} is already used by the floating IP {min(others)[0]}; either VM's host may get its frames"
-            yield Problem("NAT", f"{row.type} {row.external_ip} {row.logical_ip}", fact, nbctl("set", "NAT", ref, "external_mac=MAC"))
-
-
-def floating_mac(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a running VM or a gateway whose MAC address is the `external_mac` of another VM's floating IP on its provider switch."""
-    port = topology.switch_port(db, ref)
-    if port is None or not port.enabled or not topology.wires(db, port.switch):
-        return
-    if peer := topology.router_port(db, port.peer) if port.peer else None:
-        macs = [peer.mac] if peer.enabled and (peer.redirect or topology.gateway_chassis(db, peer.router)) else []
-        remedy = nbctl("set", PORT, peer.name, "mac=MAC")
-    else:
-        macs = [each.mac for each in port.addresses] if port.is_vif and is_bound(db, port.name) else []
-        remedy = nbctl("lsp-set-addresses", port.name, "MAC IP")
-    for mac in dict.fromkeys(macs):
-        if others := [address for address, vm in _BY_EXTERNAL_MAC(db, (port.switch, mac)) if vm != (port.parent or port.name)]:
-            fact = f"the MAC address {mac} is also the external_mac of the floating IP {min(others)}; either host may get its frames"
-            yield Problem("Logical_Switch_Port", port.name, fact, remedy)
-
-
-SHOWN_PARTS = ((LogicalSwitchPort, floating_mac),)
-"""The checks that depend on the hosts, and that ovn-northd therefore does not log."""
-
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalRouterPolicy, policy), (LogicalRouterStaticRoute, route), (ROUTES_TO, discarding), (BFD, session),
     (StaticMACBinding, static_mac), (DHCPRelay, relay), (LogicalSwitch, relaying_switch), (Copp, control_plane),
-    (LogicalRouter, router), (LogicalRouterPort, port), (LogicalRouterPort, interface), (NAT, translation), (NAT, shared_mac),
+    (LogicalRouter, router), (LogicalRouterPort, port), (LogicalRouterPort, interface), (NAT, translation),
     (NAT, centralized_floating_ip), (LogicalRouterPort, too_many_networks),
 )  # fmt: skip
 """The checks of this module, each with the table or collection whose items it checks."""

@@ -11,13 +11,15 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from pyovn.diagnostics.catalogue.upstream import NAMED, Difference, optional_groups, runs_upstream
 from pyovn.logical.annotate import annotate
 from pyovn.logical.cover import Box, TooComplex, boxes_of, has_gap, uncovered
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.northd.port_groups import GROUPS_ON_SWITCHES
-from pyovn.northd.problems.matches import FAMILY, NAMED, has_alternatives
+from pyovn.northd.problems.hosts import all_hosts, bindings_with
+from pyovn.northd.problems.matches import FAMILY
 from pyovn.northd.southbound.groups import GROUP_ADDRESSES
 from pyovn.northd.switch.acl import REFUSING
 from pyovn.northd.switch.acl_policy import place_of
@@ -107,15 +109,47 @@ def empty_groups(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(ACL, ref)
     if row is None:
         return
-    for name in dict.fromkeys(found[2] for found in NAMED.finditer(row.match) if found[1] == "@"):
+    for name in optional_groups(row.match):
         lacking = (switch for switch in _switches_of(db, ref) if _ports(db, name, switch) == () and _packets(db, row.match, switch))
         switch = db.get(LogicalSwitch, next(lacking, ""))
         if switch is not None:
             fact = (
                 f'match "{row.match}" names @{name}, which has no member on switch {switch.name or switch.uuid}; '
-                "upstream's ovn-controller ignores the whole ACL there, so give each port group its own ACL if a host runs it"
+                f"{Difference.EMPTY_PORT_GROUP.sentence}, so give each port group its own ACL if a host runs it"
+            )
+            fails_open = row.action in REFUSING and any(map(runs_upstream, all_hosts(db).values()))
+            yield Problem("ACL", row.name or ref, fact, is_idle=not fails_open)
+
+
+def remote_senders(db: Engine, ref: str) -> Iterator[Problem]:
+    """Warn of a `to-lport` ACL that is meant to refuse a port group's packets, on a switch whose VMs are on several hosts."""
+    row = db.get(ACL, ref)
+    if row is None:
+        return
+    # An ACL with the same group on both sides is a default rule, as in LXD. It still protects the receivers.
+    for name in sorted(_groups_at("inport", row.match) - _groups_at("outport", row.match)):
+        members = (port for switch in _switches_of(db, ref) for port in _ports(db, name, switch) or ())
+        if any(_has_remote_neighbor(db, port) for port in members):
+            fact = (
+                f'to-lport match "{row.match}" does not {row.action} packets from other hosts, because a host knows only its own members '
+                f"of @{name}; use a from-lport ACL, or match ${name}_ip4 and ${name}_ip6"
             )
             yield Problem("ACL", row.name or ref, fact, is_idle=True)
+
+
+def _groups_at(field: str, match: str) -> set[str]:
+    """The port groups with which a match compares `inport` or `outport`."""
+    values = re.findall(rf"\b{field} *== *(@[\w.]+|\{{[^}}]*\}})", match)
+    return set(re.findall(r"@([\w.]+)", " ".join(values)))
+
+
+def _has_remote_neighbor(db: Engine, port: str) -> bool:
+    return any(row.chassis and _is_on_several_hosts(db, row.datapath) for row in bindings_with(db, "logical_port", port))
+
+
+@query
+def _is_on_several_hosts(db: Engine, datapath: str) -> bool:
+    return len({row.chassis for row in bindings_with(db, "datapath", datapath) if row.chassis and not row.type}) > 1
 
 
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
@@ -157,6 +191,7 @@ def _problem(row: ACL, rivals: list[ACL]) -> Problem:
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (some(ACL, lambda row: not row.external_ids), acl),
-    (some(ACL, lambda row: "@" in row.match and has_alternatives(row.match)), empty_groups),
+    (some(ACL, lambda row: bool(optional_groups(row.match))), empty_groups),
+    (some(ACL, lambda row: row.direction == "to-lport" and row.action in REFUSING and "inport" in row.match), remote_senders),
 )
 """The checks of this module, each with the table or collection whose items it checks."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from pyovn.programs.manual import alerts, compatibility, counters, databases, differences, groff, html, language, programs
+from pyovn.programs.manual import alerts, checks, compatibility, counters, databases, differences, groff, html, language, programs
 from pyovn.programs.manual.page import Page
 
 
@@ -18,6 +18,7 @@ def pages() -> list[Page]:
         differences.page(),
         counters.page(),
         alerts.page(),
+        checks.page(),
     ]
 
 

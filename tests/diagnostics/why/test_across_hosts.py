@@ -415,7 +415,7 @@ def test_nbctl_check_refuses_a_nat_address_or_vip_that_another_machine_or_router
         for claim in ("lr-nat-add r2 dnat_and_snat 172.16.0.1 10.0.2.77", "lb-add web 172.16.0.1:80 10.0.2.2:80 -- lr-lb-add r2 web"):
             assert "FAILED" in gate(lab, "must a internet", claim).err, claim
     refused = gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.10 10.0.2.77")
-    assert refused.status == 1 and "routers r1 and r2 both have the address 172.16.0.10" in refused.err, refused.err
+    assert refused.status == 1 and "router r1 and router r2 both have the address 172.16.0.10" in refused.err, refused.err
     assert gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.77 10.0.2.77").status == 0
     change(lab, "lrp-del-gateway-chassis r2-outside node2 -- set Logical_Router r2 options:chassis=node2")
     assert "several routers would" in gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.10 10.0.2.77").err

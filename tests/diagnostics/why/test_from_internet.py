@@ -94,7 +94,7 @@ def test_fix_attaches_a_load_balancer_only_to_the_router_of_its_tenant(lab, vip,
 def test_answer_is_unknown_for_a_vip_that_is_the_address_of_another_router(lab):
     change(lab, "lb-add lb 172.16.0.11:2222 10.0.1.2:80 -- lr-lb-add r1 lb")
     done = lab.sh("node1", "pyovn why internet 172.16.0.11 tcp/2222")
-    assert done.status == 2 and "routers r1 and r2 both have the address 172.16.0.11" in done.out, done.out
+    assert done.status == 2 and "router r1 and router r2 both have the address 172.16.0.11" in done.out, done.out
     assert lab.sh("node1", "echo must internet 172.16.0.11 tcp/2222 | pyovn check -").status == 2
 
 
@@ -116,4 +116,4 @@ OWN_SWITCH = "lsp-del outside-r2 -- ls-add own -- lsp-add-router-port own own-r2
 def test_answer_is_unknown_if_two_routers_answer_for_an_address_on_one_physical_network(lab, commands, question):
     change(lab, commands)
     done = lab.sh("node1", f"pyovn why --no-preview {question} tcp/81")
-    assert done.status == 2 and "routers r1 and r2 both have the address" in done.out, done.out
+    assert done.status == 2 and "router r1 and router r2 both have the address" in done.out, done.out

@@ -128,9 +128,15 @@ def test_answer_is_no_if_a_remote_port_has_no_chassis(zones):
         assert "has no remote chassis far" in why(zones, question)
 
 
-def test_answer_is_unknown_for_a_host_without_ovn_is_interconn(zones):
-    assert statuses(zones, "vm2 10.0.9.5") == statuses(zones, "10.0.9.5 vm2") == {UNKNOWN}
-    assert "node2 lacks external_ids:ovn-is-interconn=true" in why(zones, "vm2 10.0.9.5")
+def test_answer_is_unknown_for_a_host_of_upstream_without_ovn_is_interconn(zones):
+    assert statuses(zones, "vm2 10.0.9.5") == statuses(zones, "10.0.9.5 vm2") == {YES}
+    zones.must("node2", "ovn-appctl -t ovn-controller debug/pause")
+    try:
+        zones.must("node1", "ovn-sbctl remove Chassis node2 other_config is-pyovn")
+        assert statuses(zones, "vm2 10.0.9.5") == statuses(zones, "10.0.9.5 vm2") == {UNKNOWN}
+        assert "node2 lacks external_ids:ovn-is-interconn=true" in why(zones, "vm2 10.0.9.5")
+    finally:
+        zones.must("node2", "ovn-appctl -t ovn-controller debug/resume")
 
 
 def test_packets_from_another_zone_arrive_on_the_gateway_chassis(zones):

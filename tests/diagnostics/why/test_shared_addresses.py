@@ -142,7 +142,7 @@ def test_mac_address_that_only_one_host_uses_on_a_physical_network_is_committed(
     type_in(net, f"{FLOATING_IP} -- lsp-add db inner vm1 5 -- lsp-set-addresses inner '02:00:00:00:02:09 10.0.2.9'")
     outcome = gate(net, "must vm1,vm2 internet", commands)
     assert outcome.status == 0, outcome.err
-    assert "external_mac" not in net.sh("node1", "ovn-nbctl problems").out
+    assert "both have" not in net.sh("node1", "ovn-nbctl problems").out
 
 
 @pytest.mark.parametrize(("chassis", "status"), [("node2", 2), ("removed", 0)])
@@ -154,7 +154,10 @@ def test_gateway_router_contests_a_mac_address_only_on_a_registered_host(net, ch
 
 def test_problems_lists_an_external_mac_of_two_vms(net):
     type_in(net, f"{FLOATING_IP} -- {CONTESTED['two floating IPs'][0]}")
-    assert f"external_mac {FLOATING_MAC} is already used by the floating IP 172.16.0.21" in net.sh("node1", "ovn-nbctl problems").out
+    assert (
+        f"172.16.0.21 of vm1 and the floating IP 172.16.0.22 of vm2 both have the MAC address {FLOATING_MAC}"
+        in net.sh("node1", "ovn-nbctl problems").out
+    )
 
 
 def test_migrating_port_is_no_duplicate_of_itself():
