@@ -123,10 +123,10 @@ def questions(node: Central, shape: Shape) -> None:
     last, why = shape.nodes - 1, [OURS / "pyovn", "why"]
     ends, port = ["pod-0-1", f"pod-{last}-2"], open_port(shape, last, 2)
     timed(node, [*why, *ends, f"tcp/{port}"], "yes: ")
-    timed(node, [*why, *ends, "tcp/22"], "no: ACL")
-    timed(node, [*why, *ends], "passes: ")
+    timed(node, [*why, "--no-preview", *ends, "tcp/22"], "no: ACL")
+    timed(node, [*why, "--no-preview", *ends], "passes: ")
     timed(node, [*why, "pod-0-1", "internet", "udp/53"], "yes: ")
-    timed(node, [*why, pod_ip(0, 1), "172.30.0.1", "tcp/80"], "path: ")
+    timed(node, [*why, "--no-preview", pod_ip(0, 1), "172.30.0.1", "tcp/80"], "path: ")
     timed(node, [*why, "--direct", *ends, f"tcp/{port}"], "yes: ", 3)
     if reference := os.environ.get("PYOVN_REFERENCE"):
         packet = f'inport == "pod-0-1" && eth.src == {mac(POD, 0, 1)} && eth.dst == {mac(END, 0)} && ip.ttl == 64 && tcp.dst == {port}'

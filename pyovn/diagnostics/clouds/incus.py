@@ -67,7 +67,7 @@ class Incus(Cloud):
             case needs.Publish() if direct.is_complete:
                 return self._add_forward(need)
             case needs.Listen():
-                return self._add_forward_port(need, direct)
+                return self._add_forward_port(need)
         return Fix()
 
     def _command(self, rows: Iterable[object] | None, line: str, row: str, notes: Iterable[str] = ()) -> Command:
@@ -105,17 +105,23 @@ class Incus(Cloud):
         fact = f"{called(need.port)} has no network forward, and {need.address} is a private address"
         if need.protocol not in ("tcp", "udp"):
             return Fix(fact, advice="only a forward with a target_address carries this protocol, and it carries all others too")
-        name = f"{need.router.removesuffix('-lr')}-lb-{need.external}-{need.protocol}"
-        ends = with_port(need.external, need.number), with_port(need.address, need.number)
-        rows = "lb-add", name, *ends, need.protocol, "--", "lr-lb-add", need.router, name
+        rows = self._forward_rows(need, need.router, need.external, need.address)
         note = f"LISTEN_ADDRESS is a free address in the uplink's routes; a test uses {need.external} for it"
         create = self._command((), "network forward create NETWORK LISTEN_ADDRESS", need.router, [note])
         line = f"network forward port add NETWORK LISTEN_ADDRESS {need.protocol} {need.number} {need.address}"
         return Fix(fact, (create, self._command(rows, line, need.router)))
 
-    def _add_forward_port(self, need: needs.Listen, direct: Command) -> Fix:
+    def _add_forward_port(self, need: needs.Listen) -> Fix:
         targets = set(map(without_port, ",".join(need.balancer.vips.values()).split(",")))
-        if len(targets) != 1 or not direct.is_complete or need.protocol not in ("tcp", "udp"):
+        if len(targets) != 1 or need.protocol not in ("tcp", "udp"):
             return Fix(advice=f"choose a target, and add {need.protocol}/{need.number} to the forward")
-        line = f"network forward port add NETWORK {need.address} {need.protocol} {need.number} {targets.pop()}"
-        return Fix(commands=(self._command(direct.words, line, need.balancer.name),))
+        name, target = need.balancer.name, targets.pop()
+        line = f"network forward port add NETWORK {need.address} {need.protocol} {need.number} {target}"
+        return Fix(commands=(self._command(self._forward_rows(need, name, need.address, target), line, name),))
+
+    def _forward_rows(self, need: needs.Publish | needs.Listen, row: str, listen: str, target: str) -> list[str]:
+        """A forward is a load balancer on the router and the inner switch of the network that the name `row` belongs to."""
+        stem = f"{self._prefix}-net{_id(row)}"
+        name = f"{stem}-lb-{listen}-{need.protocol}"
+        attach = f"-- --may-exist lr-lb-add {stem}-lr {name} -- --may-exist ls-lb-add {stem}-ls-int {name}"
+        return ["lb-add", name, with_port(listen, need.number), with_port(target, need.number), need.protocol, *attach.split()]
