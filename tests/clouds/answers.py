@@ -23,7 +23,7 @@ from pyovn.schemas import nb
 from tests.clouds.site import UPLINK, UPLINK6
 
 RIGHT, UNKNOWN, WRONG = "right", "unknown", "wrong"
-EXPECTED_FAILURES = {}
+EXPECTED_FAILURES = {"passes; no: BFD is down": "the BFD session of a new gateway counts as down until its host reports otherwise"}
 """Patterns for the descriptions of the answers that are known to be wrong, with the reasons."""
 _DEFERRED = "unless another availability zone drops it"
 

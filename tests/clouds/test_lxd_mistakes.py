@@ -35,7 +35,7 @@ def cloud(site):
 @pytest.fixture(scope="module")
 def shop(site, cloud):
     """`web` and `db` share the ACL `servers`, which admits SSH. `app` has no ACL. Each has a host of its own."""
-    cloud.network("private", "ipv4.address=10.1.0.1/24 ipv4.nat=true ipv6.address=fd01::1/64 ipv6.nat=true")
+    settings = cloud.network("private", "ipv4.address=10.1.0.1/24 ipv4.nat=true ipv6.address=fd01::1/64 ipv6.nat=true")
     web, db, app = (cloud.launch(name, "private", host) for name, host in zip(("web", "db", "app"), cloud.hosts))
     eventually(lambda: web.ip6 and db.ip6 and app.ip6)
     cloud.lxc("network acl create servers")
@@ -44,7 +44,7 @@ def shop(site, cloud):
         cloud.lxc(f"config device set {name} eth0 security.acls=servers")
     cloud.lxc(f"network forward create private {FORWARD}")
     cloud.lxc(f"network forward port add private {FORWARD} tcp 22,443 {web.ip}")
-    site.outside.sh("ip route add 203.0.113.192/26 dev public")
+    site.outside.sh(f"ip route add 203.0.113.192/26 via {settings['volatile.network.ipv4.address']}")
     return SimpleNamespace(web=web, db=db, app=app)
 
 

@@ -211,16 +211,14 @@ def test_group_blocks_metadata(operator, closed):
     assert operator.open_connections(asked) <= before
 
 
-def test_metadata_port_is_missing_on_the_host(shop, operator):
+def test_metadata_agent_was_stopped_before_an_instance_started(cloud, shop, operator):
     """No command is printed, because the name of the agent's service depends on the installation."""
-    host = shop.web.host
-    host.stop("neutron-agent")
-    host.vsctl(f"del-port tap{shop.front.id[:10]}0")
-    assert not has_metadata(shop.web)
-    assert not operator.ask("web metadata", "restart Neutron's metadata agent", on=host)["remedy"]
-    operator.ask("web 169.254.169.254 tcp/80", "has no interface", on=host)
-    services.start_agent(host)
-    eventually(lambda: has_metadata(shop.web))
+    late = cloud.boot("late", cloud.network("late", "10.0.7.0/24"), cloud.hosts[1], (shop.base,))
+    assert not has_metadata(late)
+    assert not operator.ask("late metadata", "restart Neutron's metadata agent", on=late.host)["remedy"]
+    operator.ask("late 169.254.169.254 tcp/80", "has no interface", on=late.host)
+    services.start_agent(late.host)
+    eventually(lambda: has_metadata(late))
 
 
 def test_hostname_has_changed(shop, operator):

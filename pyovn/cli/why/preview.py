@@ -12,6 +12,7 @@ import pyovn
 from pyovn.cli.client import CommandError, ServerError
 from pyovn.cli.copies import as_insertions, copy_of, scratch
 from pyovn.cli.row_changes import change_lines
+from pyovn.cli.why.readable import readable_changes
 from pyovn.cli.why.text import HEADING, MAX_LINES, as_json, as_text, fields_of, limit_lines, result_lines, traffic_lines
 from pyovn.core.printable import printable
 from pyovn.core.value import replace
@@ -133,6 +134,7 @@ def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, up:
     rows = list(change_lines(preview.rows))
     if trial.json:
         return as_json({"rows": rows, **fields_of(effects), "newly_failing": failing}), refusal
+    effects = replace(effects, reachability=readable_changes(preview.networks()[0], effects.reachability))
     return as_text(
         [*_lines(rows, effects, "" if trial.preview == "all" else MORE), *_check_lines(failing), "Nothing was committed."]
     ), refusal

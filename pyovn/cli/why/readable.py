@@ -14,6 +14,7 @@ from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import counted
 
 if TYPE_CHECKING:
+    from pyovn.diagnostics.policy.difference import TrafficChange
     from pyovn.diagnostics.policy.expectations import CheckResult
 
 Listing = TypeVar("Listing", TrafficTable, "CheckResult")
@@ -58,6 +59,15 @@ def _shown_ports(lines: Iterable[TrafficLine]) -> set[str]:
     return ports
 
 
+def _renamed_line(line: TrafficLine, names: Mapping[str, str]) -> TrafficLine:
+    return replace(line, senders_briefly=_renamed(line.senders_briefly, names), targets_briefly=_renamed(line.targets_briefly, names))
+
+
+def readable_changes(network: ReadNetwork, changes: tuple[TrafficChange, ...]) -> tuple[TrafficChange, ...]:
+    names = readable_names(network, _shown_ports(each.line for each in changes))
+    return tuple(replace(each, line=_renamed_line(each.line, names)) for each in changes)
+
+
 def readable_table(network: ReadNetwork, table: Listing) -> Listing:
     """The same for a table of `pyovn why`, or a result of `pyovn check`."""
     sections: dict[str, tuple[TrafficLine, ...]] = {field: getattr(table, field) for field in _SECTIONS if hasattr(table, field)}
@@ -66,10 +76,6 @@ def readable_table(network: ReadNetwork, table: Listing) -> Listing:
     for lines in sections.values():
         ports |= _shown_ports(lines)
     names = readable_names(network, ports)
-
-    def renamed(line: TrafficLine) -> TrafficLine:
-        return replace(line, senders_briefly=_renamed(line.senders_briefly, names), targets_briefly=_renamed(line.targets_briefly, names))
-
-    sections = {field: tuple(map(renamed, lines)) for field, lines in sections.items()}
+    sections = {field: tuple(_renamed_line(line, names) for line in lines) for field, lines in sections.items()}
     lists = {field: _renamed(texts, names) for field, texts in lists.items()}
     return replace(table, example=table.example and readable_answer(network, table.example), **lists, **sections)

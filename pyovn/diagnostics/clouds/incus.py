@@ -106,7 +106,7 @@ class Incus(Cloud):
         if need.protocol not in ("tcp", "udp"):
             return Fix(fact, advice="only a forward with a target_address carries this protocol, and it carries all others too")
         rows = self._forward_rows(need, need.router, need.external, need.address)
-        note = f"LISTEN_ADDRESS is a free address in the uplink's routes; a test uses {need.external} for it"
+        note = f"LISTEN_ADDRESS is a free address that the uplink routes to this network; a test uses {need.external} for it"
         create = self._command((), "network forward create NETWORK LISTEN_ADDRESS", need.router, [note])
         line = f"network forward port add NETWORK LISTEN_ADDRESS {need.protocol} {need.number} {need.address}"
         return Fix(fact, (create, self._command(rows, line, need.router)))

@@ -19,7 +19,7 @@ from pyovn.diagnostics.clouds.cloud import (
     prefix,
     with_port,
 )
-from pyovn.diagnostics.network.addresses import addresses_in
+from pyovn.diagnostics.network.addresses import addresses_in, is_private
 from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import CIDR, Command, command, some_of
@@ -82,7 +82,8 @@ class Kubernetes(Cloud):
                 addresses.update(filter(None, map(without_port, balancer.vips)))
         for port in network.northbound.where(nb.LogicalRouterPort):
             addresses.difference_update(each.partition("/")[0] for each in port.networks)
-        return min(addresses, key=lambda address: (":" in address, address), default="")
+        # The link-local VIP is only for the node itself, and a public one is an external IP.
+        return min(addresses, key=lambda each: (":" in each, each.startswith("169.254."), not is_private(each), each), default="")
 
     def name_server(self, network: ReadNetwork) -> str:
         return self.address_of(network, "kube-system/kube-dns") or self.address_of(network, "openshift-dns/dns-default")

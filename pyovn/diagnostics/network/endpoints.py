@@ -18,7 +18,7 @@ from pyovn.diagnostics.network.addresses import (
 from pyovn.diagnostics.network.errors import Ambiguous, Unclear
 from pyovn.diagnostics.network.links import distances
 from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.names import addresses_of_record, cloud_address, ports_by_machine, ports_with_alias
+from pyovn.diagnostics.network.names import addresses_of_record, cloud_address, cloud_group, ports_by_machine, ports_with_alias
 from pyovn.diagnostics.network.view import MACHINES, PAIRED, ReadNetwork
 from pyovn.diagnostics.network.words import called, nearest, some_of
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -81,6 +81,8 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     ports = owners(network, address) if address else ports_called(network, text)
     if not ports and not address:
         ports = ports_with_alias(network, text) or _ports_in_dns(network, text.lower(), in_any_domain=True)
+        if ports and cloud_group(network, text):
+            raise Ambiguous(f"{text} is both a group and the VM of {some_of([each.name for each in ports])}; use a longer name or an id")
         address = "" if ports else cloud_address(network, text)
     if len(ports) > 1 and address and asker and asker.port:
         far = distances(network, asker.port.datapath)

@@ -129,3 +129,11 @@ def test_switches_with_the_same_name_are_counted(net):
         commands += [f"lsp-add s{n} p{n}{vm} -- lsp-set-addresses p{n}{vm} '02:00:00:00:1{n}:0{vm} 10.0.{n}.{vm}'" for vm in "234"]
         type_in(net, " -- ".join(commands))
     assert "2 switches named private  → vm2" in net.must("node1", "pyovn why --no-hosts --from s3,s4 --to vm2 icmp")
+
+
+def test_pod_is_shown_by_its_name_and_cannot_take_the_name_of_a_namespace(net, ordinary_only):
+    type_in(net, "set Logical_Switch_Port vm2 external_ids:namespace=shop external_ids:pod=true")
+    assert "shop/vm2" in net.sh("node1", "ovn-nbctl --preview acl-add db to-lport 5 tcp drop").out
+    assert "shop/vm2" in net.sh("node1", "echo never vm1 shop tcp/80 | pyovn check -").out
+    type_in(net, "lsp-add web lab_shop -- set Logical_Switch_Port lab_shop external_ids:namespace=lab external_ids:pod=true")
+    assert "both a group and the VM of lab_shop" in net.sh("node1", "pyovn why vm1 shop").err
