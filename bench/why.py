@@ -166,7 +166,8 @@ def among_tenants(count: int) -> None:
     sys.path.append(str(Path(__file__).parents[1]))
     from tests.diagnostics.map import tenants
 
-    with running(partial(populate, northbound=tenants.northbound(count), southbound=list(tenants.southbound(count, 20)))) as node:
+    northbound = [{"op": "insert", "table": "NB_Global", "row": {}}, *tenants.northbound(count)]
+    with running(partial(populate, northbound=northbound, southbound=list(tenants.southbound(count, 20)))) as node:
         print(f"{node.flows()} logical flows; seconds\n median   first     CPU   first")
         for question in ("t7-web1 t7-db2 tcp/5432", "t7-web2 172.16.0.1 tcp/443"):
             timed(node, [OURS / "pyovn", "why", "--no-preview", "--direct", *question.split()], "path:", 4)

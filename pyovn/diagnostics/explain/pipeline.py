@@ -6,6 +6,8 @@ from collections.abc import Sequence
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.causes.hosts import host_faults
+from pyovn.diagnostics.explain.causes.machines import port_faults
+from pyovn.diagnostics.explain.causes.outside import unknown_outside
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.explain.twin_setup import connection_of
@@ -22,8 +24,8 @@ def compared(attempts: Sequence[Question], found: Answer, modelled: Answer | Non
 
     `modelled` is the answer without its doubts, if these are only about features that the engine does not model. The twin then decides.
     """
-    if not found.reached and any(cause for attempt in attempts for leg in attempt.legs for cause in host_faults(attempt, leg)):
-        return replace(modelled or found, pipeline=("not run, because the copy would lack a fault of the hosts",))
+    if not found.reached and (reason := _beyond_pipeline(attempts)):
+        return replace(modelled or found, pipeline=(f"not run, because {reason}",))
     try:
         outcomes = connect(attempts[0].southbound.fetch, connection_of(attempts))
     except NoTwin as reason:
@@ -44,6 +46,17 @@ def compared(attempts: Sequence[Question], found: Answer, modelled: Answer | Non
         return replace(found, reached=False, certain=False, sentence="the logical flows and the hosts' pipeline disagree")
     sentence = f"{found.source} reaches {found.destination}" if outcome.is_open else _failure(outcome)
     return replace(found, reached=outcome.is_open, sentence=sentence, way=(), back=(), tunnels=(), uplinks=())
+
+
+def _beyond_pipeline(attempts: Sequence[Question]) -> str:
+    """The reason if a *no* does not depend on the hosts' flows; otherwise empty."""
+    for attempt in attempts:
+        faults = [cause for end in (attempt.start, attempt.goal) for cause in port_faults(attempt, end.port)]
+        if faults or any(cause for leg in attempt.legs for cause in host_faults(attempt, leg)):
+            return "the copy would lack a fault of the hosts"
+        if attempt.there and any(unknown_outside(attempt)):
+            return f"the internet has no route to {attempt.there.destination}"
+    return ""
 
 
 def _path(trace: PacketTrace) -> str:

@@ -28,7 +28,7 @@ from pyovn.diagnostics.network.translations import (
 from pyovn.diagnostics.network.view import MACHINES, NO_HOST, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.outside.machines import addresses_elsewhere
-from pyovn.diagnostics.outside.routers import best_routes, external_gateways, routers_on, translates
+from pyovn.diagnostics.outside.routers import best_routes, external_gateways, routers_on, tenant_subnets, translates
 from pyovn.diagnostics.outside.segments import joined, l2_segment, physical_ports, segment_name
 from pyovn.diagnostics.reach.parties import member_of
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT
@@ -55,8 +55,7 @@ def connection_of(attempts: Sequence[Question]) -> Connection:
     question, network, there = attempts[0], attempts[0].network, attempts[0].there
     if there is None or not there.next_hop:
         raise NoTwin("the sender has no route")
-    if question.start.key == INTERNET.key and is_private(there.destination) and there.next_hop != there.destination:
-        raise NoTwin(f"the internet has no route to {there.destination}")
+
     legs = [leg for attempt in attempts for leg in attempt.legs]
     for leg in legs:
         if any(port.kind == "remote" for port in (leg.port, *present(leg.departed))):
@@ -225,12 +224,16 @@ class _Behavior:
         return machine.has_ip(packet.destination) and (is_translated or not is_inside_address(self._question.network, goal))
 
     def _has_route_from_internet(self, packet: Packet) -> bool:
-        """Whether a packet's source is public, or on a physical network, whose router may translate it."""
+        """Whether a packet's source is public, or on a provider network, whose router may translate it."""
         source, network = PortAddress(packet.source, packet.is_ipv6, -1), self._question.network
-        if not is_private(str(source)) or (self._question.entry and network.localnets(self._question.entry.datapath)):
+        if not is_private(str(source)):
             return True
-        switches = physical_ports(network)
-        return any(own.covers(source) or translates(network, switch) for switch in switches for _, own in network.routers(switch))
+        for switch in physical_ports(network):
+            is_near = any(own.covers(source) for _, own in network.routers(switch))
+            is_near |= self._question.entry is not None and self._question.entry.datapath == switch
+            if translates(network, switch) or (is_near and not tenant_subnets(network, switch)):
+                return True
+        return False
 
     def forwards(self, machine: Identity, packet: Packet) -> Iterator[tuple[Identity, NextHop]]:
         network, destination = self._question.network, PortAddress(packet.destination, packet.is_ipv6, -1)

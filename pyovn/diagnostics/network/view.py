@@ -209,8 +209,8 @@ class ReadNetwork:
         return any(TRANSLATED(row.options) for row in self.northbound.where(nb.NBGlobal, columns="options"))
 
     def is_translated(self, flow: sb.LogicalFlow) -> bool:
-        """Whether a flow belongs to an ACL that matches the connection's original destination port."""
-        if "p.dst" not in flow.match or not self.translates_acls():
+        """Whether a flow belongs to an ACL that matches the protocol and ports of the connection's first packet."""
+        if not ("tcp" in flow.match or "udp" in flow.match or "sctp" in flow.match) or not self.translates_acls():
             return False
         return any(TRANSLATED in row.tags for row in self.southbound.where(sb.LogicalFlow, "_uuid", flow.uuid, columns="tags"))
 

@@ -13,10 +13,12 @@ from heapq import heappop, heappush
 from typing import Any, NamedTuple, TypeAlias
 
 from pyovn.core.value import Value, replace
-from pyovn.diagnostics.network.addresses import MULTICAST_BIT
+from pyovn.diagnostics.network.addresses import MULTICAST_BIT, PROTOCOLS
 from pyovn.diagnostics.network.hosts import is_linked
 from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.ranges import exactly
 from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
+from pyovn.diagnostics.reach import connections as ct
 from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flows import TableId, tables_in
 from pyovn.diagnostics.reach.matches import actions_of, groups_of, match_predicate
@@ -75,6 +77,9 @@ class Step(NamedTuple):
 def is_forwarding(actions: str) -> bool:
     """Whether a flow outputs or routes packets, or chooses among logical or L4 destination ports."""
     return any(action in actions for action in ("output;", ROUTING, "fwd_group(", "ct_lb_mark_local(")) or bool(DNAT_RANGE.search(actions))
+
+
+_WITH_PORTS = exactly(PROTOCOLS.values()).ranges()
 
 
 class WalkContext(Value, frozen=True):
@@ -228,8 +233,17 @@ class SetWalk:
 
     def _split(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> Divided:
         """Divide packets by whether they match a flow."""
-        seen = packets.as_tracked() if packets.fields[slot.CT_MARK] and self.network.is_translated(flow) else packets
-        return match_predicate(flow.match)(self.network, seen, boxes)
+        matches = match_predicate(flow.match)
+        if not self.network.is_translated(flow):
+            return matches(self.network, packets, boxes)
+        if packets.fields[slot.CT_STATE] and not number_at(packets.fields[slot.CT_STATE], 0) & ct.INVALID:
+            return matches(self.network, packets.as_tracked() if packets.fields[slot.CT_MARK] else packets, boxes)
+        # Such a flow takes TCP, UDP and SCTP from the packet's connection, and these packets have none.
+        with_ports, others = within(packets.fields[slot.NW_PROTO], _WITH_PORTS, boxes)
+        unknown = packets.copy()
+        unknown.fields[slot.NW_PROTO] = 0
+        (inside, outside), (more, less) = matches(self.network, unknown, with_ports), matches(self.network, packets, others)
+        return inside + more, outside + less
 
     def _try(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box], *, is_filled: bool = False) -> list[Box]:
         """Apply a flow to the packets that match it. Returns the remaining packets."""

@@ -12,16 +12,16 @@ from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
 from pyovn.diagnostics.catalogue.upstream import optional_groups, runs_upstream
 from pyovn.diagnostics.network.fetch import Fetch
-from pyovn.diagnostics.network.view import PAIRED
+from pyovn.diagnostics.network.view import PAIRED, datapath_of
 from pyovn.logical.templates import expand_templates
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table, replace, schema_of, table_schema, tables_of
 from pyovn.schemas import sb
-from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas.sb_settings import FlowIds, PortOptions
 
 T = TypeVar("T", bound=Table)
 
-_PORT_NAME = re.compile(r'(?:^|&& |\{ ?)(?:inport ==|outport ==?) "([^"]*)"')
+_OUTPUT = re.compile(r'outport = "([^"]*)"; output;')
 _WHOLE = (sb.SBGlobal, sb.Meter, sb.MeterBand, sb.DHCPOptions, sb.DHCPv6Options, sb.ACLID)
 _APPLIES = "applies_empty_port_groups"
 _OF_DATAPATH = (sb.PortBinding, sb.MulticastGroup, sb.MACBinding, sb.StaticMACBinding)
@@ -88,14 +88,21 @@ def _without_other_routers(copy: _Copy, flows: list[sb.LogicalFlow]) -> list[sb.
     A provider switch has such a port for each tenant.
     """
     ports = {row.logical_port: row for row in copy.rows.values() if isinstance(row, sb.PortBinding)}
-    gone = {name for name, row in ports.items() if row.type in PAIRED and PortOptions.peer(row.options) not in ports}
+    switches = {row.uuid for row in copy.rows.values() if isinstance(row, sb.DatapathBinding) and not datapath_of(row).is_router}
+    sides = (row for row in ports.values() if row.type in PAIRED and row.datapath in switches)
+    gone = {row.logical_port for row in sides if PortOptions.peer(row.options) not in ports}
     for name in gone:
         del copy.rows[ports[name].uuid]
+    # The flows of a port have the same stage hint as the one that sends its frames to it.
+    hints = {_origin(flow) for flow in flows if (output := _OUTPUT.fullmatch(flow.actions)) and output[1] in gone}
     for flow in flows:
-        named = _PORT_NAME.search(flow.match) or _PORT_NAME.search(flow.actions)
-        if named and named[1] in gone and "||" not in flow.match:
+        if _origin(flow) in hints and all(_origin(flow)):
             del copy.rows[flow.uuid]
     return [flow for flow in flows if flow.uuid in copy.rows]
+
+
+def _origin(flow: sb.LogicalFlow) -> tuple[str | None, str]:
+    return flow.logical_datapath, FlowIds.stage_hint(flow.external_ids)
 
 
 def _copy_sets(copy: _Copy, flows: list[sb.LogicalFlow], variables: list[sb.ChassisTemplateVar], keys: list[int]) -> None:

@@ -9,7 +9,6 @@ It prints each wrong answer, the number of each result, and the northbound colum
 from __future__ import annotations
 
 import os
-import re
 from collections import Counter
 from ipaddress import ip_address
 from itertools import permutations, product
@@ -40,6 +39,8 @@ KINDS = (PacketKind(ICMP), *(PacketKind(TCP, CLIENT_PORT, port) for port in (80,
 BFD_PORT = 3784
 SERVER = 77
 """The last number of the addresses of the physical server on a tenant's VLAN."""
+ON_VLAN = 253
+"""The last number of the physical router's addresses on a tenant's VLAN."""
 TRAFFIC = parse_traffic(["icmp", "tcp", "udp"])
 OUTSIDE = Machine("internet", "", PROVIDER, PHYSICAL_ROUTER_MAC, *(int(ip_address(each)) for each in INTERNET.addresses))
 PHYSICAL_ROUTER = Machine("internet", "", PROVIDER, OUTSIDE.mac, *(int(ip_address(each)) for each in ROUTER))
@@ -58,7 +59,8 @@ class CloudWires(Wires):
     """Extends `Wires`, which sends and receives the VMs' packets, with the physical router. That router answers for the internet, and
     has routes to the tenants' public IPv6 subnets. It has none to private addresses, except to the tenants' VLANs while `routes_vlans`
     is set. It also forwards between the two subnets of a provider network with DHCP. With `has_servers`, each tenant's VLAN has a physical
-    server that is in no database.
+    server that is in no database. With `is_described`, the router forwards to every neighbor,
+    and in some clouds also to the tenants' VLANs.
     """
 
     def __init__(self, lab, cloud, *, has_servers=False, is_described=False):
@@ -74,7 +76,7 @@ class CloudWires(Wires):
         self.servers = {_server_on(cloud, switch): _tag(vlan) for switch, vlan in vlans.items()}
         self.machines |= {address: server for server in self.servers for address in cloud.both_addresses(server.switch, SERVER)}
         self._to_wire = lab.lans["physnet"].plug(("outside", "eth0"), self._from_wire)
-        self._next_hops, self._neighbors, self._on_link, self._waiting = {}, {}, set(), []
+        self._next_hops, self._neighbors, self._interfaces, self._waiting, self._tags = {}, {}, [], [], dict(self.servers)
         for switch, gateway in cloud.ipv6_routes.items():
             subnet = int(ip_address(cloud.both_addresses(switch, 0)[1])) >> 64
             self._next_hops[subnet] = self._mac_of(OUTSIDE, int(ip_address(gateway)))
@@ -85,25 +87,28 @@ class CloudWires(Wires):
         near = (int(ip_address(each)) for each in known if each.startswith((PUBLIC, SECOND_SUBNET)))
         self._neighbors = {address: self._mac_of(OUTSIDE, address) for address in near}
         self.is_described = is_described
+        self._routed_vlans = cloud.tenant_vlans if is_described and not cloud.has_public_ipv6 and len(cloud.commands) % 2 else {}
         if is_described:
-            # Like a real router, this one also forwards within the subnets of the provider network.
-            words = set(re.findall(rf"(?:{re.escape(PUBLIC)}|{PUBLIC6})\d+", " ".join(cloud.commands))).difference(ROUTER)
-            self._on_link = {int(ip_address(word)) for word in words}
-        self.routes_vlans = is_described and not cloud.has_public_ipv6 and len(cloud.commands) % 2 == 0
+            self._interfaces.append(OUTSIDE)
+        for switch, vlan in self._routed_vlans.items():
+            addresses = (int(ip_address(each)) for each in cloud.both_addresses(switch, ON_VLAN))
+            self._interfaces.append(Machine(f"router{switch}", "", switch, OUTSIDE.mac, *addresses))
+            self._tags[self._interfaces[-1]] = _tag(vlan)
 
     def description(self):
         """The model of the outside that these wires implement."""
         cloud, networks = self.plan, tuple(sorted({"physnet", *self.plan.racks.values()}))
-        addresses = [*cloud.networks(PROVIDER, 1).split(), f"{SECOND_SUBNET}1/24"]
+        addresses = [*cloud.networks(PROVIDER, 1).split(), f"{PUBLIC}2/24", f"{SECOND_SUBNET}1/24"]
         interfaces = [model.Interface(address, name, cloud.vlan) for address in addresses for name in networks]
-        if self.routes_vlans:
-            for switch, vlan in cloud.tenant_vlans.items():
-                interfaces += [model.Interface(address, "physnet", vlan) for address in cloud.networks(switch, 253).split()]
+        for switch, vlan in self._routed_vlans.items():
+            interfaces += [model.Interface(address, "physnet", vlan) for address in cloud.networks(switch, ON_VLAN).split()]
         routes = [model.Route(f"{cloud.both_addresses(switch, 0)[1]}/64", via) for switch, via in cloud.ipv6_routes.items()]
         return model.Outside(
             segment=(model.JoinedNetworks(networks),),
             router=(model.Router("uplink", tuple(interfaces), tuple(routes), complete=True),),
-            guest=tuple(model.Guest(machine.name, complete=True) for machine in cloud.machines),
+            guest=tuple(
+                model.Guest(machine.name, routes=tuple(routes) * (machine.switch == PROVIDER), complete=True) for machine in cloud.machines
+            ),
         )
 
     def _tap(self, device, data):
@@ -113,7 +118,7 @@ class CloudWires(Wires):
         super()._tap(device, data)
 
     def _from_wire(self, frame):
-        self._heard += [(server, parse_flow(frame[:12] + frame[16:])) for server, tag in self.servers.items() if frame[12:16] == tag]
+        self._heard += [(server, parse_flow(frame[:12] + frame[16:])) for server, tag in self._tags.items() if frame[12:16] == tag]
         if frame[12:].startswith(self._tag) and (self._tag or frame[12:14] != b"\x81\x00"):
             self._heard.append((OUTSIDE, parse_flow(frame[:12] + frame[12 + len(self._tag) :])))
             if frame[:6] == OUTSIDE.mac.to_bytes(6):
@@ -123,24 +128,28 @@ class CloudWires(Wires):
         neighbor = self._neighbors.get(flow[slot.NW_DST]) if flow[slot.ETH_TYPE] != ETH_ARP else None
         if hop := neighbor or self._next_hops.get(flow[slot.IPV6_DST] >> 64):
             self._to_wire(hop.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + self._tag + payload)
-        elif flow[slot.ETH_TYPE] != ETH_ARP and (target := flow[slot.NW_DST] or flow[slot.IPV6_DST]) in self._on_link:
-            self._waiting.append((target, payload))
+        elif flow[slot.ETH_TYPE] != ETH_ARP:
+            target = flow[slot.NW_DST] or flow[slot.IPV6_DST]
+            for interface in self._interfaces:
+                own = self._on_link_as(interface)
+                if target not in (own.v4, own.v6) and (target >> 8 == own.v4 >> 8 or target >> 64 == own.v6 >> 64):
+                    self._waiting.append((interface, target, payload))
         for machine in self.on_vlans.values() if self.routes_vlans else ():
             if flow[slot.ETH_TYPE] != ETH_ARP and (machine.v4 == flow[slot.NW_DST] or machine.v6 == flow[slot.IPV6_DST]):
                 self._to_wire(machine.mac.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + _tag(self.plan.tenant_vlans[machine.switch]) + payload)
 
-    def _send(self, sender, frame):
+    def _send(self, sender, frame, hops=4):
         """Also resolve the neighbors for which the physical router holds packets, and send those."""
         self._waiting = []
         found = super()._send(sender, frame)
-        for target, payload in self._waiting[:1]:
-            if mac := self._mac_of(OUTSIDE, target):
-                found += super()._send(OUTSIDE, mac.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + payload)
+        for interface, target, payload in list(self._waiting):
+            if hops and (mac := self._mac_of(interface, target)):
+                found += self._send(interface, mac.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + payload, hops - 1)
         return found
 
     def _inject(self, machine, frame):
-        if machine is OUTSIDE or machine in self.servers:
-            self._to_wire(frame[:12] + self.servers.get(machine, self._tag) + frame[12:])
+        if machine is OUTSIDE or machine in self._tags:
+            self._to_wire(frame[:12] + self._tags.get(machine, self._tag) + frame[12:])
         elif machine.name in self.plan.trunks:
             parent, vlan = self.plan.trunks[machine.name]
             super()._inject(self.machines[parent], frame[:12] + _tag(vlan) + frame[12:])
