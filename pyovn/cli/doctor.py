@@ -9,12 +9,12 @@ from typing import TextIO
 
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, parse_options
+from pyovn.core.listing import counted
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
 from pyovn.diagnostics.doctor.node import TLS_OPTIONS, local_node
 from pyovn.diagnostics.doctor.report import Result, examine
 from pyovn.diagnostics.doctor.system import System
-from pyovn.diagnostics.network.words import counted
 
 USAGE = """\
 usage: pyovn doctor [OPTIONS]

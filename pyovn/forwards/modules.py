@@ -59,7 +59,30 @@ _INTO_FOLDERS = {
     ("pyovn.openflow", "wire"): "error_numbers fixed_match layout oxm properties",
     ("pyovn.programs", "client"): "appctl_complete",
 }
+_WITHIN_DIAGNOSTICS = {
+    ("reach", "network"): ("addresses balancers hosts links memory ranges rows"),
+    ("reach", "outside"): ("inward leases"),
+    ("why", "policy"): (
+        "assumptions claims consequences dependencies difference expectations exposure gate gateways leases preview "
+        "unusual upstream watched witness"
+    ),
+    ("why", "checks"): ("contested duplicates health_checks vm_mac"),
+    ("why", "network"): ("endpoints groups stages words"),
+    ("why", "outside"): ("inner_networks"),
+    ("why", "reach"): ("steps"),
+}
 MOVED = {
+    **{
+        f"pyovn.diagnostics.{old}.{name}": f"pyovn.diagnostics.{new}.{name}"
+        for (old, new), names in _WITHIN_DIAGNOSTICS.items()
+        for name in names.split()
+    },
+    "pyovn.diagnostics.reach.network": "pyovn.diagnostics.network.view",
+    "pyovn.diagnostics.reach.outside": "pyovn.diagnostics.outside.segments",
+    "pyovn.diagnostics.reach.store": "pyovn.diagnostics.network.fetch",
+    "pyovn.diagnostics.why.behind_vms": "pyovn.diagnostics.outside.guests",
+    "pyovn.diagnostics.why.entry": "pyovn.diagnostics.outside.machines",
+    "pyovn.diagnostics.why.next_hops": "pyovn.diagnostics.network.routes",
     **{f"{top}.{name}": f"{top}.{folder}.{name}" for (top, folder), names in _INTO_FOLDERS.items() for name in names.split()},
     "pyovn.logical.alike": "pyovn.logical.match_cache",
     "pyovn.logical.stand_ins": "pyovn.logical.placeholders",
@@ -81,6 +104,7 @@ MODULES["pyovn.runtime.lab"] = "__path__ = []"
 _DIAGNOSTICS = ("doctor", "map", "monitoring", "observe", "picture", "reach", "trace", "why")
 MOVED_PACKAGES = {
     **{f"pyovn.{name}": f"pyovn.diagnostics.{name}" for name in _DIAGNOSTICS},
+    "pyovn.diagnostics.why": "pyovn.diagnostics.explain",
     "pyovn.containers": "pyovn.cli.containers",
     "pyovn.edits": "pyovn.query.edits",
     "pyovn.ipsec": "pyovn.vswitch.ipsec",

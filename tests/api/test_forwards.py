@@ -139,3 +139,9 @@ def test_the_modules_of_a_moved_package_keep_their_old_names(old, new):
 def test_python_m_pyovn_manual_still_writes_the_man_pages(tmp_path):
     subprocess.run([sys.executable, "-m", "pyovn.manual", tmp_path], check=True, capture_output=True, timeout=300)
     assert list(tmp_path.rglob("ovn-nbctl.8"))
+
+
+@pytest.mark.parametrize("package", ["pyovn", "pyovn.diagnostics"])
+def test_modules_of_the_diagnostics_keep_their_old_names(package):
+    for old, new in {"why.answer": "explain.answer", "why.gate": "policy.gate", "reach.network": "network.view"}.items():
+        assert import_module(f"{package}.{old}") is import_module(f"pyovn.diagnostics.{new}")

@@ -14,11 +14,11 @@ from pyovn.cli.copies import as_insertions, copy_of, scratch
 from pyovn.cli.row_changes import change_lines
 from pyovn.cli.why.readable import readable_changes
 from pyovn.cli.why.text import HEADING, MAX_LINES, as_json, as_text, fields_of, limit_lines, result_lines, traffic_lines
+from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.listing import TrafficLine
 from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.words import counted, some_of
 from pyovn.diagnostics.outside.file import parse_outside
 from pyovn.diagnostics.outside.model import Outside
 from pyovn.diagnostics.policy.consequences import UNCHANGED, Consequences, FlowChange, consequences

@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, TypeVar
 
+from pyovn.core.listing import counted
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
 from pyovn.diagnostics.explain.result import Answer, Hop
 from pyovn.diagnostics.network.names import readable_names
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import counted
 
 if TYPE_CHECKING:
     from pyovn.diagnostics.policy.difference import TrafficChange

@@ -13,11 +13,12 @@ from pyovn.cli.client import ServerError
 from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.why.preview import MAX_STEPS
 from pyovn.cli.why.text import MAX_NAMES
+from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.notes import NOT_COMPILED
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.words import Command, is_complete, notes_of, some_of
+from pyovn.diagnostics.network.words import Command, is_complete, notes_of
 from pyovn.diagnostics.policy.consequences import consequences
 from pyovn.diagnostics.policy.difference import TrafficChange
 from pyovn.diagnostics.policy.preview import Preview

@@ -6,10 +6,11 @@ import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
 from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
 from pyovn.diagnostics.explain.result import Answer, Hop
-from pyovn.diagnostics.network.words import counted, is_complete, notes_of, some_of
+from pyovn.diagnostics.network.words import is_complete, notes_of
 
 if TYPE_CHECKING:
     from pyovn.diagnostics.policy.expectations import CheckResult

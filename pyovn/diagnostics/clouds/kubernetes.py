@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterable
 from zlib import crc32
 
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.clouds import needs
 from pyovn.diagnostics.clouds.cloud import (
     Cloud,
@@ -22,7 +23,7 @@ from pyovn.diagnostics.clouds.cloud import (
 from pyovn.diagnostics.network.addresses import addresses_in, is_private
 from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import CIDR, Command, command, some_of
+from pyovn.diagnostics.network.words import CIDR, Command, command
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.lexer import quote
 from pyovn.ovsdb.row import Table

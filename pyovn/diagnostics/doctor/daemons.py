@@ -10,10 +10,11 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 
+from pyovn.core.listing import counted, some_of
 from pyovn.core.tls_settings import EXPIRY_WARNING_S, revocation_file, revocation_marker
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
 from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer, Note
-from pyovn.diagnostics.network.words import command, counted, some_of, vsctl
+from pyovn.diagnostics.network.words import command, vsctl
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings

@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
+from pyovn.core.listing import some_of
 from pyovn.core.remote import RemoteError, parse_remote
 from pyovn.diagnostics.catalogue.hosts import Host
 from pyovn.diagnostics.doctor.daemons import are_all_behind
@@ -17,7 +18,7 @@ from pyovn.diagnostics.doctor.node import RELAY, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster
 from pyovn.diagnostics.doctor.sockets import Listener, ip_versions, is_foreign, listeners_of, loopback_sessions
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
-from pyovn.diagnostics.network.words import command, some_of
+from pyovn.diagnostics.network.words import command
 from pyovn.packet.address_list import is_loopback
 from pyovn.schemas import nb
 from pyovn.schemas.sb_settings import PortOptions

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Iterator
 
+from pyovn.core.listing import some_of
 from pyovn.core.management import FLOW_COUNTS
 from pyovn.diagnostics.catalogue.hosts import mapping_fix, missing_bridge, unmapped
 from pyovn.diagnostics.doctor.node import Node
@@ -12,7 +13,7 @@ from pyovn.diagnostics.doctor.routing import bridged_redirects, centralized_port
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note, finding_of
 from pyovn.diagnostics.doctor.tunnels import tunnels
 from pyovn.diagnostics.network.addresses import addresses_in, parse_address
-from pyovn.diagnostics.network.words import command, nearest, some_of, vsctl
+from pyovn.diagnostics.network.words import command, nearest, vsctl
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.packet.address import format_mac, parse_mac

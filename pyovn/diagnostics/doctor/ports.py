@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.catalogue.placement import changed_hostname
 from pyovn.diagnostics.checks.vm_mac import mac_mismatch
 from pyovn.diagnostics.clouds.needs import Rebind
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding, Note, finding_of
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
-from pyovn.diagnostics.network.words import atom, command, nearest, set_port, some_of, vsctl
+from pyovn.diagnostics.network.words import atom, command, nearest, set_port, vsctl
 from pyovn.logical.hosts import listed
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import sb, vswitch

@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Iterator
 
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.doctor.guests import tunneled_guests
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, stale, uplinks_of, wire_vlan
@@ -22,7 +23,7 @@ from pyovn.diagnostics.doctor.tunnels import (
 )
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in
 from pyovn.diagnostics.network.endpoints import plain_address
-from pyovn.diagnostics.network.words import command, some_of
+from pyovn.diagnostics.network.words import command
 from pyovn.packet import ethernet, icmp4, ipv4
 from pyovn.packet.address import parse_mac
 from pyovn.packet.flow import ICMP

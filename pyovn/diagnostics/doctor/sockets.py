@@ -11,12 +11,13 @@ from contextlib import suppress
 from ipaddress import ip_address
 from typing import NamedTuple
 
+from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.core.remote import OVSDB_PORT
 from pyovn.diagnostics.doctor.node import RELAY, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.system import CannotCheck
 from pyovn.diagnostics.network.addresses import parse_address
-from pyovn.diagnostics.network.words import atom, command, some_of
+from pyovn.diagnostics.network.words import atom, command
 from pyovn.packet.address_list import is_loopback
 from pyovn.schemas import sb
 

@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator
 from contextlib import suppress
 from ipaddress import ip_address
 
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.catalogue.fault import Column, Kind
 from pyovn.diagnostics.catalogue.hosts import Host
 from pyovn.diagnostics.catalogue.placement import GATEWAYS, Gateway, without_host
@@ -17,7 +18,7 @@ from pyovn.diagnostics.doctor.system import CannotCheck, Finding, IpObject, Note
 from pyovn.diagnostics.explain.notes import MORE_FOR_IPV6, OVERHEAD
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.view import datapath_of
-from pyovn.diagnostics.network.words import atom, called, command, nbctl, some_of, vsctl
+from pyovn.diagnostics.network.words import atom, called, command, nbctl, vsctl
 from pyovn.packet.address_list import is_loopback
 from pyovn.packet.bfd_session import ADMINISTRATIVE, DIAGNOSTICS
 from pyovn.schemas import sb, vswitch

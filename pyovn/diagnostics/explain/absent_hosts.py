@@ -10,6 +10,7 @@ from collections.abc import Iterable, Sequence
 from itertools import pairwise
 from shlex import quote, split
 
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.catalogue.fault import Column, Fault, Fix
 from pyovn.diagnostics.catalogue.placement import GATEWAYS, START_CONTROLLER, is_registered, unclaimed
 from pyovn.diagnostics.explain.question import Question
@@ -18,7 +19,7 @@ from pyovn.diagnostics.network.endpoints import End
 from pyovn.diagnostics.network.hosts import all_hosts
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
-from pyovn.diagnostics.network.words import command_of, on_host, some_of
+from pyovn.diagnostics.network.words import command_of, on_host
 from pyovn.diagnostics.reach.values import HOST
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import sb

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterator
 from enum import IntEnum
 
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.catalogue.upstream import Difference, optional_groups
 from pyovn.diagnostics.clouds.cloud import port_groups
 from pyovn.diagnostics.clouds.known import describe
@@ -16,7 +17,7 @@ from pyovn.diagnostics.network.endpoints import INTERNET
 from pyovn.diagnostics.network.hosts import may_run_upstream
 from pyovn.diagnostics.network.stages import ACL_ACTION, ACL_EVAL
 from pyovn.diagnostics.network.view import ANY_HOST
-from pyovn.diagnostics.network.words import called, some_of
+from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.reach.conjuncts import conjuncts
 from pyovn.diagnostics.reach.flows import lets_pass, tables_in
 from pyovn.diagnostics.reach.matches import empty_groups, match_predicate

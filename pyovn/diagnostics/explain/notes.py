@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
 
+from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.diagnostics.catalogue.reports import decode
 from pyovn.diagnostics.explain.causes.hosts import own_tunnel, tunnels
@@ -15,7 +16,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.endpoints import INTERNET, End
 from pyovn.diagnostics.network.hosts import behind, is_compiled
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
-from pyovn.diagnostics.network.words import in_order, nbctl, some_of
+from pyovn.diagnostics.network.words import in_order, nbctl
 from pyovn.diagnostics.outside.machines import stated_ports
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.trace.network import LogicalPort

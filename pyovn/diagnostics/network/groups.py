@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TypeAlias
 
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.network.addresses import is_within, parse_address
 from pyovn.diagnostics.network.endpoints import (
     INTERNET,
@@ -22,7 +23,6 @@ from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.names import cloud_group, vm_ports
 from pyovn.diagnostics.network.translations import as_target, balanced, external_addresses, meanings
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
-from pyovn.diagnostics.network.words import some_of
 from pyovn.schemas import nb, sb
 
 EndSet: TypeAlias = frozenset[End]

@@ -6,6 +6,7 @@ from itertools import chain
 
 from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, parse_address
 from pyovn.diagnostics.network.endpoints import INTERNET, End, ips_of
+from pyovn.diagnostics.network.links import links
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.routes import prefix_length, routes_by_router
 from pyovn.diagnostics.network.view import ReadNetwork
@@ -62,8 +63,9 @@ def _remote_addresses(network: ReadNetwork) -> tuple[dict[str, list[LogicalPort]
 
 def default_zones(network: ReadNetwork) -> list[Zone]:
     prefixes: dict[str, set[str]] = {}
-    for prefix, hop in chain(*routes_by_router(network).values()):
-        if hop and prefix.mask:
-            for port in _remote_ports_for(network, hop):
+    for port in all_remote_ports(network):
+        routers = {network.datapath(uuid).northbound for uuid in (port.datapath, *links(network).get(port.datapath, ()))}
+        for prefix, hop in chain(*(routes_by_router(network).get(router, ()) for router in routers)):
+            if hop and prefix.mask and port in _remote_ports_for(network, hop):
                 prefixes.setdefault(port.name, set()).add(prefix.with_length)
     return [Zone(port, tuple(sorted(prefixes[port]))) for port in sorted(prefixes)]

@@ -80,7 +80,7 @@ NEEDS = {
 """Maps (table, column or key) to the requirement that a change of it creates. An empty column name stands for any column."""
 NOT_CUTTING_OFF = "activation-strategy hostname mcast_flood mcast_flood_reports qos_min_rate qos_max_rate qos_burst"
 """The options of a switch port that cannot block its unicast traffic. `activation-strategy` applies only during a migration, and
-`unverified.py` reports the paths through such a port.
+`twin/features.py` reports the paths through such a port.
 """
 BINDING = ("name", "type", "parent_name", "options:iface-id-ver")
 """The columns and keys of a switch port by which a host finds its interface."""

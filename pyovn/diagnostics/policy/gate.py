@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from itertools import chain
 
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.explain.unknown import reviewed, undecided
 from pyovn.diagnostics.network.errors import Ambiguous, Unclear
 from pyovn.diagnostics.network.ranges import Undecidable
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import some_of
 from pyovn.diagnostics.policy.assumptions import Assumptions, ends_of, parts_of
 from pyovn.diagnostics.policy.dependencies import Dependency
 from pyovn.diagnostics.policy.expectations import FAILED, OK, UNCLEAR, CheckResult, Expectation, check, groups_of

@@ -12,7 +12,7 @@ import pytest
 
 from pyovn.cli import nbctl
 from pyovn.diagnostics.explain.answer import answer
-from pyovn.diagnostics.explain.causes.dropped import STAGES
+from pyovn.diagnostics.explain.causes.balancing import STAGES
 from pyovn.diagnostics.network.fetch import fetch_in
 from pyovn.diagnostics.network.stages import stage_named
 from pyovn.diagnostics.reach.condition import NEVER

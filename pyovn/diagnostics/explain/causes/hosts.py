@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise
 
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.catalogue.fault import Column
 from pyovn.diagnostics.catalogue.hosts import missing_bridge, unmapped
 from pyovn.diagnostics.catalogue.placement import GATEWAYS, Gateway, is_registered, without_host
@@ -18,7 +19,7 @@ from pyovn.diagnostics.network.endpoints import owners
 from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_bfd_down, is_mapped
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, bridge_mappings
-from pyovn.diagnostics.network.words import atom, called, nbctl, on_host, some_of
+from pyovn.diagnostics.network.words import atom, called, nbctl, on_host
 from pyovn.diagnostics.reach.physical import is_vxlan
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.diagnostics.reach.walk import RESIDENT

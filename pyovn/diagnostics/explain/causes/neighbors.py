@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.explain.causes.attachments import (
     disabled_router,
     lacks_localnet,
@@ -17,7 +18,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, is_within, mac_in, parse_address
 from pyovn.diagnostics.network.endpoints import ips_of
-from pyovn.diagnostics.network.words import atom, called, nbctl, place, some_of
+from pyovn.diagnostics.network.words import atom, called, nbctl, place
 from pyovn.diagnostics.outside.facts import missing_guest, missing_place
 from pyovn.diagnostics.outside.guests import held_by, may_use
 from pyovn.diagnostics.outside.leases import leases, routing_tables

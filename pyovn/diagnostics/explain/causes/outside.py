@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_address
 
+from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Masquerade, Publish
 from pyovn.diagnostics.explain.causes.route_commands import network_of
@@ -19,7 +20,7 @@ from pyovn.diagnostics.network.links import distances, has_gateway
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.translations import balanced, external_addresses, is_inside_address
 from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork, bridge_mappings
-from pyovn.diagnostics.network.words import atom, called, nbctl, some_of
+from pyovn.diagnostics.network.words import atom, called, nbctl
 from pyovn.diagnostics.outside.facts import missing_place, missing_routes
 from pyovn.diagnostics.outside.guests import behind_port, ports_before
 from pyovn.diagnostics.outside.machines import stated_ports

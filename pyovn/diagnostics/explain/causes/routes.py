@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ipaddress import ip_network
 
+from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.causes import route_commands as commands
 from pyovn.diagnostics.explain.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
@@ -19,7 +20,7 @@ from pyovn.diagnostics.network.addresses import address_of, is_private, is_withi
 from pyovn.diagnostics.network.endpoints import INTERNET, ips_of
 from pyovn.diagnostics.network.stages import ROUTING
 from pyovn.diagnostics.network.view import PHYSICAL
-from pyovn.diagnostics.network.words import called, nbctl, some_of
+from pyovn.diagnostics.network.words import called, nbctl
 from pyovn.diagnostics.outside.facts import missing_guest, missing_routes
 from pyovn.diagnostics.outside.guests import may_use
 from pyovn.diagnostics.outside.machines import stated_machines
