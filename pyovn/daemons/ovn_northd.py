@@ -16,7 +16,6 @@ from pyovn.daemons.process import DaemonProcess
 from pyovn.daemons.standby import follow_lock, offer_left_out, offer_standby
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.northd import chassis_features, stopwatches
-from pyovn.northd.global_options import global_option
 from pyovn.northd.northd import LOCK, Northd
 from pyovn.northd.statistics import Statistics
 from pyovn.northd.writebacks import reported_mistakes
@@ -72,8 +71,10 @@ class NorthdTask:
         if machine.rounds != rounds or machine.is_active is not self._was_active:
             self._log_status()
             self._is_checked &= machine.rounds == rounds
+        # Do not use a query, which would do all the work that `work_ahead` has begun, before the transaction has been sent.
+        options = next((row.options for row in machine.nb.rows(nb.NBGlobal).values()), {})
         for replica in self._replicas:
-            replica.reconnect.probe_every(global_option(machine.db, GlobalOptions.northd_probe_interval))
+            replica.reconnect.probe_every(options.get(GlobalOptions.northd_probe_interval, ""))
         return machine.transactions != transactions or asks or has_more or not self._is_checked
 
     def due(self) -> float:

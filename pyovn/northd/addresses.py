@@ -18,6 +18,8 @@ _PLAIN_MAC = re.compile(r"(?:[0-9a-f]{2}:){5}[0-9a-f]{2}")
 
 _OCTET = r"(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
 _IPV4 = re.compile(rf"(?:{_OCTET}\.){{3}}{_OCTET}")
+_MAC_AND_IPV4 = re.compile(f"({_PLAIN_MAC.pattern}) ({_IPV4.pattern})")
+"""The addresses of most VMs, which are canonical already."""
 _LENGTHS = frozenset(map(str, range(33)))
 
 
@@ -80,7 +82,7 @@ def parse_network(text: str) -> Network | None:
     """Parse `IP` or `IP/LEN`; None for any other text."""
     if _IPV4.fullmatch(text):
         # A shortcut for the most common case: the IPv4 address of a VM, without a prefix length.
-        return Network(text, 32, text, "255.255.255.255", text)
+        return _host(text)
     address, _, length = text.partition("/")
     if length in _LENGTHS and _IPV4.fullmatch(address):
         number, host = number_of(address), 0xFFFFFFFF >> int(length)
@@ -100,6 +102,10 @@ def number_of(address: str) -> int:
     return int.from_bytes(bytes(map(int, address.split(".")))) if _IPV4.fullmatch(address) else int(ip_address(address))
 
 
+def _host(address: str) -> Network:
+    return Network(address, 32, address, "255.255.255.255", address)
+
+
 def _dotted(number: int) -> str:
     return ".".join(map(str, number.to_bytes(4)))
 
@@ -117,6 +123,8 @@ def _by_family(networks: list[Network]) -> tuple[tuple[Network, ...], tuple[Netw
 @lru_cache(maxsize=4096)
 def parse_addresses(text: str) -> Addresses | None:
     """Parse `MAC [IP…]` up to the first invalid IP address; None unless the text begins with a MAC address."""
+    if usual := _MAC_AND_IPV4.fullmatch(text):
+        return Addresses(usual[1], (_host(usual[2]),))
     parsed = parse_address_list(text)
     if parsed is None:
         return None

@@ -13,7 +13,6 @@ from pyovn.logical.port_security import VRRP
 from pyovn.northd.addresses import Addresses, Network, link_local, parse_addresses, parse_network, parse_networks
 from pyovn.northd.allotted import DynamicAddresses, LeftOut
 from pyovn.northd.flow import quoted
-from pyovn.packet.address_list import parse_address_list
 from pyovn.query import Engine, index, projection, query, some
 from pyovn.schemas.nb import LogicalRouter, LogicalRouterPort, LogicalSwitch, LogicalSwitchPort
 from pyovn.schemas.nb_settings import RouterOptions, RouterPortOptions, SwitchConfig, SwitchPortOptions
@@ -159,7 +158,7 @@ def switch_port(db: Engine, ref: str) -> SwitchPort | None:
         return None
     peer = _router_end(db, SwitchPortOptions.router_port(row.options)) if row.type == "router" else None
     addresses = tuple(found for text in row.addresses if (found := _resolved_addresses(db, row, peer, text)) is not None)
-    is_secured = any(parse_address_list(text.removeprefix(VRRP)) for text in row.port_security)
+    is_secured = any(parse_addresses(text.removeprefix(VRRP)) for text in row.port_security)
     return SwitchPort(
         uuid=row.uuid, name=row.name, switch=holder, type=row.type, options=row.options, enabled=row.enabled is not False,
         addresses=addresses, unknown="unknown" in row.addresses or row.type == "switch", is_secured=is_secured, peer=peer,

@@ -15,9 +15,9 @@ Queries must read only through the engine, and change nothing. If a unit raises,
 until one of its inputs changes.
 """
 
-from pyovn.query.declared import Cross, Difference, Each, Index
+from pyovn.query.declared import Change, Cross, Difference, Each, Index
 from pyovn.query.each import bag, cross, deferred, each, index, some
-from pyovn.query.engine import Change, Engine, Query, projection, query
+from pyovn.query.engine import Engine, Query, projection, query
 
 __all__ = [
     "Change", "Cross", "Difference", "Each", "Engine", "Index", "Query",

@@ -5,13 +5,19 @@ are kept small.
 from __future__ import annotations
 
 from collections.abc import Container
-from typing import Any
+from typing import Any, Final
 
-FAILED, CLEAN, SUSPECT, DIRTY, DEAD = range(-1, 4)
-"""The states of a cell. FAILED: up to date, and the value is the query's exception. CLEAN: up to date. SUSPECT: an input may have changed.
-DIRTY: an input has changed. DEAD: no longer used."""
+# The states of a cell. With `Final`, mypyc compiles them as constants.
+FAILED: Final = -1
+"""Up to date, and the value is the query's exception."""
+CLEAN: Final = 0
+SUSPECT: Final = 1
+"""An input may have changed."""
+DIRTY: Final = 2
+"""An input has changed."""
+DEAD: Final = 3
 
-FEW = 48
+FEW: Final = 48
 """Up to this many readers of a cell are kept in a tuple, which takes a fifth of the memory of the smallest dict. Most cells have one
 reader.
 """
@@ -39,10 +45,10 @@ class Cell:
     def add_reader(self, reader: Cell) -> None:
         """Record that `reader` depends on this cell."""
         readers = self.readers
-        if type(readers) is dict:
+        if isinstance(readers, dict):
             readers[reader] = None
         elif len(readers) < FEW:
-            self.readers = (*readers, reader)
+            self.readers = readers + (reader,)  # noqa: RUF005 - unpacking builds a list first
         else:
             self.readers = dict.fromkeys((*readers, reader))
 

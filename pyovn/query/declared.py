@@ -20,6 +20,26 @@ DEFERRED = 1 << 32
 """The offset that is added to the order of a deferred collection."""
 
 
+class Change(Protocol):
+    """A row that was inserted (`old` is None), modified, or deleted (`new` is None)."""
+
+    @property
+    def table(self) -> type[Any]:
+        """The row's class."""
+
+    @property
+    def uuid(self) -> str:
+        """The row's UUID."""
+
+    @property
+    def old(self) -> Any:
+        """The row before, or None."""
+
+    @property
+    def new(self) -> Any:
+        """The row now, or None."""
+
+
 class Buckets(Protocol):
     """The part of the engine's interface that reads indexes."""
 

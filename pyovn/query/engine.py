@@ -30,12 +30,12 @@ from heapq import heappop
 from itertools import groupby
 from operator import attrgetter
 from types import GeneratorType
-from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
+from typing import Any, Concatenate, Final, Generic, ParamSpec, TypeVar, overload
 
 from pyovn.core.failure import log_skipped, place_of
 from pyovn.query._column_index import Buckets, changed_keys, join, keys_of, leave
 from pyovn.query.cell import CLEAN, DEAD, DIRTY, FAILED, SUSPECT, Cell, invalidate
-from pyovn.query.declared import DEFERRED, Cross, Declared, Difference, Each, Index, Some
+from pyovn.query.declared import DEFERRED, Change, Cross, Declared, Difference, Each, Index, Some
 from pyovn.query.live import Live
 
 T = TypeVar("T")
@@ -45,31 +45,14 @@ V = TypeVar("V", bound=Hashable)
 P = ParamSpec("P")
 R = TypeVar("R")
 
-IDLE = float("inf")
+IDLE: Final = float("inf")
+
+LAST_PROMPT: Final = float(DEFERRED - 1)
+"""The highest order of a collection that is not deferred."""
 
 PAIRS_A_UNIT = 16
 """For sizing slices of work: this many pairs of a cross product take about as long as one query for one item."""
 MIN_ASKED = 100
-
-
-class Change(Protocol):
-    """A row that was inserted (`old` is None), modified, or deleted (`new` is None)."""
-
-    @property
-    def table(self) -> type[Any]:
-        """The row's class."""
-
-    @property
-    def uuid(self) -> str:
-        """The row's UUID."""
-
-    @property
-    def old(self) -> Any:
-        """The row before, or None."""
-
-    @property
-    def new(self) -> Any:
-        """The row now, or None."""
 
 
 class Query(Generic[P, R]):
@@ -77,18 +60,15 @@ class Query(Generic[P, R]):
 
     def __init__(self, function: Callable[Concatenate[Engine, P], R]) -> None:
         self.function = function
+        self._head: tuple[Any, ...] = (function,)
 
     def __call__(self, db: Engine, *args: P.args, **kwargs: P.kwargs) -> R:
         """The query's result, from the cache if none of its inputs has changed."""
         assert not kwargs, "a query's arguments are its key: positional"
-        reading, cell = db.reading, db.cells.get((self.function, *args))
-        if reading is None or cell is None or cell.state != CLEAN:
-            return db.answer(self.function, args)  # type: ignore[no-any-return]
-        reading[cell] = None
-        return cell.value  # type: ignore[no-any-return]
+        return db._answer(self._head + args)  # type: ignore[no-any-return]
 
 
-_PROJECTIONS: set[Callable[..., Any]] = set()
+_PROJECTIONS: Final[set[Callable[..., Any]]] = set()
 """Functions that read nothing but rows."""
 
 
@@ -153,6 +133,8 @@ class Engine:
         """Called for every query that runs, with its arguments: for tests and statistics."""
         self.on_loss: Callable[[Callable[..., Any]], None] | None = None
         """A statistics hook, called with a collection's query function whenever one of its items is removed."""
+        self.revision = 0
+        """A counter that grows whenever rows are fed."""
         self.reads = 0
         """The number of reads by queries, counting each run: for tests."""
         self.looks = 0
@@ -164,6 +146,7 @@ class Engine:
         """Apply changes of rows and mark the queries that depend on them. Nothing is recomputed until a result is read."""
         assert self.reading is None, "a query changes nothing"
         for table, run in groupby(changes, attrgetter("table")):
+            self.revision += 1
             self._feed_table(table, run)
 
     def _feed_table(self, table: type[Any], changes: Iterable[Change]) -> None:
@@ -237,10 +220,11 @@ class Engine:
         """The row, or None if it does not exist."""
         reading = self.reading
         if reading is not None:
-            cell = self.cells.get((table, ref))
-            reading[cell or self._new_cell((table, ref))] = None
+            key: tuple[Any, ...] = table, ref
+            cell = self.cells.get(key)
+            reading[self._new_cell(key) if cell is None else cell] = None
         rows = self._rows.get(table)
-        return rows.get(ref) if rows else None
+        return None if rows is None else rows.get(ref)
 
     def every(self, table: type[Any]) -> tuple[str, ...]:
         """The UUIDs of all rows of a table, sorted. Readers are rerun when rows are inserted or deleted, but not when they are modified."""
@@ -248,7 +232,7 @@ class Engine:
 
     def find(self, table: type[Any], column: str, value: Hashable) -> tuple[str, ...]:
         """The sorted UUIDs of the rows whose `column` equals `value`, or contains it as a set element or a (key, value) pair of a map."""
-        key = table, column, value
+        key: tuple[Any, ...] = table, column, value
         cell = self.cells.get(key)
         if cell is not None and cell.value is not None and self.reading is not None:
             self.reading[cell] = None
@@ -276,7 +260,7 @@ class Engine:
         restless = self._pending_collections
         if restless and restless[0][0] <= declared.order:
             self._settle(declared.order)
-        where = declared, key
+        where: tuple[Any, ...] = declared, key
         cell = self.cells.get(where)
         if cell is not None and cell.value is not None and self.reading is not None:
             self.reading[cell] = None
@@ -300,13 +284,15 @@ class Engine:
 
     def answer(self, function: Callable[..., Any], args: tuple[Any, ...]) -> Any:
         """The result of `function(self, *args)`, computed if the cached one is outdated. Raises the query's exception if it failed."""
+        return self._answer((function, *args))
+
+    def _answer(self, key: tuple[Any, ...]) -> Any:
         if self.reading is None:
-            self._settle_all(DEFERRED - 1)
-        key = (function, *args)
+            self._settle_all(LAST_PROMPT)
         cell = self.cells.get(key)
         if cell is None:
             cell = self.cells[key] = Cell(key, DIRTY)
-            if self.reading is None and args:
+            if self.reading is None and len(key) > 1:
                 self._note_asked(cell)
         if self.reading is not None:
             self.reading[cell] = None
@@ -352,7 +338,7 @@ class Engine:
         outer, self.reading = self.reading, {}
         state = CLEAN
         try:
-            value = key[0](self, *key[1:])
+            value = key[0](self, key[1]) if len(key) == 2 else key[0](self, *key[1:])
             if type(value) is GeneratorType:
                 value = tuple(value)
         except Exception as error:
@@ -372,7 +358,7 @@ class Engine:
         assert cell not in reads, "a query that reads itself"
         assert cell.key[0] not in _PROJECTIONS or all(isinstance(read.key[0], type) for read in reads), "a projection reads rows only"
         if not before:
-            alone = (cell,)
+            alone: tuple[Cell, ...] = (cell,)
             for read in reads:
                 if read.readers:
                     read.add_reader(cell)
@@ -459,7 +445,7 @@ class Engine:
 
     def advance(self, collections: Iterable[Declared], units: int) -> bool:
         """Run about `units` pending queries of the deferred collections, including `collections`. Returns whether all are up to date."""
-        self._settle_all(DEFERRED - 1)
+        self._settle_all(LAST_PROMPT)
         return self._work(collections, units, IDLE)
 
     def catch_up(self, collections: Iterable[Declared], units: int) -> bool:
@@ -467,7 +453,7 @@ class Engine:
         otherwise do all at once.
         """
         self._project()
-        return self._work(collections, units, DEFERRED - 1)
+        return self._work(collections, units, LAST_PROMPT)
 
     def _work(self, collections: Iterable[Declared], units: int, upto: float) -> bool:
         for declared in collections:
