@@ -6,8 +6,9 @@ test) passes in time and bytes, and carries out the effects that the machine ret
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Any, Protocol
+
+from pyovn.core.value import Value
 
 NEVER = float("inf")
 """The result of `due` when no timer is set."""
@@ -29,8 +30,7 @@ class Machine(Protocol):
         """Return and clear the effects produced since the last call, in order."""
 
 
-@dataclass(frozen=True, slots=True)
-class Opened:
+class Opened(Value, frozen=True):
     """An event for `receive`: the byte stream is open.
 
     `peer` names the other end for messages, `client` is the name on its certificate.
@@ -40,41 +40,35 @@ class Opened:
     client: str = ""
 
 
-@dataclass(frozen=True, slots=True)
-class Closed:
+class Closed(Value, frozen=True):
     """An event for `receive`: the byte stream has closed or could not be opened. `reason` is empty if the peer closed it normally."""
 
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
-class Open:
+class Open(Value, frozen=True):
     """An effect: open a stream to `remote` (`unix:FILE`, `tcp:HOST:PORT`, `ssl:HOST:PORT`), answered by `Opened` or `Closed`."""
 
     remote: str
 
 
-@dataclass(frozen=True, slots=True)
-class Close:
+class Close(Value, frozen=True):
     """An effect: close the stream once its output has been sent; no `Closed` follows."""
 
     reason: str
 
 
-@dataclass(frozen=True, slots=True)
-class Reading:
+class Reading(Value, frozen=True):
     """An effect: resume (`wanted`) or pause reading from a stream. Used by state machines that serve many streams."""
 
     wanted: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Slow:
+class Slow(Value, frozen=True):
     """An event for `receive`: the peer has fallen behind in reading (`slow`), or has caught up."""
 
     slow: bool
 
 
-@dataclass(frozen=True, slots=True)
-class Progress:
+class Progress(Value, frozen=True):
     """An event for `receive`: the peer has read some of the buffered output, so it is alive."""

@@ -6,6 +6,8 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from pyovn.core.value import Value
+
 MANY = 1000
 
 LEFT_OUT, REMOTE_ERRORS = "debug/left-out", "ovsdb-server/remote-errors"
@@ -59,8 +61,7 @@ Handler = Callable[[list[str]], "str | Later"]
 """Takes a command's arguments and returns its output, now or later; raises `CommandError`."""
 
 
-@dataclass(frozen=True, slots=True)
-class Command:
+class Command(Value, frozen=True):
     """A management command, with its usage text and the number of arguments that it accepts."""
 
     name: str

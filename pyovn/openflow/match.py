@@ -98,6 +98,9 @@ def ask_field(slots: dict[int, tuple[int, int]], field: Field, value: int, mask:
         mask = 0xFFFF if mask == field.full else mask
     elif field.parts == 1:
         value, mask = value << field.shift, mask << field.shift
+    if field.parts == 1 and field.slot not in slots:
+        slots[field.slot] = value, mask
+        return
     for part in range(field.parts - 1, -1, -1):
         at, low = field.slot + part, 0xFFFFFFFF if field.parts > 1 else mask
         old_value, old_mask = slots.get(at, (0, 0))

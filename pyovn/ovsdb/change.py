@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from itertools import compress
+from operator import ne
 from typing import NamedTuple
 
-from pyovn.ovsdb.row import Table
+from pyovn.ovsdb.row import Table, columns_of
 
 
 class Change(NamedTuple):
@@ -22,4 +24,4 @@ def changed_columns(change: Change) -> tuple[str, ...]:
     columns = change.table.__columns__
     if old is None or new is None:
         return columns
-    return tuple(name for name in columns if getattr(old, name) != getattr(new, name))
+    return tuple(compress(columns, map(ne, columns_of(old), columns_of(new))))

@@ -13,6 +13,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from pyovn.core.value import Value
 from pyovn.ovsdb.row import Table, defaults_of
 
 
@@ -112,27 +113,23 @@ class Wait(NamedTuple):
     timeout_ms: int | None = None
 
 
-@dataclass(frozen=True, slots=True)
-class Commit:
+class Commit(Value, frozen=True):
     """With `durable`, reply only after the transaction is on disk."""
 
     durable: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Abort:
+class Abort(Value, frozen=True):
     """Fail the transaction, which rolls back all its changes."""
 
 
-@dataclass(frozen=True, slots=True)
-class Comment:
+class Comment(Value, frozen=True):
     """A comment that is stored with the transaction in the database file."""
 
     comment: str
 
 
-@dataclass(frozen=True, slots=True)
-class Assert:
+class Assert(Value, frozen=True):
     """Fail unless the client holds this lock."""
 
     lock: str

@@ -16,12 +16,14 @@ import sys
 import types
 import typing
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from functools import cache
 from operator import attrgetter
 from types import ModuleType
 from typing import TYPE_CHECKING, Annotated, Any, ClassVar, Generic, Self, TypeVar, cast
 
+from msgspec import structs
+
+from pyovn.core.value import Value
 from pyovn.ovsdb.data.schema import BaseType, Column, DatabaseSchema, TableSchema, Type
 from pyovn.ovsdb.errors import OvsdbError
 
@@ -126,6 +128,7 @@ class Table(Struct, metaclass=TableType):
 
 Row = TypeVar("Row", bound=Table)
 
+_replace: Callable[..., Any] = structs.replace
 _make = _StructMeta.__call__
 
 
@@ -163,29 +166,25 @@ def replace(row: Row, **columns: Any) -> Row:
 
 def replaced(row: Row, columns: Mapping[str, Any], version: str) -> Row:
     """The row with these columns changed, at this version."""
-    values = values_of(row)
-    values.update(columns)
-    return make(type(row), row.uuid, values.values(), version)
+    made: Row = _replace(row, version=version, **columns)
+    return made
 
 
-@dataclass(frozen=True, slots=True)
-class Range:
+class Range(Value, frozen=True):
     """A number from `low` to `high`, either None for no limit."""
 
     low: float | None
     high: float | None
 
 
-@dataclass(frozen=True, slots=True)
-class Length:
+class Length(Value, frozen=True):
     """A string of `low` to `high` characters, either None for no limit."""
 
     low: int | None
     high: int | None
 
 
-@dataclass(frozen=True, slots=True)
-class Size:
+class Size(Value, frozen=True):
     """A set or map of at least `low` and at most `high` (None for no limit) elements."""
 
     low: int

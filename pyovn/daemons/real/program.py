@@ -9,7 +9,6 @@ from __future__ import annotations
 import logging
 import os
 import signal
-import subprocess
 import sys
 import threading
 from collections.abc import Callable, Mapping, Sequence
@@ -207,6 +206,8 @@ def run_until_child_ends(process: Process, command: str) -> None:
     if process.loop.player is not None:
         # A replay does not run the command; the recording ends at the point where the command ended.
         return
+    import subprocess
+
     child = subprocess.Popen(["/bin/sh", "-c", command])
 
     def wait() -> None:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from pyovn.core.loop import Task
 from pyovn.core.management import CommandError, Commands
 from pyovn.core.stopwatch import Stopwatch
+from pyovn.core.value import Value
 
 
 def offer_stopwatches(commands: Commands, stopwatches: Sequence[Stopwatch]) -> None:
@@ -30,8 +30,7 @@ def offer_stopwatches(commands: Commands, stopwatches: Sequence[Stopwatch]) -> N
     commands.register("stopwatch/reset", reset, max_args=1, usage="[NAME]")
 
 
-@dataclass(frozen=True, slots=True)
-class TimedTask:
+class TimedTask(Value, frozen=True):
     """Wraps a task, and measures each of its runs with a stopwatch."""
 
     task: Task

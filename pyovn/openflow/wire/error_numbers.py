@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from functools import cache
+
 from pyovn.openflow.error import NICIRA, ONF, Fault
-from pyovn.openflow.versions import OF10, OF11, OF12, OF13, OF14, OF15, VERSIONS, version_range
+from pyovn.openflow.versions import OF10, OF11, OF12, OF13, OF14, OF15, version_range
 
 ErrorNumbers = tuple[int, int, int]
 """An error's (type, code, experimenter id)."""
@@ -133,6 +135,7 @@ _EARLIER: dict[Fault, dict[str, ErrorNumbers]] = {
 }
 
 
+@cache
 def _table(version: int) -> dict[ErrorNumbers, ErrorNumbers | None]:
     table, since = {}, OF10
     for fault in Fault:
@@ -142,16 +145,13 @@ def _table(version: int) -> dict[ErrorNumbers, ErrorNumbers | None]:
     return table
 
 
-_TABLES = {version: _table(version) for version in VERSIONS}
-
-
 def numbers_in(latest: ErrorNumbers, version: int) -> ErrorNumbers | None:
     """Translate an error's latest numbers to those of `version`, or None if that version lacks the error. Unknown numbers are returned
     unchanged.
     """
-    return _TABLES[min(version, OF15)].get(latest, latest)
+    return _table(min(version, OF15)).get(latest, latest)
 
 
 def latest_numbers(numbers: ErrorNumbers, version: int) -> ErrorNumbers:
     """The inverse of `numbers_in`."""
-    return next((latest for latest, found in _TABLES[min(version, OF15)].items() if found == numbers), numbers)
+    return next((latest for latest, found in _table(min(version, OF15)).items() if found == numbers), numbers)

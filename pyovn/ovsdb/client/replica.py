@@ -165,6 +165,8 @@ class Replica:
         return pending
 
     def _ask_to_omit(self, operations: Sequence[Operation]) -> None:
+        if InsertRows not in map(type, operations):
+            return
         interests = self._copy.interests if isinstance(self._copy, Copy) else {}
         if tables := [name for name in own_rows.predictable_tables(operations) if name in interests and interests[name].columns is None]:
             self._ask(own_rows.METHOD, tables, lambda reply: None)
@@ -453,9 +455,11 @@ class Replica:
         for frame in self._framer.take(data):
             if not self.reconnect.connected:
                 return
-            is_long = len(frame) > LARGE
-            with gc_paused(is_long):
-                self._take(decode_long(frame) if is_long else decode(frame))
+            if len(frame) <= LARGE:
+                self._take(decode(frame))
+                continue
+            with gc_paused():
+                self._take(decode_long(frame))
 
     def _take(self, message: Message) -> None:
         received(self.reconnect.remote, message)

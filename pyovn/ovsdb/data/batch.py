@@ -7,7 +7,6 @@ In JSON, a row is an object that omits columns with default values, as in an `in
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from functools import lru_cache
 from operator import attrgetter
 from typing import Annotated, Any, Literal
@@ -16,6 +15,7 @@ import msgspec
 from msgspec import UNSET
 
 from pyovn import forward
+from pyovn.core.value import Value
 from pyovn.ovsdb.data.condition import ATTRIBUTE, column_of
 from pyovn.ovsdb.data.schema import Type
 from pyovn.ovsdb.data.value import AS_IS, PYTHON_TYPES, Reader, is_free, writer
@@ -112,8 +112,7 @@ def plain_type(type_: Type) -> Any:
     return PYTHON_TYPES[base.kind] if is_free(base) else None
 
 
-@dataclass(frozen=True, slots=True)
-class ReadColumn:
+class ReadColumn(Value, frozen=True):
     """How `RowsReader` decodes a column. If `plain` is a type, JSON values of that type are used unchanged; otherwise `read` converts
     them. A missing column gets `default`, or is an error if `default` is `msgspec.NODEFAULT`.
     """

@@ -296,7 +296,7 @@ def _row_update2(table: WatchedTable, event: str, old: Table | None, new: Table 
     assert new is not None
     if event == "modify":
         assert old is not None
-        return _modification(table, old, new)
+        return _modification(table.columns, old, new)
     return {event: table.told[event](new)}
 
 
@@ -315,9 +315,11 @@ def _row2(columns: Iterable[WatchedColumn], event: str) -> Row2:
     return encode_row
 
 
-def _modification(table: WatchedTable, old: Table, new: Table) -> dict[str, Any] | None:
+@lru_cache(maxsize=4)
+def _modification(columns: tuple[WatchedColumn, ...], old: Table, new: Table) -> dict[str, Any] | None:
+    """The differences of a modified row. They are cached, because clients with different conditions get the same ones in turn."""
     row = {}
-    for column in table.columns:
+    for column in columns:
         before, after = getattr(old, column.attribute), getattr(new, column.attribute)
         if before != after and "modify" in column.events:
             row[column.name] = column.write(difference(column.type, before, after))

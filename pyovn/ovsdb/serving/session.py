@@ -50,7 +50,7 @@ class Watch:
 
 def _unique_changes(share: list[list[Change]]) -> Iterable[Change]:
     """Iterate lazily over overlapping lists of changes, without duplicates."""
-    if len({changes[0].table for changes in share}) == len(share):
+    if len(share) == 1 or len({changes[0].table for changes in share}) == len(share):
         yield from chain.from_iterable(share)
     else:
         yield from {(change.table, change.uuid): change for changes in share for change in changes}.values()
