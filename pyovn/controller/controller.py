@@ -3,6 +3,9 @@
 It turns database changes into flows and rows, and packet-ins into replies and rows. Each tick reads the changes, updates the queries, and
 sends at most one transaction to each database and one bundle to ovs-vswitchd. Large numbers of flows are computed and sent over several
 ticks, and packets are answered in each of them.
+
+After a tick that had nothing to do, the controller *rests*. Until an input changes or a timer expires, a tick then only acknowledges
+`nb_cfg`, which other tenants raise all the time.
 """
 
 from __future__ import annotations
@@ -25,7 +28,7 @@ from pyovn.controller.evpn.vteps import PortKeys
 from pyovn.controller.facts import ALLOCATORS, HOST_DATABASE, PROCESS, Allocators, Fact, HostDatabase, Process
 from pyovn.controller.host import udp_backends
 from pyovn.controller.host.bridge import SECURE, bridge_operations, release_index
-from pyovn.controller.host.chassis import acknowledge, chassis_operations, chassis_ref, cleanup_operations, private_ref, set_keys
+from pyovn.controller.host.chassis import chassis_operations, chassis_ref, cleanup_operations, set_keys
 from pyovn.controller.host.ct_zones import BY_NEXT_HOP, LET_THROUGH, USERS, CtZones, limit_operations
 from pyovn.controller.host.encaps import HELD, TUNNEL_CHANGES, tunnel_operations
 from pyovn.controller.host.encaps import MISSING as MISSING_TUNNELS
@@ -42,13 +45,14 @@ from pyovn.controller.lflow.groups import METERS, group_mod, meter_mod
 from pyovn.controller.lflow.names import PORTS_BY_KEY
 from pyovn.controller.lflow.numbers import take_back
 from pyovn.controller.monitor_conditions import MonitorConditions
-from pyovn.controller.network import foreign_version, is_enabled
+from pyovn.controller.network import foreign_version
 from pyovn.controller.ofctrl.installed import Switch
 from pyovn.controller.pinctrl.dispatch import Dispatcher
 from pyovn.controller.pinctrl.garp import ANNOUNCED
 from pyovn.controller.problems import PROBLEMS, log_new_problems, problem_operations
 from pyovn.controller.routing import route_operations
 from pyovn.controller.rules import take_some_rules
+from pyovn.controller.sequence_numbers import bridge_report, southbound_report, without_sequence_numbers
 from pyovn.core.caches import Turnover
 from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
@@ -61,8 +65,7 @@ from pyovn.query import Change, Engine
 from pyovn.query.declared import Declared
 from pyovn.query.edits.writer import OPERATIONS, Unit, Writer
 from pyovn.schemas import sb, vswitch
-from pyovn.schemas.sb_settings import GlobalOptions
-from pyovn.schemas.vswitch_settings import BridgeIds, HostIds, InterfaceIds
+from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 
 log = logging.getLogger("main")
 binding_log = logging.getLogger("binding")
@@ -80,6 +83,9 @@ CHANGES_A_TURN = 500
 """
 MAX_CATCH_UPS = 3
 """The maximum number of consecutive large batches that ovn-controller reads before it acts on them."""
+
+MAX_REST_S = 5.0
+"""A tick this long after the last complete one is complete again, so that state without a timer of its own can expire."""
 
 HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
     flow_table_operations, tunnel_operations, evpn_tunnel_operations, mirror_operations, qos_operations, limit_operations,
@@ -123,9 +129,13 @@ class Controller:
         """Whether the next tick has more flows to compute or to send."""
         self._catching_up: Iterator[None] | None = None
         """The remaining steps for a large batch of changes."""
+        self._caught_up_with = (0, False)
         self._collisions = Collisions(self.db)
         self._turnover = Turnover()
         self._now = 0.0
+        self._rest: tuple[object, ...] | None = None
+        """While the controller rests, the result of `_inputs`."""
+        self._rest_since = self._rest_due = 0.0
         self.db.feed([Fact(Process, PROCESS, None, process), Fact(Allocators, ALLOCATORS, None, self.allocators)])
 
     # The `Machine` interface
@@ -145,11 +155,44 @@ class Controller:
 
     def _round(self, now: float) -> None:
         self._is_computing = False
+        rest, self._rest = self._rest, None
         self.switch.listen(now)
         self.progress.watch(now)
         if (self.is_catching_up or not self.paused) and not self._has_caught_up():
             self._is_computing = True
             return
+        inputs = self._inputs()
+        if inputs == rest and now < min(self._rest_due, self._rest_since + MAX_REST_S):
+            self._rest = rest
+            self._acknowledge(now)
+            return
+        written = self.written
+        if self._work(now) and (inputs, written) == (self._inputs(), self.written) and self._is_up_to_date(now):
+            self._rest, self._rest_since, self._rest_due = inputs, now, self.due()
+
+    def _inputs(self) -> tuple[object, ...]:
+        """A value that changes with everything that `_work` reacts to, apart from the time and `nb_cfg`."""
+        switch, interest = self.switch, self.interest
+        return (
+            self.db.revision, switch.events, switch.sent, switch.phase, interest.asked, interest.met, self.ovs.store.connected,
+            self.sb.has_failed, self.ovs.has_failed, self.paused, self._leaving, self.progress.delay_s,
+        )  # fmt: skip
+
+    def _is_up_to_date(self, now: float) -> bool:
+        """Whether all flows and rows are in place, so that a new `nb_cfg` can be acknowledged at once."""
+        is_written = all(writer.store.connected and not writer.has_failed and writer.ready(now) for writer in (self.sb, self.ovs))
+        is_installed = self.interest.met and self.has_installed_flows and not self._awaits_ports()
+        return is_written and is_installed and bool(chassis_ref(self.db)) and not self.progress.delay_s
+
+    def _acknowledge(self, now: float) -> None:
+        progress = self.progress
+        progress.confirm(self.interest.nb_cfg, now)
+        for writer, report in ((self.sb, southbound_report), (self.ovs, bridge_report)):
+            if writer.ready(now) and (operations := report(self.db, writer.store, progress.applied_cfg, progress.at_ms)):
+                writer.send([operations], now)
+
+    def _work(self, now: float) -> bool:
+        """Do all steps of a tick; returns whether the controller follows the databases."""
         is_following = not self.paused and self._follow(now)
         # Answer packets even while paused or out of sync: the bridge keeps its flows, and VMs still need services such as DHCP.
         self.desk.take_all(self.switch.take_packets(), now, has_rows=self._whole)
@@ -160,6 +203,7 @@ class Controller:
             self._serve(now)
         if is_following:
             self._write_network(now)
+        return is_following
 
     def _follow(self, now: float) -> bool:
         """Read changes and set up the host; returns whether flows and southbound rows may be changed."""
@@ -179,6 +223,8 @@ class Controller:
         return self._whole and integration_bridge(self.db) is not None
 
     def due(self) -> float:
+        if self._rest is not None:
+            return self._rest_due
         if self._is_computing or self.desk.is_behind:
             return self._now
         desk = self.desk.due() if self.switch.connected else NEVER
@@ -209,6 +255,16 @@ class Controller:
         return self._catching_up is not None
 
     @property
+    def is_resting(self) -> bool:
+        """Whether the last tick did nothing but acknowledge `nb_cfg`, so that it needs no further tick."""
+        return self._rest is not None
+
+    @property
+    def is_starting(self) -> bool:
+        """Whether the first flows are being computed or sent."""
+        return self._is_computing and self.progress.applied_cfg < 0
+
+    @property
     def has_installed_flows(self) -> bool:
         """Whether ovs-vswitchd has confirmed the flows for all rows that have arrived."""
         switch = self.switch
@@ -226,8 +282,10 @@ class Controller:
 
     @property
     def left(self) -> bool:
+        if not self._leaving:
+            return False
         knows_rows = self.interest.is_complete or not self.sb.store.connected
-        return self._leaving and self.idle and knows_rows and not self._cleanup_operations() and not self._take_down()
+        return self.idle and knows_rows and not self._cleanup_operations() and not self._take_down()
 
     def know(self, table: type, name: str, fact: object) -> None:
         """Store a fact, or remove it if `fact` is None. Facts are values that queries read like rows, but that are in no database; see
@@ -240,15 +298,16 @@ class Controller:
     # The steps of a tick
 
     def _take_host_changes(self) -> list[Change]:
-        changes = self.ovs.store.take_changes()
-        return [*changes, *settings_to_keep(self.db, changes)]
+        changes = without_sequence_numbers(self.ovs.store.take_changes())
+        return [*changes, *settings_to_keep(self.db, changes)] if changes else []
 
     def _feed(self) -> None:
         host_changes = self._take_host_changes()
         self._apply([*self.interest.take_changes(host_changes, self._now), *host_changes], is_complete=self.interest.is_complete)
 
     def _apply(self, changes: list[Change], *, is_complete: bool) -> None:
-        self.db.feed(changes)
+        if changes:
+            self.db.feed(changes)
         self._whole = self._whole or (is_complete and not missing_settings(self.db))
         if (schema := self.ovs.store.schema) is not self._host_schema:
             self._host_schema = schema
@@ -278,8 +337,10 @@ class Controller:
         if len(changes) > CHANGES_A_TURN:
             yield
         self._apply(changes, is_complete=is_complete)
-        while not self.db.catch_up((PROBLEMS, *LARGE) if self._whole else (PROBLEMS,), CHANGES_A_TURN):
-            yield
+        if self._caught_up_with != (state := (self.db.revision, self._whole)):
+            self._caught_up_with = state
+            while not self.db.catch_up((PROBLEMS, *LARGE) if self._whole else (PROBLEMS,), CHANGES_A_TURN):
+                yield
 
     def _follow_bridge(self) -> None:
         """Handle a new integration bridge, whose port numbers differ, and a changed fail mode, after which the flows must be replaced."""
@@ -348,10 +409,7 @@ class Controller:
             return []
         with stopwatches.ZONES:
             operations = self.zones.operations(bridge, self.switch.stale)
-        if self.progress.applied_cfg > 0 and bridge.external_ids.get(BridgeIds.ovn_nb_cfg) != str(self.progress.applied_cfg):
-            keys: dict[str, str] = {BridgeIds.ovn_nb_cfg: str(self.progress.applied_cfg), BridgeIds.ovn_nb_cfg_ts: str(self.progress.at_ms)}
-            operations.append(set_keys(vswitch.Bridge, bridge.uuid, "external_ids", bridge.external_ids, keys))
-        return operations
+        return operations + bridge_report(self.db, self.ovs.store, self.progress.applied_cfg, self.progress.at_ms)
 
     def _assign_zones(self) -> None:
         if not self.zones.restored:
@@ -453,7 +511,8 @@ class Controller:
         if chassis_ref(self.db):
             with stopwatches.PORT_STATUS:
                 bindings = self._bind(now)
-            writes = (*bindings, *self._acknowledge(), *problem_operations(self.db), *self._unit(route_operations))
+            report = southbound_report(self.db, self.sb.store, self.progress.applied_cfg, self.progress.at_ms)
+            writes = (*bindings, *report, *problem_operations(self.db), *self._unit(route_operations))
             if self.sb.take_loss():
                 self.desk.repeat()
             writes = (*writes, *self.desk.operations(self.wall_ms()))
@@ -488,13 +547,6 @@ class Controller:
                 binding_log.info("%s: Claiming %s", row.logical_port, mac)
         elif binding.up and not row.up:
             binding_log.info("Setting lport %s up in Southbound", row.logical_port)
-
-    def _acknowledge(self) -> list[Operation]:
-        """The update of `nb_cfg` in Chassis_Private; none if `enable_chassis_nb_cfg_update` is off, as in very large networks."""
-        ref, applied = private_ref(self.db), self.progress.applied_cfg
-        row = self.db.get(sb.ChassisPrivate, ref) if ref else None
-        wanted = is_enabled(self.db, GlobalOptions.enable_chassis_nb_cfg_update)
-        return [acknowledge(row, applied, self.progress.at_ms)] if row and wanted and applied > 0 and row.nb_cfg != applied else []
 
     # Removing the chassis on exit
 

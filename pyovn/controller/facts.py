@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
 from typing import Any, NamedTuple
+
+from msgspec import Struct, field
 
 from pyovn.controller.lflow.numbers import Numbers
 from pyovn.logical.actions.environment import GroupSpec
@@ -86,8 +87,7 @@ class CtZone(NamedTuple):
     number: int
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Allocators:
+class Allocators(Struct, frozen=True, eq=False):
     """The allocators of group and meter ids. An id never changes, so allocating one invalidates no query result."""
 
     groups: Numbers[GroupSpec] = field(default_factory=Numbers)

@@ -41,7 +41,9 @@ from pyovn.controller.needs import (
     ports_of_group,
     wider,
 )
+from pyovn.controller.sequence_numbers import without_sequence_numbers
 from pyovn.controller.subscription import Subscription
+from pyovn.core.machine import NEVER
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.store import Store
 from pyovn.query import Change as AnyChange
@@ -105,6 +107,8 @@ class MonitorConditions:
         self.reconnections = 0
         """The number of times that the replica has resynchronized with a server."""
         self._is_cut_off = False
+        self._quiet_until = 0.0
+        """Until this time there is nothing to do without a change or a reply."""
 
     @property
     def asked(self) -> int:
@@ -142,9 +146,23 @@ class MonitorConditions:
 
     def take_changes(self, host_changes: list[AnyChange], now: float) -> list[AnyChange]:
         """Given the changes of the host's database, request the missing rows. Returns the changes of rows and facts to pass on."""
-        changes, is_answered = self._store.take_changes(), self._subscription.take_answer()
-        self.reconnections += self._is_cut_off and self._store.connected
-        self._is_cut_off = self._store.synced and not self._store.connected
+        arrived, is_answered = self._store.take_changes(), self._subscription.take_answer()
+        changes, is_connected = without_sequence_numbers(arrived), self._store.connected
+        self.reconnections += self._is_cut_off and is_connected
+        self._is_cut_off = self._store.synced and not is_connected
+        is_quiet = is_connected and not (changes or host_changes or is_answered or self._subscription.can_ask or (arrived and not self.met))
+        if is_quiet and now < self._quiet_until:
+            if arrived:
+                self._follow_configuration(is_consistent=True)
+            return []
+        released = self._follow(changes, host_changes, now, is_answered=is_answered, has_update=bool(arrived))
+        restless = self._db.get(Restless, RESTLESS)
+        self._quiet_until = min([restless.until if restless else NEVER, *self._wide_until.values()]) if is_quiet else 0.0
+        return released
+
+    def _follow(
+        self, changes: list[Change], host_changes: list[AnyChange], now: float, *, is_answered: bool, has_update: bool
+    ) -> list[AnyChange]:
         self._db.feed(host_changes)
         self._db.feed(change for change in changes if _may_lead_on(change))
         if open_vswitch(self._db) is None:
@@ -165,7 +183,7 @@ class MonitorConditions:
             # An in-process database replies immediately, so check for the reply right away.
             is_answered |= self._subscription.take_answer()
         released = []
-        if changes or is_answered or is_news:
+        if has_update or is_answered or is_news:
             released = self._release(changes)
             self._follow_groups()
         facts, self._facts = self._facts, []

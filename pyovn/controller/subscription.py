@@ -47,6 +47,11 @@ class Subscription:
         """The requested clauses whose rows have not arrived."""
         return self._awaited
 
+    @property
+    def can_ask(self) -> bool:
+        """Whether the required clauses have changed, and no request is in progress."""
+        return bool(self._changed) and not (self._is_asking and self._store.connected)
+
     def note(self, gained: Iterable[Need], lost: Iterable[Need]) -> None:
         """Record the monitor clauses that are now required (`gained`) and those no longer required (`lost`), each with its reason."""
         for need in gained:
@@ -69,7 +74,12 @@ class Subscription:
     def has(self, clause: Clause) -> bool:
         """Whether the replica has all rows that match the clause."""
         asked = self._asked[clause.table]
-        return any(covering in asked and covering not in self._awaited for covering in (clause, wider(clause), all_rows(clause.table)))
+        if not asked:
+            return False
+        for covering in (clause, all_rows(clause.table), wider(clause)):  # noqa: SIM110 - a generator takes twice as long
+            if covering in asked and covering not in self._awaited:
+                return True
+        return False
 
     def take_answer(self) -> bool:
         """Whether the server has replied to a condition change since the last call. If so, the requested clauses are no longer
@@ -85,7 +95,7 @@ class Subscription:
 
     def ask(self) -> bool:
         """Send the changed conditions, unless a request is in progress. Without a connection, they go with the next monitor request."""
-        if not self._changed or (self._is_asking and self._store.connected):
+        if not self.can_ask:
             return False
         changed, self._changed = self._changed, {}
         for table in changed:

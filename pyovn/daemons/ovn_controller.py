@@ -56,6 +56,8 @@ class Agent:
         self._tls_version = 0
         self._look_again_at = 0.0
         self._monitor_at = 0.0
+        self._revision = -1
+        """The revision of the rows whose settings have been applied."""
         self.expiry = ExpiryWatch(process)
 
     def turn(self, now: float) -> bool:
@@ -67,24 +69,37 @@ class Agent:
         self.machine.tick(now)
         if self.machine.is_catching_up:
             return True
+        if self._revision != self.machine.db.revision:
+            self._revision = self.machine.db.revision
+            self._follow_settings()
         self._follow_identity(now)
-        self._southbound.set_remotes(self._process.remotes(setting(self.machine.db, HostIds.ovn_remote) or ""))
-        self._southbound.reconnect.probe_every(setting(self.machine.db, HostIds.ovn_remote_probe_interval) or "")
-        # ovs-vswitchd runs on this host, so send no OpenFlow inactivity probes unless they are configured.
-        self._switch.probe_every(setting(self.machine.db, HostIds.ovn_bridge_remote_probe_interval) or "0")
-        self._follow_bridge()
         if self.machine.left:
             self._process.exit()
-        return before != (self.machine.activity_count, self._southbound.reconnect.remotes, self._bridge_remote)
+        after = self.machine.activity_count, self._southbound.reconnect.remotes, self._bridge_remote
+        links = self._process.replica_links
+        if self.machine.is_resting and before != after and before[1:] == after[1:] and min(link.due() for link in links) > now:
+            # Send the acknowledgments of `nb_cfg` now, which saves an iteration of the loop.
+            return any(link.turn(now) for link in links)
+        return before != after
 
     def due(self) -> float:
         watched = self._monitor_at if not self.machine.is_catching_up and is_encrypted(self.machine.db) else NEVER
         return min(self.machine.due(), self._look_again_at, watched)
 
+    def _follow_settings(self) -> None:
+        db, tls = self.machine.db, self._process.network.tls
+        tls.settings = identity(db, self._given, tls.settings)
+        self._southbound.set_remotes(self._process.remotes(setting(db, HostIds.ovn_remote) or ""))
+        self._southbound.reconnect.probe_every(setting(db, HostIds.ovn_remote_probe_interval) or "")
+        # ovs-vswitchd runs on this host, so send no OpenFlow inactivity probes unless they are configured.
+        self._switch.probe_every(setting(db, HostIds.ovn_bridge_remote_probe_interval) or "0")
+        self._follow_bridge()
+
     def _follow_identity(self, now: float) -> None:
-        """Apply the TLS settings. If the certificate changes or is deleted, reconnect to the southbound database."""
+        """If the certificate changes or is deleted, reconnect to the southbound database."""
         tls = self._process.network.tls
-        tls.settings = identity(self.machine.db, self._given, tls.settings)
+        if not tls.settings.certificate and self._look_again_at == NEVER:
+            return
         tls.withdraw_deleted(now)
         self._look_again_at = now + LOOK_AGAIN_S if tls.settings.files else NEVER
         if self._tls_version != tls.version:

@@ -4,33 +4,48 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pyovn.controller import routing
-from pyovn.controller.evpn import neighbors
-from pyovn.controller.kernel.kernel_task import KernelTask
-from pyovn.controller.kernel.neighbor_tables import NeighborTables
-from pyovn.controller.kernel.route_tables import RouteTables
-from pyovn.daemons import ovn_controller
-from pyovn.daemons.real.program import Process, Program, run_program
-from pyovn.openflow.versions import OF15
-from pyovn.runtime.process.collector import Collector
-from pyovn.runtime.process.privileges import CAP_NET_ADMIN
-from pyovn.schemas import sb
+from pyovn.ovsdb.bulk import gc_paused
+
+# Collections would take a fifth of the imports' time, and find no garbage.
+with gc_paused():
+    from pyovn.controller import routing
+    from pyovn.controller.evpn import neighbors
+    from pyovn.controller.kernel.kernel_task import KernelTask, Tables
+    from pyovn.daemons import ovn_controller
+    from pyovn.daemons.real.program import Process, Program, run_program
+    from pyovn.openflow.versions import OF15
+    from pyovn.runtime.process.collector import Collector
+    from pyovn.runtime.process.privileges import CAP_NET_ADMIN
+    from pyovn.schemas import sb
 
 KEPT = (CAP_NET_ADMIN,)
 """The capabilities kept with `--user`, which ovn-controller needs to change the kernel's routes and neighbors."""
 
 
+def _route_tables() -> Tables[routing.Table]:
+    from pyovn.controller.kernel.route_tables import RouteTables
+
+    return RouteTables()
+
+
+def _neighbor_tables() -> Tables[neighbors.Table]:
+    from pyovn.controller.kernel.neighbor_tables import NeighborTables
+
+    return NeighborTables()
+
+
 def setup(process: Process) -> None:
     """Set up the daemon, and add the tasks that only a real process has: kernel routes and neighbors, and garbage collection."""
-    machine = ovn_controller.setup(process)
+    with gc_paused():
+        machine = ovn_controller.setup(process)
     kernel_tasks = (
-        KernelTask(process.loop, machine, routing.TABLES, routing.KernelTable, RouteTables),
-        KernelTask(process.loop, machine, neighbors.TABLES, neighbors.Neighbor, NeighborTables),
+        KernelTask(process.loop, machine, routing.TABLES, routing.KernelTable, _route_tables),
+        KernelTask(process.loop, machine, neighbors.TABLES, neighbors.Neighbor, _neighbor_tables),
     )
     for task in kernel_tasks:
         process.loop.add(task)
         process.at_exit.append(task.close)
-    process.loop.add(Collector())
+    process.loop.add(Collector(lambda: machine.is_starting))
 
 
 PROGRAM = Program(

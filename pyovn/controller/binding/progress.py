@@ -5,7 +5,8 @@ applied.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
+
+from msgspec import Struct, field
 
 from pyovn.controller.binding.ports import Claim
 from pyovn.controller.facts import SWITCH, Fact, Ready, SwitchAway
@@ -19,8 +20,7 @@ hosts.
 """
 
 
-@dataclass(slots=True, eq=False)
-class Progress:
+class Progress(Struct, eq=False):
     """Tracks the flow updates that ovs-vswitchd has yet to confirm. `wall_ms` returns the time for the reported time stamps."""
 
     db: Engine

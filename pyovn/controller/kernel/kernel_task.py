@@ -41,10 +41,12 @@ class KernelTask(Generic[W]):
         self._fact = fact
         self._make = make
         self._tables: Tables[W] | None = None
+        self._revision = -1
 
     def turn(self, now: float) -> bool:
-        if self._agent.is_catching_up:
+        if self._agent.is_catching_up or (self._tables is None and self._revision == self._agent.db.revision):
             return False
+        self._revision = self._agent.db.revision
         wanted = () if self._agent.left else self._agent.db.items(self._wanted)
         if self._tables is None:
             if not wanted:

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Hashable
-from dataclasses import dataclass, field
 from heapq import heappop, heappush
 from typing import Generic, TypeVar
+
+from msgspec import Struct, field
 
 K = TypeVar("K", bound=Hashable)
 
 
-@dataclass(slots=True, eq=False)
-class Numbers(Generic[K]):
+class Numbers(Struct, Generic[K], eq=False):
     """The assigned numbers, starting at 1, and the released numbers that can be reused."""
 
     of: dict[K, int] = field(default_factory=dict)

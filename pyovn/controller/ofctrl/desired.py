@@ -4,7 +4,8 @@ possible. Otherwise the first one stays."""
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, field
+
+from msgspec import Struct, field
 
 from pyovn.controller.rule import Rule, RuleKey
 from pyovn.core.value import Value
@@ -22,8 +23,7 @@ Held = Rule | dict[Rule, int]
 """The desired flow for a key. If several flows are desired, a dict that maps each one to the number of rows that want it."""
 
 
-@dataclass(slots=True)
-class Desired:
+class Desired(Struct):
     """All desired flows, and the keys that changed since the last call of `take_changed`, with their old content."""
 
     rules: dict[RuleKey, Held] = field(default_factory=dict)

@@ -111,6 +111,8 @@ class Switch:
         """Groups (0, number) and meters (1, number) that no wanted flow uses any more."""
         self.sent = 0
         """The number of messages sent."""
+        self.events = 0
+        """The number of messages received, and of requests to send the flows again."""
         self._group, self._meter = group, meter
         self._epoch = 0
         self._sent = 0
@@ -223,9 +225,12 @@ class Switch:
     def repeat(self) -> None:
         """Send all flows and groups again with the next update, without clearing the bridge, so that learned flows and counters stay."""
         self._repeats = True
+        self.events += 1
 
     def _accepted(self) -> Iterator[tuple[RuleKey, Content]]:
-        return (flow for flow in contents_of(self.desired) if self._refused.get(flow[0]) != flow[1])
+        for key, content in contents_of(self.desired):
+            if not self._refused or self._refused.get(key) != content:
+                yield key, content
 
     def abandon(self) -> None:
         """Stop using this session, because it belongs to another bridge than the integration bridge."""
@@ -273,6 +278,7 @@ class Switch:
         elif self.phase is Phase.DOWN:
             self.channel.take()
         for xid, message in self.channel.take():
+            self.events += 1
             self._receive(xid, message, now)
 
     def flush(self, now: float) -> None:

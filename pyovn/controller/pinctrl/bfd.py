@@ -9,8 +9,9 @@ another client changes it.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
 from typing import NamedTuple
+
+from msgspec import Struct, field
 
 from pyovn.controller.addresses import first_mac, ip_number
 from pyovn.controller.binding.local_datapaths import datapath_key, peer_of, port_ref
@@ -89,16 +90,14 @@ WATCHED = each((sb.BFD, _watched))
 """The BFD sessions that this chassis must run."""
 
 
-@dataclass(slots=True, eq=False)
-class Running:
+class Running(Struct, eq=False):
     watch: Watch
     session: Session
     settles_at: float = NEVER
     """Until this time, the row keeps the status `up` that it had when the session started."""
 
 
-@dataclass(slots=True, eq=False)
-class Sessions:
+class Sessions(Struct, eq=False):
     """Runs this chassis' BFD sessions and writes their state to the BFD table."""
 
     db: Engine

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
+
+from msgspec import Struct, field
 
 from pyovn.controller.pinctrl.learning import find_neighbor, port_by_key
 from pyovn.controller.pinctrl.request import METADATA, OUTPORT, Request
@@ -37,8 +38,7 @@ class Hop(NamedTuple):
     ip: str
 
 
-@dataclass(slots=True)
-class Queue:
+class Queue(Struct):
     """The packets for one next hop."""
 
     until: float

@@ -10,8 +10,9 @@ from __future__ import annotations
 import logging
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, field
 from typing import Protocol
+
+from msgspec import Struct, field
 
 from pyovn.controller.pinctrl import acl_log, dhcp4, dhcp6, dhcp_relay, dns
 from pyovn.controller.pinctrl.activation import Activations
@@ -61,8 +62,7 @@ PACKETS_A_TURN = 32
 """The number of packet-ins that are served before further ones are read and queued."""
 
 
-@dataclass(slots=True)
-class Counters:
+class Counters(Struct):
     """The number of packets per service, and how many were invalid."""
 
     served: Counter[str] = field(default_factory=Counter)

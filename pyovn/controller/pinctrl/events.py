@@ -4,8 +4,9 @@ without backends."""
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
 from typing import NamedTuple
+
+from msgspec import Struct, field
 
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.pinctrl.request import Request
@@ -45,8 +46,7 @@ def read(payload: bytes) -> Event | None:
     return Event(EVENTS[kind], tuple(sorted(info)))
 
 
-@dataclass(slots=True, eq=False)
-class Events:
+class Events(Struct, eq=False):
     """Collects controller events and writes each distinct event as a Controller_Event row."""
 
     db: Engine

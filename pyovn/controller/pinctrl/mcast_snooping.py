@@ -4,9 +4,10 @@ are forwarded to multicast routers, queries are flooded. A logical switch config
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
+
+from msgspec import Struct, field
 
 from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local
@@ -94,16 +95,14 @@ SNOOPED = each((sb.IPMulticast, _snooped))
 ASKING = each((sb.IPMulticast, _asking))
 
 
-@dataclass(slots=True)
-class GroupMembers:
+class GroupMembers(Struct):
     """The member ports, each with the time at which it expires."""
 
     protocol: str = ""
     ports: dict[int, float] = field(default_factory=dict)
 
 
-@dataclass(slots=True)
-class Table:
+class Table(Struct):
     """The multicast groups of a logical switch, most recently reported last. The multicast routers' ports form the group
     `ROUTERS_ADDRESS`.
     """
@@ -113,8 +112,7 @@ class Table:
     routers: GroupMembers = field(default_factory=GroupMembers)
 
 
-@dataclass(slots=True, eq=False)
-class Snooper:
+class Snooper(Struct, eq=False):
     """Keeps the snooping tables of all local logical switches, and acts as their querier."""
 
     db: Engine

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum
 from ipaddress import IPv6Address
 from typing import NamedTuple
 from zlib import crc32
+
+from msgspec import Struct
 
 from pyovn.controller.pinctrl.dhcp6 import (
     ADVERTISE,
@@ -63,8 +64,7 @@ class Grant(NamedTuple):
     valid_s: float
 
 
-@dataclass(slots=True)
-class PrefixClient:
+class PrefixClient(Struct):
     """The client of one port; `number` is the IAID, which distinguishes the port's prefixes."""
 
     mac: int

@@ -8,8 +8,9 @@ port to the other.
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import dataclass, field
 from typing import NamedTuple
+
+from msgspec import Struct, field
 
 from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import datapath_key, port_ref
@@ -112,8 +113,7 @@ TARGETS = each((sb.ServiceMonitor, _target))
 """The health checks that this chassis must run."""
 
 
-@dataclass(slots=True, eq=False)
-class Probe:
+class Probe(Struct, eq=False):
     """The latest check of a target, and the results so far."""
 
     target: Target
@@ -150,8 +150,7 @@ class Probe:
             self.status, self.answers, self.misses = "offline", 0, 0
 
 
-@dataclass(slots=True, eq=False)
-class Prober:
+class Prober(Struct, eq=False):
     """Runs the health checks of this chassis and writes their results to Service_Monitor."""
 
     db: Engine

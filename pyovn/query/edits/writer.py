@@ -89,7 +89,12 @@ class Writer(Generic[U]):
     @property
     def is_waiting(self) -> bool:
         """Whether a transaction has yet to be answered."""
-        return not all(pending.done for pending, _ in reversed(self._sent))
+        return bool(self._sent) and not all(pending.done for pending, _ in reversed(self._sent))
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether a change waits for its retry, or a transaction has ended with an error that `ready` has yet to handle."""
+        return bool(self._refused or (self._sent and any(pending.error for pending, _ in self._sent)))
 
     @property
     def left_out(self) -> list[str]:
@@ -101,10 +106,11 @@ class Writer(Generic[U]):
         if self._reached and not self.store.connected:
             self._log.info("%s commit failed: not connected; changes are written after reconnecting", self.name)
         self._reached = self.store.connected
-        if self.is_waiting:
-            return False
-        for part in self._read_results(now):
-            self._transact(list(filter(self._units.is_wanted, part)))
+        if self._sent:
+            if self.is_waiting:
+                return False
+            for part in self._read_results(now):
+                self._transact(list(filter(self._units.is_wanted, part)))
         if self._awaits_server and self.store.connected:
             self._again_at, self._awaits_server = 0.0, False
         return not self._sent and now >= self._again_at

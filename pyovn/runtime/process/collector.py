@@ -11,6 +11,7 @@ lasting cycles, so they scan each object only once (`Collector`).
 from __future__ import annotations
 
 import gc
+from collections.abc import Callable
 from functools import partial
 
 from pyovn.core.machine import NEVER
@@ -64,9 +65,13 @@ class Pacer:
 
 
 class Collector:
-    """A task that replaces automatic garbage collection: it scans new objects once and then freezes them. Add it to the loop last."""
+    """A task that replaces automatic garbage collection: it scans new objects once and then freezes them. Add it to the loop last.
 
-    def __init__(self) -> None:
+    While `is_loading` returns true, the new objects are rows or flows, and are frozen without a scan.
+    """
+
+    def __init__(self, is_loading: Callable[[], bool] = lambda: False) -> None:
+        self._is_loading = is_loading
         gc.disable()
         self._turns = 0
 
@@ -74,7 +79,7 @@ class Collector:
         self._turns += 1
         if gc.get_count()[0] >= YOUNG or self._turns >= MAX_TURNS:
             self._turns = 0
-            if gc.get_count()[0] < BULK:
+            if gc.get_count()[0] < BULK and not self._is_loading():
                 gc.collect(1)
             gc.freeze()
         return False
