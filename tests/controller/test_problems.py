@@ -90,9 +90,7 @@ def test_duplicate_encap_ip_is_skipped_and_reported(caplog):
     message = "'hv2' already has encap ip '192.0.2.2' and type 'geneve', cannot duplicate on 'hv1'"
     assert caplog.messages.count(message) == 1
     remedy = "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS"
-    assert [row.external_ids for row in rows(hv, sb.ChassisPrivate)] == [
-        {KEY: message, "ovn-remedies": remedy, "ovn-subjects": "host"}
-    ]
+    assert [row.external_ids for row in rows(hv, sb.ChassisPrivate)] == [{KEY: message, "ovn-remedies": remedy, "ovn-subjects": "host"}]
     # Without a tunnel address of its own, the host removes its Chassis rows.
     set_ips(hv, "192.0.2.2")
     assert [row.name for row in rows(hv, sb.Chassis)] == ["hv2"]
