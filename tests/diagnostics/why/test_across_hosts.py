@@ -418,7 +418,7 @@ def test_nbctl_check_refuses_a_nat_address_or_vip_that_another_machine_or_router
     assert refused.status == 1 and "router r1 and router r2 both have the address 172.16.0.10" in refused.err, refused.err
     assert gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.77 10.0.2.77").status == 0
     change(lab, "lrp-del-gateway-chassis r2-outside node2 -- set Logical_Router r2 options:chassis=node2")
-    assert "several routers would" in gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.10 10.0.2.77").err
+    assert "both have the address" in gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.10 10.0.2.77").err
 
 
 @pytest.mark.parametrize("line", ["a new", "new 172.16.0.22", "new 172.16.0.23"])
