@@ -7,7 +7,7 @@ from itertools import chain
 from typing import NamedTuple
 
 from pyovn.diagnostics.checks.undefined import undefined_outcomes
-from pyovn.diagnostics.explain.missing import bypassing_ovn, missing_facts
+from pyovn.diagnostics.explain.missing_facts import bypassing_ovn, missing_facts
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import Box

@@ -11,7 +11,7 @@ from pyovn.diagnostics.explain.answer import explain, is_one_kind
 from pyovn.diagnostics.explain.causes.outside import snat_without_gateway
 from pyovn.diagnostics.explain.doubts import Reason, reasons_to_doubt
 from pyovn.diagnostics.explain.external_router import failing_anyway, routed_back
-from pyovn.diagnostics.explain.missing import bypassing_ovn
+from pyovn.diagnostics.explain.missing_facts import bypassing_ovn
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.explain.shared_address import for_host, for_local_services
