@@ -171,6 +171,17 @@ class Connection:
         if self._loose >= _MANY:
             self._join()
 
+    def send_messages(self, messages: Sequence[Message], xids: Sequence[int]) -> None:
+        """Send messages of one part each, as one buffer. If any cannot be encoded, none is sent."""
+        version, forms = self.version, self._forms
+        parts = [encode(message, version, xid, forms) for message, xid in zip(messages, xids)]
+        self._effects.append(b"".join(parts))
+        self._loose = 0
+        SENT.count += len(parts)
+        if self.tap or self._is_logged:
+            for part in parts:
+                self._show("sent (Success)", part)
+
     say = send_message  # The name of `send_message` in earlier releases.
 
     def _open(self, now: float) -> None:
@@ -336,6 +347,15 @@ class StreamChannel:
         if self.connected:
             self._connection.send_message(message, xid)
         return xid
+
+    def send_all(self, messages: Sequence[Message]) -> range:
+        """Like `send` for many messages; see `Connection.send_messages`. Returns their transaction ids."""
+        last = self._next_xid if self._next_xid + len(messages) <= 0xFFFFFFFF else 0
+        self._next_xid = last + len(messages)
+        xids = range(last + 1, self._next_xid + 1)
+        if self.connected:
+            self._connection.send_messages(messages, xids)
+        return xids
 
     def take(self) -> list[tuple[int, Message]]:
         messages, self.inbox = self.inbox, []

@@ -39,6 +39,8 @@ from pyovn.openflow.message import (
     TlvTableReply,
     TlvTableRequest,
 )
+from pyovn.openflow.versions import OF15
+from tests.openflow.test_connection import pump, session
 
 
 class Bench:
@@ -282,3 +284,20 @@ def test_a_bundle_that_is_refused_while_it_is_sent_is_not_confirmed():
     assert bench.switch.confirmed < update
     sent = [*flows(bench.step()), *flows(bench.step())]
     assert (len(sent), (FlowCommand.ADD, 1) in sent, bench.switch.confirmed) == (FLOWS_A_TURN + 2, False, update)
+
+
+@pytest.mark.parametrize(("actions", "expected"), [(1, [1, 2, 3]), (5000, [1, 3])])
+def test_flows_cross_a_stream_once_each_unless_one_is_too_long(monkeypatch, actions, expected):
+    skipped, (far, near) = [], session((OF15,), (OF15,))
+    monkeypatch.setattr("pyovn.controller.ofctrl.installed.log_skipped", lambda what, _: skipped.append(what))
+    switch = Switch(near.channel, None, None)
+    switch.want([Rule(0, priority, Match(), (resubmit(1),) * (actions if priority == 2 else 1)) for priority in (1, 2, 3)], [])
+    far.channel.send(TlvTableReply(mappings=(OPTION,)))
+    pump(far, near)
+    switch.listen(0.0)
+    switch.flush(0.0)
+    pump(far, near)
+    received = far.channel.take()
+    flows = [each.message for _, each in received if isinstance(each, BundleAdd) and each.message.command is FlowCommand.ADD]
+    assert ([flow.priority for flow in flows], len(skipped)) == (expected, 3 - len(expected))
+    assert len(dict(received)) == len(received), "each message has its own transaction id"

@@ -106,7 +106,7 @@ def content_of(desired: Desired, place: RuleKey) -> Content | None:
 
 def contents_of(desired: Desired) -> Iterator[tuple[RuleKey, Content]]:
     """Every key with its desired content."""
-    return ((place, _content(held)) for place, held in desired.rules.items())
+    return zip(desired.rules, map(_content, desired.rules.values()))
 
 
 def _content(held: Held) -> Content:

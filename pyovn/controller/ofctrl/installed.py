@@ -9,6 +9,7 @@ from __future__ import annotations
 import logging
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import suppress
 from enum import Enum
 from itertools import chain, islice
 
@@ -22,7 +23,7 @@ from pyovn.core.failure import log_skipped
 from pyovn.core.machine import NEVER
 from pyovn.core.value import replace
 from pyovn.openflow.action import DELETE_LEARNED, Actions, Clone, Controller, Ct, Group, Learn, Meter, WriteActions
-from pyovn.openflow.connection import Channel
+from pyovn.openflow.connection import Channel, StreamChannel
 from pyovn.openflow.message import (
     ALL_GROUPS,
     ALL_TABLES,
@@ -228,9 +229,8 @@ class Switch:
         self.events += 1
 
     def _accepted(self) -> Iterator[tuple[RuleKey, Content]]:
-        for key, content in contents_of(self.desired):
-            if not self._refused or self._refused.get(key) != content:
-                yield key, content
+        flows = contents_of(self.desired)
+        return (flow for flow in flows if self._refused.get(flow[0]) != flow[1]) if self._refused else flows
 
     def abandon(self) -> None:
         """Stop using this session, because it belongs to another bridge than the integration bridge."""
@@ -244,6 +244,15 @@ class Switch:
         except Exception as error:
             log_skipped(_name_of(message), error)
             return 0
+
+    def _send_messages(self, messages: Sequence[Message]) -> Sequence[int]:
+        """Like `_send_message` for each, but as one buffer. If that fails, they go one by one, which logs and skips the bad one."""
+        if isinstance(self.channel, StreamChannel):
+            with suppress(Exception):
+                xids = self.channel.send_all(messages)
+                self.sent += len(xids)
+                return xids
+        return [self._send_message(message) for message in messages]
 
     def send(self, message: Message) -> None:
         """Send a message other than a flow change, such as a packet-out."""
@@ -435,16 +444,18 @@ class Switch:
         if survey is not None:
             new = [replace(group, command=GroupCommand.ADD_OR_MODIFY) for group in new if not survey.has_group(group)]
         self._bundle_all([*_unlearned(needed), *new], bundled)
-        if needed:
-            self._open(bundled)
+        if not needed:
+            return
+        self._open(bundled)
+        messages = []
         add, delete = FlowCommand.ADD, FlowCommand.DELETE_STRICT
-        for change in needed:
-            key, _, content = change
+        for key, _, content in needed:
             if content is None:
                 flow = FlowMod(key.match, (), delete, key.table, key.priority)
             else:
                 flow = FlowMod(key.match, content.actions, add, key.table, key.priority, content.cookie)
-            bundled[self._send_message(BundleAdd(self._bundle, flow))] = None if content is None else change
+            messages.append(BundleAdd(self._bundle, flow))
+        bundled.update(zip(self._send_messages(messages), [None if change[2] is None else change for change in needed]))
 
     def _open(self, bundled: Bundled) -> None:
         """Open the bundle, unless it has a message already."""

@@ -7,7 +7,7 @@ from struct import Struct
 from pyovn.core.value import IntEnum, IntFlag
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message_registry import HEAD, Message, WireForm, declare, encode, find_form
-from pyovn.openflow.messages.flow_mods import FlowMod
+from pyovn.openflow.messages.flow_mods import FlowMod, encode_flow_mod
 from pyovn.openflow.messages.groups import GroupMod
 from pyovn.openflow.messages.packets import PacketOut
 from pyovn.openflow.messages.ports import PortMod
@@ -86,7 +86,7 @@ class InnerMessage(WirePart):
 
 
 def _encode_add(m: BundleAdd, version: int, xid: int) -> bytes:
-    inner = encode(m.message, version, xid)
+    inner = encode_flow_mod(m.message, version, xid) if type(m.message) is FlowMod else encode(m.message, version, xid)
     return _ADD_HEAD.pack(version, 34, _ADD_HEAD.size + len(inner), xid, m.bundle_id, m.flags) + inner
 
 

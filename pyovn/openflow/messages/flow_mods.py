@@ -111,7 +111,8 @@ def _write_cookie10(members: Members, version: int) -> None:
     members["own_cookie"] = ONES64 if cookie is None else cookie
 
 
-def _encode(m: FlowMod, version: int, xid: int) -> bytes:
+def encode_flow_mod(m: FlowMod, version: int, xid: int) -> bytes:
+    """Encode a flow_mod for OpenFlow 1.3 or later."""
     body = encode_match(m.match, version) + encode_instructions(m.actions, version)
     port = m.out_port
     head = FLOW_MOD_HEAD.pack(
@@ -181,8 +182,8 @@ _REST, _COOKIE10 = (INSTRUCTIONS, Derived(_read, _write)), Derived(_read_cookie1
 declare(
     FlowMod,
     lambda m, how: " " + " ".join(filter(None, _words(m, how))),
-    WireForm("OFPT_FLOW_MOD", "1.4+", 14, f"{_HEAD} importance:H", MATCH, *_REST, command=_COMMAND, quick=_encode),
-    WireForm("OFPT_FLOW_MOD", "1.3", 14, f"{_HEAD} 2x", MATCH, *_REST, command=_COMMAND, quick=_encode),
+    WireForm("OFPT_FLOW_MOD", "1.4+", 14, f"{_HEAD} importance:H", MATCH, *_REST, command=_COMMAND, quick=encode_flow_mod),
+    WireForm("OFPT_FLOW_MOD", "1.3", 14, f"{_HEAD} 2x", MATCH, *_REST, command=_COMMAND, quick=encode_flow_mod),
     WireForm("OFPT_FLOW_MOD", "1.1-1.2", 14, f"{_HEAD} 2x", MATCH, *_REST, command=_COMMAND),
     WireForm("NXT_FLOW_MOD", "1.0+", 13, f"{_HEAD10} match_len:H 6x", *NXM_WITH_COOKIE, *_REST, _COOKIE10, command=_COMMAND),
     WireForm("OFPT_FLOW_MOD", "1.0", 14, MATCH, _HEAD10, *_REST, _COOKIE10, Derived(_exact_first), command=_COMMAND),
