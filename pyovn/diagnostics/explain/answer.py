@@ -9,7 +9,7 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.explain.causes.machines import duplicate_addresses
 from pyovn.diagnostics.explain.causes.ordered import causes
 from pyovn.diagnostics.explain.causes.owners import with_safe_fix
-from pyovn.diagnostics.explain.depends import assumed_absent, depends, used_tunnels, used_uplinks
+from pyovn.diagnostics.explain.depends import assumed_routes, depends, used_tunnels, used_uplinks
 from pyovn.diagnostics.explain.doubts import Reason, reasons_to_doubt
 from pyovn.diagnostics.explain.notes import doubts, notes
 from pyovn.diagnostics.explain.packet_trace import packet_traces
@@ -252,5 +252,5 @@ def _no(question: Question, reasons: list[Cause]) -> Answer:
     ways = hops(question, question.there), hops(question, question.back)
     seen = dict.fromkeys([*(cause.sentence for cause in more), *notes(question)])
     found = Answer(*about, False, first.sentence, *ways, first.row, first.remedy, notes=tuple(seen), certain=first.certain)
-    found = replace(found, missing=present(first.missing or None), depends=tuple(assumed_absent(question)) if first.certain else ())
+    found = replace(found, missing=present(first.missing or None), depends=tuple(assumed_routes(question)) if first.certain else ())
     return with_safe_fix(question, found)

@@ -51,9 +51,10 @@ def depends(question: Question) -> Iterator[str]:
         yield f"the tunnel {' – '.join(names)}, which needs an MTU of {mtu + overhead(question, max(pair))} if the VMs use {mtu}"
 
 
-def assumed_absent(question: Question) -> Iterator[str]:
-    """The routes whose absence a *no* assumes."""
+def assumed_routes(question: Question) -> Iterator[str]:
+    """The routes that a *no* assumes, or assumes to be absent."""
     for leg in question.legs:
+        yield from (fact.sentence for fact in leg.facts if leg.arrived and fact.key[0] == "guest route" and not fact.is_known)
         if (
             leg.resolved
             and not leg.arrived

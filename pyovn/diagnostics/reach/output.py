@@ -90,6 +90,9 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
     port = network.port_at(outport)
     if port is not None and port.datapath == packets.datapath.uuid:
         name = _egress_port(port)
+        if port.kind == "localnet" and walk.follows_physical_networks:
+            # Unlike a flooded packet, this one has no copy on the segment that its host uses.
+            _lose(walk, packets, on_other_segment(network, packets, outport, ANY_HOST))
         # A packet from a physical network needs no bridging, because it reaches the gateway chassis too.
         if name != port.name and PortOptions.redirect_type(port.options) == "bridged" and packets.fields[HOST] != ANY_HOST:
             _bridge(walk, packets, network.port(name), network.host_of(port))

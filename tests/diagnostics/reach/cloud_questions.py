@@ -9,6 +9,7 @@ It prints each wrong answer, the number of each result, and the northbound colum
 from __future__ import annotations
 
 import os
+import re
 from collections import Counter
 from ipaddress import ip_address
 from itertools import permutations, product
@@ -17,6 +18,7 @@ from pyovn.diagnostics.explain.answer import decide, explain
 from pyovn.diagnostics.explain.question import PacketKind, Question
 from pyovn.diagnostics.explain.survey import SurveyTerms, survey
 from pyovn.diagnostics.explain.unknown import reviewed
+from pyovn.diagnostics.network.addresses import is_within
 from pyovn.diagnostics.network.endpoints import INTERNET, End, find_end
 from pyovn.diagnostics.network.groups import grouped
 from pyovn.diagnostics.network.translations import aliases, seen_from_outside
@@ -26,7 +28,7 @@ from pyovn.diagnostics.reach.traffic import CLIENT_PORT, parse_traffic
 from pyovn.ovsdb.row import defaults_of, table_schema, tables_of
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ICMP, TCP, UDP, parse_flow
-from pyovn.schemas import nb, nb_settings
+from pyovn.schemas import nb, nb_settings, sb
 from pyovn.schemas.setting import settings_of
 from tests.diagnostics.reach.cloud_options import PHYSICAL_ROUTER_MAC, PROBE_SOURCE, add_options
 from tests.diagnostics.reach.clouds import PROVIDER, PUBLIC, PUBLIC6, ROUTER, SECOND_SUBNET, bring_up, plan_cloud
@@ -106,10 +108,19 @@ class CloudWires(Wires):
         return model.Outside(
             segment=(model.JoinedNetworks(networks),),
             router=(model.Router("uplink", tuple(interfaces), tuple(routes), complete=True),),
-            guest=tuple(
-                model.Guest(machine.name, routes=tuple(routes) * (machine.switch == PROVIDER), complete=True) for machine in cloud.machines
-            ),
+            guest=tuple(model.Guest(machine.name, routes=self._routes_of(machine), complete=True) for machine in cloud.machines),
         )
+
+    def _routes_of(self, machine):
+        """A VM on the provider network has a route to each tenant's subnet, unless DHCP gives it the physical router."""
+        if not self.is_described or machine.switch != PROVIDER:
+            return ()
+        ports = [command.split()[1:] for command in self.plan.commands if command.startswith("lrp-add ")]
+        uplinks, routes = {router: networks for router, name, _, *networks in ports if name == f"{router}-s{PROVIDER}"}, []
+        for router, name, _, *networks in ports:
+            if re.fullmatch(rf"{router}-s[^{PROVIDER}]", name):
+                routes += (model.Route(prefix, via.partition("/")[0]) for prefix, via in zip(networks, uplinks.get(router, ())))
+        return tuple(route for route in routes if ":" in route.via or not self.plan.has_dhcp)
 
     def _tap(self, device, data):
         for child, (parent, vlan) in self.plan.trunks.items():
@@ -171,6 +182,9 @@ class CloudWires(Wires):
             return filter(
                 None, [self._mac_of(sender, target)] if str(ip_address(target)).startswith((PUBLIC, PUBLIC6, SECOND_SUBNET)) else ()
             )
+        for route in self._routes_of(sender):
+            if is_within(str(ip_address(target)), route.prefix):
+                return filter(None, [self._mac_of(sender, int(ip_address(route.via)))])
         is_by_dhcp = self._neighbors and not target >> 32 and target >> 8 != sender.v4 >> 8
         if sender.switch == PROVIDER and (is_by_dhcp or target in (OUTSIDE.v4, OUTSIDE.v6)):
             return filter(None, [self._mac_of(sender, PHYSICAL_ROUTER.v6 if target >> 32 else PHYSICAL_ROUTER.v4)])
@@ -202,9 +216,17 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True, *, has_servers
         questions = [each for each in questions if each[3].number != ICMP]
     # Choose half of the questions from traffic that is predicted to pass, because most traffic between tenants does not.
     random.shuffle(questions)
+    learned, current = set(lab.rows(sb.FDB)), network
     passing = [each for each in questions if holds(each[0].answered, _point(*each[1:]))][: count // 2]
     for part, start, goal, kind in dict.fromkeys([*passing, *questions][:count]):
-        result, line = _compare(wires, network, part, (start, goal, kind))
+        if set(lab.rows(sb.FDB)) != learned:
+            # The packets of earlier questions have changed the database.
+            learned, current = set(lab.rows(sb.FDB)), read(lab, network.outside)
+            current.end_number = network.end_number
+        if current is not network:
+            pair = (grouped([end._replace(port=end.port and current.port(end.key))]) for end in (part.senders[start], part.targets[goal]))
+            (part,) = survey(current, *pair, SurveyTerms(TRAFFIC))
+        result, line = _compare(wires, current, part, (start, goal, kind))
         results[result] += 1
         if is_centralized and part.targets[goal].port is None:
             forget_macs(lab)
