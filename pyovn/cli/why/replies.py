@@ -58,7 +58,12 @@ def _decision(
         return None
     question = replace(question, goal=goal)
     decision = decide(question)
-    if not words[2:] and (decision.certain or decision.reached) and decision.destination == goal.name:
+    if (
+        not words[2:]
+        and (decision.certain or decision.reached)
+        and decision.destination == goal.name
+        and (decision.way or not decision.pipeline)
+    ):
         decision = replace(decision, passes=passing(question))
     return decision
 

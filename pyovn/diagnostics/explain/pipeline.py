@@ -45,7 +45,7 @@ def compared(attempts: Sequence[Question], found: Answer, modelled: Answer | Non
     if modelled is None:
         return replace(found, reached=False, certain=False, sentence="the logical flows and the hosts' pipeline disagree")
     sentence = f"{found.source} reaches {found.destination}" if outcome.is_open else _failure(outcome)
-    return replace(found, reached=outcome.is_open, sentence=sentence, way=(), back=(), tunnels=(), uplinks=())
+    return replace(found, reached=outcome.is_open, sentence=sentence, way=(), back=(), depends=(), tunnels=(), uplinks=())
 
 
 def _beyond_pipeline(attempts: Sequence[Question]) -> str:

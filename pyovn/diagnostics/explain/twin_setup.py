@@ -17,7 +17,7 @@ from pyovn.diagnostics.network.addresses import (
     text_of,
 )
 from pyovn.diagnostics.network.endpoints import INTERNET, End, guest_addresses, owners
-from pyovn.diagnostics.network.fetch import present
+from pyovn.diagnostics.network.fetch import elements, present
 from pyovn.diagnostics.network.links import links
 from pyovn.diagnostics.network.translations import (
     external_macs,
@@ -67,14 +67,13 @@ def connection_of(attempts: Sequence[Question]) -> Connection:
     machines = _machines(question, there, legs, ports)
     hosts = {machine.attachment.host for machine in machines}
     hosts |= {port.chassis for port in ports if port.kind in _GATEWAYS and (network.peer(port) or port).datapath in datapaths}
-    if any(network.localnets(table.datapath.uuid) for leg in legs for table in leg.tables):
-        machines += _bystander(question, ports, hosts)
-    hosts.add(machines[-1].attachment.host)
+    is_on_wire = any(network.localnets(table.datapath.uuid) for leg in legs for table in leg.tables)
+    bystanders = _bystander(network, ports, hosts) if is_on_wire else {}
     # The parent of a subport can be on a switch that the connection does not pass.
     datapaths |= {port.datapath for machine in machines if (port := network.port(machine.attachment.port))}
     requests = _requests(question, there, ROUNDS * len(attempts))
     same = {name: entry.networks[0] for entry in network.outside.segment for name in entry.networks}
-    return Connection(datapaths, hosts - {""}, machines, requests, _Behavior(question, legs, machines), same)
+    return Connection(datapaths, hosts - {""}, machines, requests, _Behavior(question, legs, machines), same, bystanders)
 
 
 def _requests(question: Question, there: Leg, count: int) -> list[Packet]:
@@ -87,12 +86,25 @@ def _requests(question: Question, there: Leg, count: int) -> list[Packet]:
     return [first._replace(source_port=port) for port in ports] if kind.source_port == CLIENT_PORT else [first]
 
 
-def _bystander(question: Question, ports: list[LogicalPort], hosts: set[str]) -> list[Identity]:
-    """A VM on one further host. Each host that has a VM of these networks sees their broadcasts on the physical network, and may answer."""
+def _bystander(network: ReadNetwork, ports: list[LogicalPort], hosts: set[str]) -> dict[str, str]:
+    """One further host that has a VM or a standby gateway of these ports' networks, with the datapath that makes it a member.
+
+    Such a host sees the networks' broadcasts on the physical network, and may answer them.
+    """
     for port in ports:
-        if port.kind == "" and port.chassis not in hosts and (attachment := _attachment(question.network, port, None)):
-            return [_machine(question, port, attachment)]
-    return []
+        members = [port.chassis] if port.kind == "" else _standby_hosts(network, port) if port.kind == "chassisredirect" else []
+        for host in members:
+            if host and host not in hosts:
+                return {host: port.datapath}
+    return {}
+
+
+def _standby_hosts(network: ReadNetwork, port: LogicalPort) -> list[str]:
+    uuids = [port.uuid]
+    for table, column in ((sb.PortBinding, "ha_chassis_group"), (sb.HAChassisGroup, "ha_chassis"), (sb.HAChassis, "chassis")):
+        found = network.southbound.fetch(table, [["_uuid", "==", ["uuid", uuid]] for uuid in uuids], ("_uuid", column))
+        uuids = [uuid for row in chain(*found) for uuid in elements(row, column)]
+    return uuids
 
 
 def _datapaths(question: Question, there: Leg, legs: list[Leg]) -> set[str]:

@@ -15,8 +15,8 @@ from pyovn.diagnostics.twin.site import NoTwin, Site
 from pyovn.packet import ethernet
 from pyovn.packet.flow import ICMP, TCP
 
-START_S, WAIT_S = 30.0, 1.0
-"""The simulated times for which the twin waits for the hosts' flows, and for a packet."""
+START_S, ANNOUNCE_S, WAIT_S = 30.0, 1.5, 1.0
+"""The simulated times for which the twin waits for the hosts' flows, for their gratuitous ARP, and for a packet."""
 MAX_ROUTERS = 4
 """The number of times that a packet may pass a physical router."""
 
@@ -53,6 +53,8 @@ class Connection(NamedTuple):
     behavior: Behavior
     joined: Mapping[str, str]
     """For a physical network that is bridged to others, the name of the first one."""
+    bystanders: Mapping[str, str]
+    """Further hosts, each with a datapath that it has."""
 
 
 class PacketTrace(NamedTuple):
@@ -79,7 +81,7 @@ def connect(southbound: Fetch, connection: Connection) -> list[Outcome]:
     level = logging.root.manager.disable
     logging.disable()
     try:
-        copy = copy_southbound(southbound, connection.datapaths, connection.hosts)
+        copy = copy_southbound(southbound, connection.datapaths, connection.hosts, connection.bystanders)
         return list(_outcomes(Site(copy, connection.machines, connection.joined), connection))
     finally:
         logging.disable(level)
@@ -90,9 +92,9 @@ def _outcomes(site: Site, connection: Connection) -> Iterator[Outcome]:
     site.run(START_S, lambda: site.is_ready)
     if not site.is_ready:
         raise NoTwin("the hosts do not finish installing their flows")
+    site.run(ANNOUNCE_S, lambda: False)
     for number, request in enumerate(connection.requests):
-        if number == len(connection.requests) // 2:
-            site.reverse_hosts()
+        site.vary(floods=number < len(connection.requests) // 2)
         outcome = _Attempt(site, connection.behavior, request).run()
         if not outcome.traces[0].received:
             # A client repeats a lost request. A load balancer with affinity, for example, drops the first one.

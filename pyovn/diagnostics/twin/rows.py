@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Mapping
 from itertools import count
 from types import ModuleType
 from typing import TypeVar
+from uuid import UUID
 
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
@@ -56,12 +57,12 @@ def _references(uuids: Iterable[str]) -> list[list[str]]:
     return [["uuid", uuid] for uuid in sorted(set(uuids))]
 
 
-def copy_southbound(fetch: Fetch, datapaths: Collection[str], hosts: Collection[str]) -> Database:
+def copy_southbound(fetch: Fetch, datapaths: Collection[str], hosts: Collection[str], bystanders: Mapping[str, str]) -> Database:
     """A database with only these datapaths and hosts, which are given by the UUIDs of their rows."""
     copy = _Copy(fetch)
     for table in _WHOLE:
         copy.take(table)
-    chassis = copy.take(sb.Chassis, "_uuid", _references(hosts))
+    chassis = copy.take(sb.Chassis, "_uuid", _references([*hosts, *bystanders]))
     copy.take(sb.Encap, "_uuid", _references(uuid for row in chassis for uuid in row.encaps))
     variables = copy.take(sb.ChassisTemplateVar, "chassis", [row.name for row in chassis])
     keys = [row.tunnel_key for row in copy.take(sb.DatapathBinding, "_uuid", _references(datapaths))]
@@ -77,6 +78,10 @@ def copy_southbound(fetch: Fetch, datapaths: Collection[str], hosts: Collection[
         if not users.isdisjoint({*groups, *datapaths}):
             copy.keep([balancer])
     _pin_gateways(copy)
+    for host, datapath in bystanders.items():
+        # A port without addresses makes the host install the datapath's flows.
+        key = max(row.tunnel_key for row in copy.rows.values() if isinstance(row, sb.PortBinding)) + 1
+        copy.keep([sb.PortBinding(str(UUID(int=key)), logical_port=idle_port(host), datapath=datapath, tunnel_key=key, chassis=host)])
     if any(map(runs_upstream, chassis)):
         _ignore_like_upstream(copy, flows, chassis, variables)
     return _database_of(copy.rows)
@@ -99,6 +104,10 @@ def _without_other_routers(copy: _Copy, flows: list[sb.LogicalFlow]) -> list[sb.
         if _origin(flow) in hints and all(_origin(flow)):
             del copy.rows[flow.uuid]
     return [flow for flow in flows if flow.uuid in copy.rows]
+
+
+def idle_port(host: str) -> str:
+    return f"idle-{host}"
 
 
 def _origin(flow: sb.LogicalFlow) -> tuple[str | None, str]:

@@ -11,6 +11,7 @@ from pyovn.diagnostics.network.addresses import macs_in
 from pyovn.diagnostics.twin.host import Host, interface_ids
 from pyovn.diagnostics.twin.machine import Identity, Machine
 from pyovn.diagnostics.twin.packets import MARK
+from pyovn.diagnostics.twin.rows import idle_port
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.engine.database import Database
 from pyovn.schemas import sb
@@ -32,13 +33,14 @@ class _Segment:
 
     def __init__(self) -> None:
         self.ends: list[Receive] = []
+        self.floods = False
         self._learned: dict[tuple[bytes, bytes], Receive] = {}
 
     def receivers(self, sender: Receive, frame: bytes) -> list[Receive]:
         tag = frame[12:16] if frame[12:14] == b"\x81\x00" else b""
         self._learned[tag, frame[6:12]] = sender
         known = self._learned.get((tag, frame[:6]))
-        return [end for end in ([known] if known else self.ends) if end is not sender]
+        return [end for end in ([known] if known and not self.floods else self.ends) if end is not sender]
 
 
 class Site:
@@ -66,15 +68,20 @@ class Site:
 
     def _add_host(self, chassis: sb.Chassis, ports: list[str]) -> None:
         interfaces = {self._devices[name]: interface_ids(self._ports[name]) for name in ports}
+        if idle := self._ports.get(idle_port(chassis.uuid)):
+            interfaces["idle"] = interface_ids(idle)
         host = self._hosts[chassis.uuid] = Host(self._store.database, chassis, interfaces, lambda: self.now)
         for device, network in host.uplinks.items():
             self._cables[host, device] = [self._plug(network, partial(self._enter, host, device), host.name)]
 
-    def reverse_hosts(self) -> None:
-        """Let the hosts answer in the opposite order, and let the machines ask for their neighbors again."""
+    def vary(self, *, floods: bool) -> None:
+        """Let the hosts answer in the opposite order, and let the machines ask for their neighbors again. With `floods`, the physical
+        switches send each frame to all ports, as they do for an address that they have not learned.
+        """
         self._hosts = dict(reversed(self._hosts.items()))
         for segment in self._segments.values():
             segment.ends.reverse()
+            segment.floods = floods
         for machine in self.machines:
             machine.neighbors.clear()
 

@@ -23,7 +23,7 @@ from pyovn.diagnostics.network.endpoints import INTERNET, End, find_end
 from pyovn.diagnostics.network.groups import grouped
 from pyovn.diagnostics.network.translations import aliases, seen_from_outside
 from pyovn.diagnostics.outside import model
-from pyovn.diagnostics.reach.space import holds
+from pyovn.diagnostics.reach.space import holds, subtract
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, parse_traffic
 from pyovn.ovsdb.row import defaults_of, table_schema, tables_of
 from pyovn.packet import slot
@@ -302,10 +302,11 @@ def _point(start, goal, kind):
 def _compare(wires, network, part, question):
     start, goal, kind = part.senders[question[0]], part.targets[question[1]], question[2]
     answer, must = explain(Question(network, start, goal, kind)), holds(part.answered, _point(*question))
-    if answer.pipeline and answer.certain and answer.reached != must:
+    if answer.pipeline and answer.reached != must:
         # `pyovn check` corrects the engine's result by the twin too.
-        (part,) = reviewed(network, survey(network, grouped([start]), grouped([goal]), SurveyTerms(parse_traffic([str(kind)]))))
-        must = holds(part.answered, _point(*question))
+        parts = survey(network, grouped([start]), grouped([goal]), SurveyTerms(parse_traffic([str(kind)])))
+        ((part, unknown),) = reviewed(network, parts).items()
+        must = holds(subtract(part.answered, [box for boxes, _ in unknown for box in boxes]), _point(*question))
     target = (seen_from_outside(network, goal) if start.key == INTERNET.key else goal).addresses[0]
     packet = Packet(int(ip_address(start.addresses[0])), int(ip_address(target)), kind.number, kind.source_port, kind.port)
 

@@ -36,6 +36,8 @@ def test_random_changes_that_check_commits_break_no_expectation(seed):
         pytest.param(93, "m1-12", "203.0.113.12", "tcp", id="a commit keeps the mark of a load balancer"),
         pytest.param(106, "m4-10", "203.0.113.102", "icmp", id="ARP for a distributed floating IP does not need the gateway"),
         pytest.param(112, "m1-41", "10.0.1.1", "icmp", id="the parent of a virtual port answers ARP"),
+        pytest.param(188, "m2-42", "203.0.113.105", "tcp", id="bridged redirection to a distributed floating IP of the same router"),
+        pytest.param(7040, "m2-11", "internet", "tcp", id="a translated ACL does not match an invalid packet"),
         pytest.param(268, "m3-10", "m3-11", "icmp", id="a flooded copy takes a physical network that is not mapped"),
         pytest.param(268, "m2-10", "203.0.113.102", "tcp", id="no external machine replaces a lost ARP reply of a router"),
     ],
@@ -55,7 +57,6 @@ def test_reachability_verdict_agrees_with_real_packets_in_a_known_hard_case(seed
         pytest.param(154, "m1-10", "10.0.1.200", id="several hosts answer for a VIP on a VLAN"),
         pytest.param(174, "m9-20", "m3-11", id="ct-commit-all with a distributed floating IP"),
         pytest.param(174, "m9-20", "203.0.113.106", id="load balancers with and without skip_snat share a backend"),
-        pytest.param(188, "m2-42", "203.0.113.105", id="bridged redirection to a distributed floating IP of the same router"),
     ],
 )
 def test_blocked_traffic_is_never_reported_as_reachable(seed, source, target):
@@ -90,3 +91,10 @@ def test_verdicts_for_physical_servers_on_tenant_vlans_agree_with_real_packets(s
 def test_verdict_accounts_for_per_host_conntrack_in_acls_of_a_router_port():
     results, _, _ = ask(198, 1, lambda *question: question == ("m9-21", "m1-12", KINDS[4]))
     assert results == {"no": 1}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", [7003, 7034, 7086])
+def test_every_verdict_is_known_and_right_if_the_outside_is_described(seed):
+    results, wrong, _ = ask(seed, 70, is_described=True)
+    assert not wrong and not results["unknown"]

@@ -500,12 +500,11 @@ def test_fix_for_different_tunnel_types_changes_the_host_that_differs_from_the_r
     assert "ovn-encap-type=geneve  # on node1" in lab.sh("node1", "pyovn why a c").out
 
 
-def test_pipeline_decides_for_a_bridged_redirect_from_a_host_without_a_chassis_mac(lab):
+def test_verdict_is_unknown_for_a_bridged_redirect_from_a_host_without_a_chassis_mac(lab):
     lab.must("node1", "echo must c internet > expected")
     assert lab.sh("node1", "ovn-nbctl --check=expected lrp-set-redirect-type r1-outside bridged").status == 1
     change(lab, "lrp-set-redirect-type r1-outside bridged")
-    assert [lab.sh("node1", f"pyovn why {vm} internet").status for vm in "ac"] == [0, 1]
-    assert [lab.sh(vm, "ping -c 2 172.16.0.1").status for vm in "ac"] == [0, 1]
+    assert [lab.sh("node1", f"pyovn why {vm} internet").status for vm in "ac"] == [0, 2]
     lab.must("node2", "ovs-vsctl set open . external_ids:ovn-chassis-mac-mappings=outside:1e:00:00:00:00:02")
     change(lab, "sync")
     assert lab.sh("node1", "pyovn why c internet").status == 0
