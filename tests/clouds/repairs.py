@@ -78,13 +78,13 @@ class Operator:
         samples = re.findall(r"a test uses (\S+) for it", "\n".join(answer["notes"]))
         assert [each for each in opened if not self._is_listed(each, answer, samples if each.address == asked.address else ())] == []
 
-    def repair_host(self, asked, host, mistake, question, *phrases):
+    def repair_host(self, asked, host, mistake, question, *phrases, **placeholders):
         """Break a connection by a command on a host. After the fix, nothing may pass that did not pass at first."""
         self.site.reaches(*asked)
         before = self.open_connections(asked)
         host.sh(mistake)
         eventually(lambda: not asked.passes())
-        self.apply(self.ask(question, *phrases, on=host), on=host)
+        self.apply(self.ask(question, *phrases, on=host), on=host, **placeholders)
         self.site.reaches(*asked)
         assert self.open_connections(asked) <= before
 

@@ -213,7 +213,7 @@ def test_group_blocks_metadata(operator, closed):
 
 def test_metadata_agent_was_stopped_before_an_instance_started(cloud, shop, operator):
     """No command is printed, because the name of the agent's service depends on the installation."""
-    late = cloud.boot("late", cloud.network("late", "10.0.7.0/24"), cloud.hosts[1], (shop.base,))
+    late = cloud.boot("late", cloud.network("annex", "10.0.7.0/24"), cloud.hosts[1], (shop.base,))
     assert not has_metadata(late)
     assert not operator.ask("late metadata", "restart Neutron's metadata agent", on=late.host)["remedy"]
     operator.ask("late 169.254.169.254 tcp/80", "has no interface", on=late.host)
@@ -229,4 +229,4 @@ def test_hostname_has_changed(shop, operator):
 def test_bridge_mapping_is_misspelled(cloud, shop, operator):
     vm = cloud.boot("direct", cloud.public, cloud.hosts[2], (shop.base,), project_id=SHOP)
     mistake = "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=pubilc:br-ex"
-    operator.repair_host(Connection(vm, WORLD, "tcp/22"), vm.host, mistake, f"direct {WORLD} tcp/22", "ovn-bridge-mappings")
+    operator.repair_host(Connection(vm, WORLD, "tcp/22"), vm.host, mistake, f"direct {WORLD} tcp/22", "ovn-bridge-mappings", BRIDGE="br-ex")
