@@ -12,9 +12,8 @@ import pytest
 
 from pyovn.cli import nbctl
 from pyovn.diagnostics.explain.answer import answer
-from pyovn.diagnostics.explain.causes.balancing import STAGES
 from pyovn.diagnostics.network.fetch import fetch_in
-from pyovn.diagnostics.network.stages import stage_named
+from pyovn.diagnostics.network.stages import DROPS, stage_named
 from pyovn.diagnostics.reach.condition import NEVER
 from pyovn.diagnostics.reach.conjuncts import conjuncts
 from pyovn.diagnostics.reach.matches import _plain, actions_of
@@ -60,7 +59,7 @@ def test_flows_of_each_release_parse_and_each_dropping_stage_has_an_explanation(
     parts = {part for flow in flows for part in conjuncts(flow.match) if not {"$", "@", "^"} & set(part)}
     assert not [part for part in parts if _plain(part) is NEVER and "ct_label." not in part]
     dropping = {flow.external_ids["stage-name"] for flow in flows if "drop" in flow.actions and "stage-hint" in flow.external_ids}
-    assert dropping and {name for name in dropping if stage_named(name) not in STAGES} == set()
+    assert dropping and {name for name in dropping if stage_named(name) not in DROPS} == set()
 
 
 def torn(data):
