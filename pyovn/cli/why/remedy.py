@@ -88,7 +88,9 @@ def tried(
         effect += "; the test found no other traffic that it opens"
     needs = tuple(f"{each.table} {each.row}: {each.sentence}" for each in changes.dependencies)
     found = replace(found, ports_briefly=tuple(ports))
-    return replace(found, effect=effect, opens=tuple(opens), closes=tuple(closes), changes=changes.reachability, depends=needs)
+    return replace(
+        found, effect=effect, opens=tuple(opens), closes=tuple(closes), changes=changes.reachability, depends=(*found.depends, *needs)
+    )
 
 
 def _apply(remedy: Sequence[str], preview: Preview) -> str:

@@ -24,7 +24,8 @@ from pyovn.diagnostics.outside.facts import missing_place, missing_routes, repli
 from pyovn.diagnostics.outside.gateway_bridge import node_of
 from pyovn.diagnostics.outside.guests import behind_port, doubtful_routers, further_addresses, held_by, likely_ports_before
 from pyovn.diagnostics.outside.inner_networks import inner_exits
-from pyovn.diagnostics.outside.routers import tenant_subnets
+from pyovn.diagnostics.outside.machines import ports_of_machine, stated_machines
+from pyovn.diagnostics.outside.routers import external_gateways, stated_routers, tenant_subnets
 from pyovn.diagnostics.outside.segments import l2_segment, physical_ports, segment_at, segments_of
 from pyovn.diagnostics.outside.zones import all_remote_ports, ports_on_route
 from pyovn.diagnostics.reach.exchange import Journey
@@ -178,15 +179,22 @@ def _cabling(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
 
 
 def bypassing_ovn(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
-    """The requests that a machine outside decides, because they do not enter the logical network or need not do so."""
+    """The packets that a machine outside decides, because they do not enter the logical network or need not do so."""
     sent, entry = journey.sent, network.port_at(journey.sent.fields[INPORT])
-    if not journey.is_request or entry is None:
+    if entry is None:
         return
     if entry.kind == "localnet":
+        stated = [address for address, machine in stated_machines(network).items() if entry in ports_of_machine(network, machine)]
+        if stated_routers(network, entry.datapath):
+            stated += map(str, external_gateways(network, entry.datapath))
+        for address in stated:
+            boxes = in_networks(sent.destination, [address_of(address)], sent.boxes)[0]
+            yield f"a machine outside has the address {address}, and may get the packets for it", boxes
+    if entry.kind == "localnet" and journey.is_request:
         for port in network.ports(entry.datapath, "external"):
             boxes = within(sent.destination, exactly(own.ip for own in addresses_in(port.addresses)).ranges(), sent.boxes)[0]
             yield f"{port.name} is on the physical network of its sender, so the packets do not pass OVN", boxes
-    elif node := node_of(network, entry.name):
+    elif journey.is_request and (node := node_of(network, entry.name)):
         own = in_networks(sent.source, addresses_in(entry.addresses), sent.boxes)[0]
         near = in_networks(sent.destination, addresses_in(node.router_port.addresses), own)[0]
         yield "the node sends it straight to its physical network; ask in the receiver's zone, with the node's address as the source", near

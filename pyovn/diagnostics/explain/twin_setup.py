@@ -62,6 +62,9 @@ def connection_of(attempts: Sequence[Question]) -> Connection:
             raise NoTwin("the path passes another availability zone")
         if any(table.packet[HOST] == NO_HOST for table in leg.tables):
             raise NoTwin("a port of the path is not bound to a host")
+    for request, reply in ((attempt.there, attempt.back) for attempt in attempts):
+        if request and reply and reply.arrived and (reply.port, reply.departed) != (request.departed, request.port):
+            raise NoTwin("physical routers take the reply through another network")
     datapaths = _datapaths(question, there, legs)
     ports = [port for datapath in sorted(datapaths) for port in network.ports(datapath)]
     machines = _machines(question, there, legs, ports)
@@ -252,6 +255,6 @@ class _Behavior:
         outside = {(each.attachment.network, each.attachment.vlan): each for each in self._machines if each.mac == UNKNOWN_MAC}
         ports = (port for port in chain(*physical_ports(network).values()) if outside.get(l2_segment(network, port)) is machine)
         for router in dict.fromkeys(router for port in ports for router in routers_on(network, port.datapath)):
-            for route in best_routes(network, router, destination):
-                if further := outside.get((joined(network, route.segment[0]), route.segment[1])):
+            for _, route in best_routes(network, router, destination):
+                if route and (further := outside.get((joined(network, route.segment[0]), route.segment[1]))):
                     yield further, NextHop((route.via or destination).ip, route.source.ip)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from pyovn.diagnostics.network.addresses import is_within
+from pyovn.diagnostics.network.addresses import address_of, is_within
 from pyovn.diagnostics.network.endpoints import INTERNET, guest_addresses
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
 from pyovn.diagnostics.outside.machines import ports_of_machine, stated_machines
 from pyovn.diagnostics.outside.model import Router
-from pyovn.diagnostics.outside.routers import PhysicalRoute, external_gateways, knows_all_routes, stated_routers
+from pyovn.diagnostics.outside.routers import PhysicalRoute, best_routes, external_gateways, knows_all_routes, stated_routers
 from pyovn.diagnostics.outside.segments import Segment, segment_name
 from pyovn.diagnostics.trace.network import LogicalPort
 
@@ -64,7 +64,9 @@ def missing_routes(network: ReadNetwork, port: LogicalPort) -> str:
     """The missing fact if packets leave by a port to a physical network; empty if the model has all routes from there."""
     if knows_all_routes(network, port.datapath):
         return ""
-    return f"all interfaces and routes of the [[router]] on {segment_name(network.segment(port)) or port.name}"
+    return (
+        f"a complete [[router]] for each physical router from {segment_name(network.segment(port)) or port.name} to the provider networks"
+    )
 
 
 def missing_place(network: ReadNetwork, address: str) -> str:
@@ -78,3 +80,9 @@ def missing_guest(network: ReadNetwork, port: LogicalPort) -> str:
 
 def replies_symmetrically(network: ReadNetwork, port: LogicalPort) -> bool:
     return any(zone.port == port.name and zone.symmetric for zone in network.outside.zone)
+
+
+def lacks_route(network: ReadNetwork, router: Router, address: str) -> str:
+    """A sentence that names the last physical router on the path from `router` to an address."""
+    last, _ = next(best_routes(network, router, address_of(address)))
+    return f"the physical router {last.name} has no route that leads to {address}"

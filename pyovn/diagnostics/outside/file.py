@@ -6,6 +6,7 @@ import json
 import tomllib
 from collections import Counter
 from collections.abc import Iterator
+from itertools import chain
 
 import msgspec
 
@@ -14,7 +15,8 @@ from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.machines import ports_of_machine
 from pyovn.diagnostics.outside.model import Outside, Router
-from pyovn.diagnostics.outside.segments import ports_on_segment
+from pyovn.diagnostics.outside.routers import connected_routers
+from pyovn.diagnostics.outside.segments import physical_ports
 
 _HEADER = """\
 # The world outside the databases. Correct it, and pass it back with --outside=FILE.
@@ -29,6 +31,9 @@ def parse_outside(name: str, text: str) -> Outside:
     """Raises `Unclear` for the first mistake."""
     try:
         outside = msgspec.convert(_canonical(tomllib.loads(text.removeprefix("\ufeff").replace("\xa0", " "))), Outside)
+        for route in chain(*(router.routes for router in outside.router), *(guest.routes for guest in outside.guest)):
+            if (":" in route.prefix) != (":" in route.via):
+                raise ValueError(f"the route to {route.prefix} has a next hop of the other address family")
         for router in outside.router:
             _check_router(router)
         for machine in outside.machine:
@@ -60,7 +65,7 @@ def _canonical(value: object, key: str = "", parent: str = "") -> object:
 
 def _check_router(router: Router) -> None:
     for route in router.routes:
-        if (":" in route.prefix) != (":" in route.via) or not any(is_within(route.via, own.address) for own in router.interfaces):
+        if not any(is_within(route.via, own.address) for own in router.interfaces):
             raise ValueError(f"router {router.name} has no interface for the route to {route.prefix} via {route.via}")
 
 
@@ -76,9 +81,12 @@ def unused_entries(network: ReadNetwork) -> Iterator[str]:
     for name in names + [bridge.management_port for bridge in outside.gateway_bridge]:
         if network.port(name) is None:
             yield f"there is no port {name}"
+    for zone in outside.zone:
+        if (port := network.port(zone.port)) and port.kind != "remote":
+            yield f"{zone.port} does not lead to another availability zone"
     segments = {(own.network, own.vlan) for router in outside.router for own in router.interfaces}
     for router in outside.router:
-        if not any(ports_on_segment(network, (own.network, own.vlan)) for own in router.interfaces):
+        if not any(router in connected_routers(network, switch) for switch in physical_ports(network)):
             yield f"no logical switch is on a network and VLAN of router {router.name}"
     for machine in outside.machine:
         if machine.network and not ports_of_machine(network, machine) and (machine.network, machine.vlan) not in segments:

@@ -5,7 +5,7 @@ the physical network that is nearest to the other end of its connection.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import chain
 
 from pyovn.diagnostics.network.addresses import address_of, parse_address
@@ -13,8 +13,8 @@ from pyovn.diagnostics.network.endpoints import End, gateways_of_one_host, guest
 from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.links import distances, links
 from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.prefixes import ANY_ADDRESS
-from pyovn.diagnostics.network.ranges import exactly
+from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, subnets, union
+from pyovn.diagnostics.network.ranges import RangeSet, exactly
 from pyovn.diagnostics.network.routes import router_addresses
 from pyovn.diagnostics.network.translations import (
     balanced,
@@ -28,7 +28,15 @@ from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import node_of
 from pyovn.diagnostics.outside.inner_networks import inner_entries
 from pyovn.diagnostics.outside.model import Machine
-from pyovn.diagnostics.outside.routers import is_provider_network, is_routed_only_by_ovn, physical_routers
+from pyovn.diagnostics.outside.routers import (
+    best_routes,
+    connected_routers,
+    is_provider_network,
+    is_routed_only_by_ovn,
+    physical_routers,
+    routing_table,
+    stated_routers,
+)
 from pyovn.diagnostics.outside.segments import physical_ports, ports_on_segment, segment_at, segments_of, toward_outside
 from pyovn.diagnostics.outside.zones import ports_toward_zone
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -148,7 +156,8 @@ def addresses_elsewhere(network: ReadNetwork, port: LogicalPort) -> Sequence[Ran
     """The addresses that are known not to be behind a port."""
     if port.kind in PHYSICAL:
         places = ((machine.address, ports_of_machine(network, machine)) for machine in network.outside.machine)
-        return exactly(address_of(address).ip for address, ports in places if ports and port not in ports).ranges()
+        placed = exactly(address_of(address).ip for address, ports in places if ports and port not in ports)
+        return union([placed, *_unrouted_subnets(network, port.datapath)]).ranges()
     if port.name in network.guests and network.guests[port.name].complete:
         return (ANY_ADDRESS[True] - exactly(address_of(own).ip for own in guest_addresses(network, port))).ranges()
     if node := node_of(network, port.name):
@@ -156,3 +165,12 @@ def addresses_elsewhere(network: ReadNetwork, port: LogicalPort) -> Sequence[Ran
         services = (vip for vip in balanced(network) if node.router_port.datapath in translating(network, vip))
         return exactly(address_of(vip).ip for vip in services if vip not in ips_of(node.router_port)).ranges()
     return ()
+
+
+def _unrouted_subnets(network: ReadNetwork, switch: str) -> Iterator[RangeSet]:
+    """The subnets of further physical routers to which the stated routes from a logical switch do not lead."""
+    for router in connected_routers(network, switch):
+        for subnet in {route.source for route in routing_table(router)}:
+            ends = [end for first in stated_routers(network, switch) for end in best_routes(network, first, subnet)]
+            if all(last.complete and (route is None or route.via) for last, route in ends):
+                yield subnets([subnet], ipv6=subnet.ipv6)

@@ -38,7 +38,7 @@ class Router(Entry, frozen=True):
     nat: bool = False
     """Whether it translates the private addresses behind its routes for the internet."""
     complete: bool = False
-    """Whether no other interface, route or router leads from its segments to the logical network."""
+    """Whether it has no other interface or route that leads to the logical network."""
 
 
 class Machine(Entry, frozen=True):

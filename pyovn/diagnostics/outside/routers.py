@@ -18,7 +18,7 @@ from pyovn.diagnostics.network.ranges import RangeSet
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.leases import ON_LINK, leases
 from pyovn.diagnostics.outside.model import Interface, Router
-from pyovn.diagnostics.outside.segments import Segment
+from pyovn.diagnostics.outside.segments import Segment, physical_ports
 from pyovn.schemas import nb
 
 _DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
@@ -118,15 +118,41 @@ def external_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
     return [route.source for router in routers_on(network, switch) for route in routes_onto(network, router, switch) if not route.via]
 
 
+@remembered
+def connected_routers(network: ReadNetwork, switch: str) -> list[Router]:
+    """The user's routers on a logical switch's segments, and those that are connected to them."""
+    found = list(stated_routers(network, switch))
+    for router in found:
+        segments = {route.segment for route in routing_table(router)}
+        others = [other for other in network.outside.router if other not in found]
+        found += [other for other in others if any(route.segment in segments for route in routing_table(other))]
+    return found
+
+
+@remembered
 def knows_all_routes(network: ReadNetwork, switch: str) -> bool:
-    """Whether the user has stated every route that leads on from the segments of a logical switch."""
-    routers = stated_routers(network, switch)
-    return bool(routers) and all(router.complete for router in routers)
+    """Whether the user has stated every path from the segments of a logical switch back to the logical network. A provider network that
+    none of these routers is on may be reachable through a default route.
+    """
+    routers = connected_routers(network, switch)
+    if not routers or not all(router.complete for router in routers):
+        return False
+    unconnected = (other for other in physical_ports(network) if set(routers).isdisjoint(stated_routers(network, other)))
+    return not any(network.localnets(other) and is_provider_network(network, other) for other in unconnected)
+
+
+def routers_near(network: ReadNetwork, switch: str, address: PortAddress) -> list[Router]:
+    """The physical routers that may be the first to get the packets from an address, if these are on their way to a logical switch."""
+    routers, local = connected_routers(network, switch), stated_routers(network, switch)
+    gateways = {machine.gateway for machine in network.outside.machine if machine.address == str(address)}
+    chosen = [router for router in routers if any(str(route.source) in (str(address), *gateways) for route in routing_table(router))]
+    beside = [router for router in routers if any(route.source.covers(address) for route in routing_table(router))]
+    return chosen or beside or [last for router in local for last, _ in best_routes(network, router, address)]
 
 
 def translates(network: ReadNetwork, switch: str) -> bool:
     """Whether a physical router gives private addresses access to the internet."""
-    return any(router.nat for router in stated_routers(network, switch))
+    return any(router.nat for router in connected_routers(network, switch))
 
 
 @remembered
@@ -145,9 +171,14 @@ def next_routers(network: ReadNetwork, route: PhysicalRoute) -> list[Router]:
     return [router for router in network.outside.router if any((own.source.ip, own.segment) == hop for own in routing_table(router))]
 
 
-def best_routes(network: ReadNetwork, router: Router, address: PortAddress, passed: tuple[Router, ...] = ()) -> Iterator[PhysicalRoute]:
-    """The routes by which the packets for an address leave the last physical router on their path."""
+def best_routes(
+    network: ReadNetwork, router: Router, address: PortAddress, passed: tuple[Router, ...] = ()
+) -> Iterator[tuple[Router, PhysicalRoute | None]]:
+    """The last physical router on the path to an address, with each of its best routes, or with None if it has no route."""
     routes = [route for route in routing_table(router) if route.prefix.covers(address) and router not in passed]
-    for route in (route for route in routes if route.prefix.mask == routes[0].prefix.mask):
-        others = next_routers(network, route)
-        yield from best_routes(network, others[0], address, (*passed, router)) if others else [route]
+    if not routes:
+        yield router, None
+    for route in routes:
+        if route.prefix.mask == routes[0].prefix.mask:
+            others = next_routers(network, route)
+            yield from best_routes(network, others[0], address, (*passed, router)) if others else [(router, route)]

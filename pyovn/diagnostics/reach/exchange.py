@@ -12,13 +12,13 @@ from pyovn.diagnostics.network.addresses import MULTICAST_BIT, PRIVATE, UNKNOWN_
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.leases import NO_ROUTE, ON_LINK
 from pyovn.diagnostics.outside.machines import addresses_elsewhere
-from pyovn.diagnostics.outside.routers import physical_routers
+from pyovn.diagnostics.outside.routers import connected_routers, physical_routers, routes_onto
 from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, routing, tracking
 from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.parties import Party, PartyMember, on_segments
-from pyovn.diagnostics.reach.physical import vm_addresses
+from pyovn.diagnostics.reach.physical import next_hops, vm_addresses
 from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import (
     PORT,
@@ -122,7 +122,7 @@ def replies(context: WalkContext, arrival: PacketSet) -> Iterator[Sending]:
     packets.connections, packets.choices = arrival.connections, arrival.choices
     put_ends(packets.fields, turned(ends_of(arrival.fields)))
     _with_headers(packets, arrival.fields[slot.ETH_DST], _SYN_ACK, ipv6=arrival.ipv6)
-    return _send(context.turned(), packets, lambda last: equal(last.fields[OUTPORT], context.sender.port, last.boxes)[0])
+    return _send(context.turned(), packets, partial(_at_sender, context))
 
 
 def acknowledgment(context: WalkContext, request: Sending, reply: PacketSet) -> Sending | None:
@@ -182,7 +182,7 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
     target, outport = context.receiver, last.fields[OUTPORT]
     anywhere, boxes = divide(last.boxes, TARGET, target.portless)
     if last.is_echo_reply:
-        return equal(outport, context.sender.port, anywhere)[0]
+        return _at_sender(context, last.copy(anywhere))
     if ends_of(last.fields) == turned(ends_of(sent.fields)) and not any(each.mark for each in last.connections):
         # Report no arrival: the packet has no L4 ports and was sent to the router's SNAT address, so conntrack has mistaken it for a
         # reply. Hairpin traffic of a load balancer looks the same, but has a `ct_mark`.
@@ -238,19 +238,42 @@ def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
 def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
     """Send packets by the routes that their sender is known to have. Without such a route, send them by the addresses of the switch."""
     left, routers = packets.boxes, [own for _, own in context.network.routers(packets.datapath.uuid)]
-    localnet = context.network.localnet_at(packets.fields[INPORT])
-    by_hop = routing.from_outside(context, packets, localnet) if localnet else routing.by_next_hop(context.network, packets)
-    if unrouted := by_hop.pop(NO_ROUTE, []):
-        left = subtract(left, unrouted)
-        yield Sending(packets.copy(tidy(unrouted)))
-    for hop, boxes in ((hop, tidy(boxes)) for hop, boxes in by_hop.items() if boxes):
-        for sending in _to_hop(context, packets.copy(boxes), packets.destination if hop == ON_LINK else hop, arrived):
+    is_external = context.network.kind_at(packets.fields[INPORT]) == "localnet"
+    for hop, routed in _by_known_routes(context, packets):
+        sendings = (
+            [Sending(routed)] if hop == NO_ROUTE else _to_hop(context, routed, packets.destination if hop == ON_LINK else hop, arrived)
+        )
+        for sending in sendings:
             # Clouds name a router in DHCP even for a subnet that has none. The cause is then the missing router, and not the route.
-            if sending.is_resolved or localnet or hop == ON_LINK or in_networks(packets.source, routers, sending.packets.boxes)[0]:
+            if sending.is_resolved or is_external or hop <= ON_LINK or in_networks(packets.source, routers, sending.packets.boxes)[0]:
                 left = subtract(left, sending.packets.boxes)
                 yield sending
     if left or not packets.boxes:
         yield from _by_subnets(context, packets.copy(left), arrived)
+
+
+def _by_known_routes(context: WalkContext, packets: PacketSet) -> Iterator[tuple[int, PacketSet]]:
+    network, localnet = context.network, context.network.localnet_at(packets.fields[INPORT])
+    if localnet is None:
+        yield from ((hop, packets.copy(tidy(boxes))) for hop, boxes in routing.by_next_hop(network, packets).items() if boxes)
+        return
+    for port, hop, boxes in routing.from_outside(context, packets, localnet):
+        if boxes:
+            routed = packets.copy(tidy(boxes))
+            routed.datapath, routed.fields[INPORT] = network.datapath(port.datapath), network.port_number(port.name)
+            yield hop, routed
+
+
+def _at_sender(context: WalkContext, last: PacketSet) -> list[Box]:
+    """The replies that have reached the sender's port, or a physical router that leads to the sender."""
+    network = context.network
+    entry, port = network.localnet_at(context.sender.port), network.localnet_at(last.fields[OUTPORT])
+    if entry is None or port is None or not network.outside.router:
+        return equal(last.fields[OUTPORT], context.sender.port, last.boxes)[0]
+    routes = (route for router in connected_routers(network, entry.datapath) for route in routes_onto(network, router, port.datapath))
+    if port is not entry and next_hops(network, last).isdisjoint(route.source.ip for route in routes):
+        return []
+    return within(last.destination, addresses_elsewhere(network, port), last.boxes)[1]
 
 
 def _by_subnets(

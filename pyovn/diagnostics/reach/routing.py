@@ -4,32 +4,34 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from itertools import groupby
+from typing import NamedTuple
 
 from pyovn.diagnostics.network.addresses import PRIVATE, PortAddress, address_of, addresses_in
-from pyovn.diagnostics.network.links import has_disabled_gateway
+from pyovn.diagnostics.network.links import has_disabled_gateway, own_addresses
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.translations import floating_addresses
 from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import node_of
 from pyovn.diagnostics.outside.guests import stated_routes
 from pyovn.diagnostics.outside.leases import NO_ROUTE, ON_LINK, leases
-from pyovn.diagnostics.outside.machines import ports_of_machine
+from pyovn.diagnostics.outside.machines import stated_machines
 from pyovn.diagnostics.outside.model import Router
 from pyovn.diagnostics.outside.routers import (
     PhysicalRoute,
     external_gateways,
-    knows_all_routes,
+    next_routers,
+    routers_near,
     routes_onto,
     routing_table,
-    stated_routers,
     tenant_subnets,
     translates,
 )
+from pyovn.diagnostics.outside.segments import ports_on_segment
 from pyovn.diagnostics.reach import neighbors
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party, on_segments
-from pyovn.diagnostics.reach.space import Box, Divided, divide, subtract
-from pyovn.diagnostics.reach.values import INPORT, Bits, equal, having, within
+from pyovn.diagnostics.reach.space import Box, Divided, divide, intersect, subtract
+from pyovn.diagnostics.reach.values import INPORT, Bits, cases, equal, having, within
 from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 
@@ -64,32 +66,67 @@ def by_route(router: Router, packets: PacketSet) -> Iterator[tuple[PhysicalRoute
                 yield route, boxes
 
 
-def from_outside(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> dict[int, list[Box]]:
-    """The packets from a physical network for which the model of the outside has a route, by their next hop."""
-    network, switch, found = context.network, localnet.datapath, dict[int, list[Box]]()
-    own = [address for _, address in network.routers(switch)]
-    left = in_networks(packets.destination, own, packets.boxes)[1]
-    for machine in network.outside.machine:
-        if machine.gateway in map(str, own) and localnet in ports_of_machine(network, machine):
-            boxes, left = in_networks(packets.source, [address_of(machine.address)], left)
-            found.setdefault(address_of(machine.gateway).ip, []).extend(boxes)
-    if stated_routers(network, switch):
-        left = in_networks(packets.source, tenant_subnets(network, switch), left)[1]
-        if not (context.answering and translates(network, switch)):
-            left = subtract(left, in_networks(packets.destination, PRIVATE, from_internet(context, packets.copy(left), own))[0])
-    for router in stated_routers(network, switch):
-        for route, boxes in by_route(router, packets.copy(left)):
-            left = subtract(left, boxes)
-            if route in routes_onto(network, router, switch):
-                found.setdefault(route.via.ip if route.via else ON_LINK, []).extend(boxes)
-    if knows_all_routes(network, switch):
-        bridged = [
-            address_of(each) for port, _ in network.routers(switch) if (node := node_of(network, port.name)) for each in node.masquerade()
-        ]
-        found[NO_ROUTE] = in_networks(packets.source, bridged, left)[1]
-    routed = [box for boxes in found.values() for box in boxes]
-    found.setdefault(ON_LINK, []).extend(beyond_routers(context, packets.copy(subtract(packets.boxes, routed))))
-    return found
+class Entering(NamedTuple):
+    """Packets from outside, with the localnet port and the next hop to which they are sent."""
+
+    localnet: LogicalPort
+    hop: int
+    boxes: list[Box]
+
+
+def from_outside(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> list[Entering]:
+    """The packets from behind a localnet port for which the model of the outside has a route, or is known to have none."""
+    found: list[Entering] = []
+    if context.network.outside.router or context.network.outside.machine:
+        for source, boxes in cases(packets.source, packets.boxes):
+            found += _by_stated_routes(context, packets.copy(boxes), localnet, PortAddress(source, packets.ipv6, -1))
+    left = subtract(packets.boxes, (box for entering in found for box in entering.boxes)) if found else packets.boxes
+    return [*found, Entering(localnet, ON_LINK, beyond_routers(context, packets.copy(left)))]
+
+
+def _by_stated_routes(context: WalkContext, packets: PacketSet, localnet: LogicalPort, source: PortAddress) -> Iterator[Entering]:
+    network, switch = context.network, localnet.datapath
+    own, machine = [address for _, address in network.routers(switch)], stated_machines(network).get(str(source))
+    left = in_networks(packets.destination, [subnet for subnet in own if subnet.covers(source)], packets.boxes)[1]
+    if machine and machine.gateway in map(str, own):
+        yield Entering(localnet, address_of(machine.gateway).ip, left)
+        return
+    nodes = filter(None, (node_of(network, port.name) for port, _ in network.routers(switch)))
+    uses_ovn = any(subnet.covers(source) for subnet in tenant_subnets(network, switch)) and not (machine and machine.gateway)
+    routers = routers_near(network, switch, source)
+    if uses_ovn or not routers or any(str(source) in node.masquerade() for node in nodes):
+        return
+    if not (context.answering and translates(network, switch)):
+        # The internet has no routes to private addresses. Those of a provider network may be translated outside.
+        beyond = in_networks(packets.destination, own, left)[1]
+        left = subtract(left, in_networks(packets.destination, PRIVATE, from_internet(context, packets.copy(beyond), own))[0])
+    dead_ends = left
+    for router in routers:
+        routed = list(_through(network, packets.copy(left), localnet, (router,)))
+        yield from (entering for entering in routed if entering.hop != NO_ROUTE)
+        left = subtract(left, (box for entering in routed if entering.hop != NO_ROUTE for box in entering.boxes))
+        dead_ends = intersect(dead_ends, (box for entering in routed if entering.hop == NO_ROUTE for box in entering.boxes))
+    yield Entering(localnet, NO_ROUTE, intersect(dead_ends, left))
+
+
+def _through(network: ReadNetwork, packets: PacketSet, localnet: LogicalPort, path: tuple[Router, ...]) -> Iterator[Entering]:
+    """Follow packets from the last router of a path. They enter by `localnet` if the routes lead to its logical switch."""
+    router, left = path[-1], packets.boxes
+    direct = routes_onto(network, router, localnet.datapath)
+    for route, boxes in by_route(router, packets):
+        boxes, others = intersect(boxes, left), next_routers(network, route)
+        ports = [*[localnet] * (route in direct), *ports_on_segment(network, route.segment)]
+        if route.via:
+            ports = [port for port in ports if route.via.ip in own_addresses(network, port.datapath)]
+        if others and others[0] not in path:
+            yield from _through(network, packets.copy(boxes), localnet, (*path, others[0]))
+        elif ports:
+            yield Entering(ports[0], route.via.ip if route.via else ON_LINK, boxes)
+        else:
+            continue
+        left = subtract(left, boxes)
+    if router.complete:
+        yield Entering(localnet, NO_ROUTE, left)
 
 
 def beyond_routers(context: WalkContext, packets: PacketSet) -> list[Box]:

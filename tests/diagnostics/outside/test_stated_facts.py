@@ -122,3 +122,41 @@ def test_invalid_file_is_refused(text, message):
 def test_example_of_the_manual_is_valid_also_as_windows_saves_it():
     (example,) = re.findall("```toml\n(.*?)```", (Path(__file__).parents[3] / "docs/reference/outside.md").read_text(), re.DOTALL)
     assert parse_outside("", "\ufeff" + example.replace("\n", "\r\n")).router[0].routes[0].via == "172.16.0.11"
+
+
+def router(name, interfaces, routes, complete="true"):
+    interfaces = ", ".join(f'{{ address = "{address}/24", network = "{network}" }}' for network, address in interfaces.items())
+    routes = ", ".join(f'{{ prefix = "{prefix}", via = "{via}" }}' for prefix, via in routes.items())
+    return f'[[router]]\nname = "{name}"\ninterfaces = [{interfaces}]\nroutes = [{routes}]\ncomplete = {complete}\n'
+
+
+def test_replies_follow_the_routes_of_every_router_in_a_chain(lab):
+    change(lab, "lr-nat-del r1")
+    lab.machine("far")
+    lab.lan("core", ("outside", "eth1"), ("far", "eth0"))
+    lab.must("outside", "ip addr add 172.17.0.1/24 dev eth1 && ip route add 10.0.1.0/24 via 172.16.0.10")
+    lab.must("far", "ip addr add 172.17.0.2/24 dev eth0")
+    near = router("near", {"outside": "172.16.0.1", "core": "172.17.0.1"}, {"10.0.1.0/24": "172.16.0.10"})
+    without, routed = (near + router("far", {"core": "172.17.0.2"}, routes) for routes in ({}, {"10.0.0.0/8": "172.17.0.1"}))
+    assert statuses(lab, without, "a 172.17.0.2") == {ping(lab, "a", "172.17.0.2")} == {1}
+    assert "the physical router far has no route that leads to 10.0.1.2" in run(lab, without, "pyovn why FACTS a 172.17.0.2").out
+    lab.must("far", "ip route add 10.0.0.0/8 via 172.17.0.1")
+    assert statuses(lab, routed, "a 172.17.0.2") == {ping(lab, "a", "172.17.0.2")} == {0}
+
+
+def test_default_route_does_not_lead_back_but_may_lead_to_another_provider_network(lab):
+    near = router("near", {"outside": "172.16.0.1", "core": "172.17.0.1"}, {"0.0.0.0/0": "172.17.0.2"})
+    change(lab, "lr-nat-add r1 snat 203.0.113.6 10.0.1.3")
+    assert statuses(lab, near, "c internet") == {1}
+    change(
+        lab,
+        "lr-nat-del r2 -- ls-add other -- lsp-add-localnet-port other wire other -- lrp-add r2 r2-other 02:00:00:00:07:01 172.18.0.9/24",
+    )
+    change(lab, "lsp-add-router-port other side r2-other -- lrp-set-gateway-chassis r2-other node2")
+    far = [router("far", {"core": "172.17.0.2", "other": "172.18.0.1"}, {}, complete) for complete in ("false", "true")]
+    assert [run(lab, near + more, "echo never a b | pyovn check FACTS -").status for more in ("", *far)] == [2, 2, 0]
+
+
+def test_check_refuses_snat_to_the_address_of_a_stated_machine(lab):
+    refused = run(lab, UPLINK, "echo must a 172.16.0.99 | ovn-nbctl --check=- FACTS lr-nat-add r1 snat 172.16.0.1 10.0.1.2")
+    assert refused.status == 1 and "a machine outside has the address 172.16.0.1" in refused.err

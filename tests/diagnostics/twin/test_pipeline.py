@@ -93,8 +93,8 @@ def test_answer_says_why_the_pipeline_has_not_run(tenants):
 
 
 @pytest.mark.long
-def test_disagreement_makes_the_answer_unknown():
-    """VXLAN cannot carry the key of the port for the gateway, which the analysis of the logical flows does not see."""
+def test_disagreement_makes_the_answer_unknown(monkeypatch):
+    """VXLAN cannot carry the key of the port for the gateway. The twin shows that even if no check knows it."""
     lab = serving(TENANTS)
     change(lab, "set NB_Global . options:vxlan_mode=false")
     for host in lab.nodes:
@@ -104,6 +104,8 @@ def test_disagreement_makes_the_answer_unknown():
     lab.stop("node1", "ovn-northd")
     lab.must("node1", "ovn-sbctl set Port_Binding cr-r1-outside tunnel_key=3000")
     lab.wait(1)
+    assert ask(lab, "c 172.16.0.1 icmp")[0] == lab.sh("node1", "echo must c 172.16.0.1 | pyovn check -").status == 1
+    monkeypatch.setattr("pyovn.diagnostics.explain.causes.ordered.host_faults", lambda question, leg: ())
     status, answer = ask(lab, "c 172.16.0.1 icmp")
     assert (lab.sh("c", "ping -c 2 172.16.0.1").status, status) == (1, 2)
     assert answer["sentence"] == "the logical flows and the hosts' pipeline disagree"

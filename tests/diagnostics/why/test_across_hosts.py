@@ -257,7 +257,7 @@ def test_why_does_not_suggest_an_acl_that_exists_but_is_not_yet_compiled(lab):
     lab.stop("node1", "ovn-northd")
     lab.must("node1", "ovn-nbctl acl-add red to-lport 1001 tcp allow-related")
     output = lab.sh("node1", "pyovn why a c tcp/80").out
-    assert "lacks the latest changes" in output.splitlines()[0] and "acl-add" not in output
+    assert "lacks the latest changes" in output and "acl-add" not in output
 
 
 def provider_switch(lab):
@@ -287,7 +287,7 @@ def test_fix_that_publishes_a_port_also_adds_the_needed_acl(lab):
     change(lab, """acl-add blue to-lport 1000 'outport == "b" && ip' drop""")
     output = lab.sh("node1", "pyovn why internet b tcp/80").out
     assert (output.count(" lb-add "), output.count(" acl-add ")) == (1, 1) and "ip4.src == CIDR" in output
-    assert "for CIDR, the traffic passes in a test copy" in output and "replace CIDR" in output
+    assert "the traffic passes in a test copy" in output and "replace CIDR" in output
 
 
 def test_pipeline_decides_for_a_gateway_router_behind_a_chassis_mac(lab):

@@ -16,13 +16,13 @@ from pyovn.diagnostics.explain.causes.attachments import (
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
-from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, is_within, mac_in, parse_address
+from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, address_of, is_within, mac_in, parse_address
 from pyovn.diagnostics.network.endpoints import ips_of
 from pyovn.diagnostics.network.words import atom, called, nbctl, place
-from pyovn.diagnostics.outside.facts import missing_guest, missing_place
+from pyovn.diagnostics.outside.facts import lacks_route, missing_guest, missing_place
 from pyovn.diagnostics.outside.guests import held_by, may_use
 from pyovn.diagnostics.outside.leases import leases, routing_tables
-from pyovn.diagnostics.outside.routers import knows_all_routes
+from pyovn.diagnostics.outside.routers import routers_near
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.northd.pipeline import Stage
@@ -35,8 +35,8 @@ from pyovn.schemas.sb_settings import PortOptions
 def no_router(question: Question, leg: Leg) -> Cause:
     """The cause for a sender whose subnet has no router, or that has no route."""
     network, destination = question.network, parse_address(leg.destination)
-    if leg.port.kind == "localnet" and knows_all_routes(network, leg.port.datapath):
-        return Cause(f"the physical router behind {leg.port.name} has no route from {leg.source} to {leg.destination}")
+    if leg.port.kind == "localnet" and (routers := routers_near(network, leg.port.datapath, address_of(leg.source))):
+        return Cause(f"{lacks_route(network, routers[0], leg.destination)} for the packets from {leg.source}")
     for lease in leases(network, leg.port.datapath, network.port_number(leg.port.name)):
         if destination and is_within(leg.source, lease.row.cidr) and lease.lacks_route(destination):
             return _without_route(question, leg, lease.row)

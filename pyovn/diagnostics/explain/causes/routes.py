@@ -21,9 +21,10 @@ from pyovn.diagnostics.network.endpoints import INTERNET, ips_of
 from pyovn.diagnostics.network.stages import ROUTING
 from pyovn.diagnostics.network.view import PHYSICAL
 from pyovn.diagnostics.network.words import called, nbctl
-from pyovn.diagnostics.outside.facts import missing_guest, missing_routes
+from pyovn.diagnostics.outside.facts import lacks_route, missing_guest, missing_routes
 from pyovn.diagnostics.outside.guests import may_use
 from pyovn.diagnostics.outside.machines import stated_machines
+from pyovn.diagnostics.outside.routers import stated_routers
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.northd.pipeline import Stage
@@ -152,6 +153,8 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
         return replace(chosen, sentence=fact, certain=not missing, missing=missing)
     if chosen.row and chosen.row.name.endswith("/0") and receiver is not None:
         fact = f"{called(routed[-1].datapath)} has no better route to {leg.seen_destination} than to {where}"
+        for router in stated_routers(question.network, port.datapath)[:1]:
+            fact += f", and {lacks_route(question.network, router, leg.seen_destination)}"
         return _missing(question, leg, routed[-1], fact)
     return replace(chosen, sentence=f"{what} goes to {where} instead: to {chosen.sentence}")
 
