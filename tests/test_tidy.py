@@ -19,6 +19,9 @@ EVERYTHING = SOURCES + sorted((ROOT / "tests").rglob("*.py")) + sorted((ROOT / "
 MAX_FILE_LINES = 600
 MAX_BODY_LINES = 50
 MAX_NESTING = 3
+MAX_CLAUSES = 3
+"""The `for` and `if` clauses of one comprehension in the diagnostics. Their blocks may nest one level deeper instead."""
+DIAGNOSTICS = ROOT / "pyovn/diagnostics"
 MAX_POSITIONAL = 5
 MAX_FOLDERS = 4
 
@@ -152,7 +155,7 @@ def check_sizes(path: Path, tree: ast.Module, text: str) -> Iterator[str]:
         where = f"{function.name} (line {function.lineno})"
         if body_lines(function) > MAX_BODY_LINES:
             yield f"{where}: a body of {body_lines(function)} lines"
-        if nesting(function) > MAX_NESTING:
+        if nesting(function) > MAX_NESTING + path.is_relative_to(DIAGNOSTICS):
             yield f"{where}: blocks nest {nesting(function)} deep"
         positional = [a.arg for a in function.args.posonlyargs + function.args.args if a.arg not in ("self", "cls")]
         if len(positional) > MAX_POSITIONAL:
@@ -279,3 +282,12 @@ def test_python_files_named_in_the_manual_and_in_package_docstrings_exist() -> N
     files = "".join(f"/{name_of(path)}\n" for path in (*EVERYTHING, ROOT / "setup.py"))
     named = ((path, name) for path, text in texts.items() for name in re.findall(r"(?:`|^    )([\w/]+\.py)\b", text, re.MULTILINE))
     assert not [f"{name_of(path)}: {name}" for path, name in named if f"/{name}\n" not in files and name.islower()]
+
+
+def test_comprehensions_in_the_diagnostics_have_few_clauses() -> None:
+    dense = []
+    for path in DIAGNOSTICS.rglob("*.py"):
+        for node in ast.walk(parsed(path)):
+            if sum(1 + len(loop.ifs) for loop in getattr(node, "generators", ())) > MAX_CLAUSES:
+                dense.append(f"{name_of(path)}:{node.lineno}")
+    assert not dense

@@ -35,13 +35,14 @@ from pyovn.schemas.sb_settings import PortOptions
 def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The packets on a physical network that have a contested address, each set with a sentence that names its owners."""
     ipv6 = journey.sent.ipv6
-    for step in (each for each in journey.steps if not each.datapath.is_router):
-        for segment in map(network.segment, network.localnets(step.datapath.uuid)):
-            for address, sentence in _contested_ips(network, step.datapath.uuid, segment, ipv6):
-                yield sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address, step.boxes)[0]
-            for mac, sentence in _contested_macs(network, segment):
-                # The source address counts too, because replies are sent to it.
-                yield from ((sentence, equal(step.fields[at], mac, step.boxes)[0]) for at in (slot.ETH_SRC, slot.ETH_DST))
+    for step in journey.steps:
+        if not step.datapath.is_router:
+            for segment in map(network.segment, network.localnets(step.datapath.uuid)):
+                for address, sentence in _contested_ips(network, step.datapath.uuid, segment, ipv6):
+                    yield sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address, step.boxes)[0]
+                for mac, sentence in _contested_macs(network, segment):
+                    # The source address counts too, because replies are sent to it.
+                    yield from ((sentence, equal(step.fields[at], mac, step.boxes)[0]) for at in (slot.ETH_SRC, slot.ETH_DST))
 
 
 def _switches_on(network: ReadNetwork, segment: Segment) -> list[str]:
@@ -135,8 +136,9 @@ def _contested_macs(network: ReadNetwork, segment: Segment) -> list[tuple[int, s
     counts = Counter(mac for each in attachments(network, segment) for first, last in each.macs for mac in range(first, last + 1))
     counts.update(external_macs(network))
     owners: dict[int, list[Owner]] = {mac: [] for mac, count in counts.items() if count > 1}
-    for mac, owner in _owners(network, segment) if owners else ():
-        owners.get(mac, []).append(owner)
+    if owners:
+        for mac, owner in _owners(network, segment):
+            owners.get(mac, []).append(owner)
     return [(mac, two_owners(format_mac(mac), *pair)) for mac, some in sorted(owners.items()) if (pair := rivals(some))]
 
 

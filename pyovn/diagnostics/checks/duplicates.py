@@ -46,14 +46,16 @@ class Duplicate(NamedTuple):
 def duplicates_on(network: ReadNetwork, journey: Journey) -> Iterator[tuple[Duplicate, list[Box]]]:
     """The duplicate addresses on which a journey depends, each with the affected packets. An address may be listed repeatedly."""
     sent = journey.sent
-    for duplicate in _duplicates(network, sent.datapath.uuid) if journey.next_hop is not None else ():
-        if duplicate.ipv6 == sent.ipv6 and (boxes := equal(journey.next_hop or 0, duplicate.address, sent.boxes)[0]):
-            yield duplicate, boxes
+    if journey.next_hop is not None:
+        for duplicate in _duplicates(network, sent.datapath.uuid):
+            if duplicate.ipv6 == sent.ipv6 and (boxes := equal(journey.next_hop or 0, duplicate.address, sent.boxes)[0]):
+                yield duplicate, boxes
     for step in journey.steps:
         switch = _switch_of(network, step)
-        for duplicate in _duplicates(network, switch) if switch else ():
-            if boxes := _affected(network, duplicate, step, ipv6=sent.ipv6):
-                yield duplicate, boxes
+        if switch:
+            for duplicate in _duplicates(network, switch):
+                if boxes := _affected(network, duplicate, step, ipv6=sent.ipv6):
+                    yield duplicate, boxes
 
 
 def _switch_of(network: ReadNetwork, step: Step) -> str:

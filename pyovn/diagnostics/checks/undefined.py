@@ -84,8 +84,9 @@ def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Doub
     steps = [each for each in journey.steps if not each.datapath.is_router and network.remote_ports(each.datapath.uuid)]
     ends = ((step, network.port_at(step.fields[at])) for step in steps for at in (INPORT, OUTPORT))
     crossing = [box for step, port in ends if port and port.kind == "remote" for box in step.boxes]
-    for step in steps if crossing else ():
-        for host, boxes in cases(step.fields[HOST], intersect(step.boxes, crossing)):
-            if (chassis := network.chassis(host)) and runs_upstream(chassis) and not ChassisConfig.is_interconn(chassis.other_config):
-                fact = f"{chassis.name} lacks external_ids:ovn-is-interconn=true"
-                yield f"{fact}, and {Difference.INTERCONNECTION.sentence}", boxes
+    if crossing:
+        for step in steps:
+            for host, boxes in cases(step.fields[HOST], intersect(step.boxes, crossing)):
+                if (chassis := network.chassis(host)) and runs_upstream(chassis) and not ChassisConfig.is_interconn(chassis.other_config):
+                    fact = f"{chassis.name} lacks external_ids:ovn-is-interconn=true"
+                    yield f"{fact}, and {Difference.INTERCONNECTION.sentence}", boxes

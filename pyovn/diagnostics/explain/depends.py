@@ -44,8 +44,10 @@ def depends(question: Question) -> Iterator[str]:
         yield from (fact.sentence for fact in leg.facts if not fact.is_implied)
         for port, address, _ in used_bindings(question, leg):
             yield f"the MAC binding of {port.name}: {address} has {format_mac(address.mac)}"
-        yield from (crossing.router for crossing in crossings(question.network, leg.journey)) if leg.journey else ()
-        yield from _of_exit(question, leg, leg.departed) if leg.departed else ()
+        if leg.journey:
+            yield from (crossing.router for crossing in crossings(question.network, leg.journey))
+        if leg.departed:
+            yield from _of_exit(question, leg, leg.departed)
     for pair, names in used_tunnels(question).items():
         mtu = machine_mtu(question)
         yield f"the tunnel {' – '.join(names)}, which needs an MTU of {mtu + overhead(question, max(pair))} if the VMs use {mtu}"

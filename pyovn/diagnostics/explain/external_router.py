@@ -66,15 +66,16 @@ def routed_back(stray: Stray) -> RoutedBack:
     boxes, translated = equal(left.destination, receiver.ip, _for_external_router(stray))
     # A reply for the request's NAT address may return to the OVN router that has that address.
     found = RoutedBack(list(translated) if context.answering else [], [])
-    for switch, macs in _ways_back(network, receiver, left.fields[slot.ETH_SRC]).items() if boxes else ():
-        routed = divide(boxes, receiver.dimension, sum(1 << at for at in macs))[0]
-        known = {at: mac for at, mac in macs.items() if mac is not None and not context.answering}
-        followed, others = divide(routed, receiver.dimension, sum(1 << at for at in known))
-        ports = physical_ports(network)[switch] if followed else ()
-        possible = [box for port in ports for box in _may_arrive(context, left.copy(followed), port, known)]
-        failing = subtract(followed, possible)
-        found.possible.extend((*others, *subtract(followed, failing)))
-        found.failing.extend(failing)
+    if boxes:
+        for switch, macs in _ways_back(network, receiver, left.fields[slot.ETH_SRC]).items():
+            routed = divide(boxes, receiver.dimension, sum(1 << at for at in macs))[0]
+            known = {at: mac for at, mac in macs.items() if mac is not None and not context.answering}
+            followed, others = divide(routed, receiver.dimension, sum(1 << at for at in known))
+            ports = physical_ports(network)[switch] if followed else ()
+            possible = [box for port in ports for box in _may_arrive(context, left.copy(followed), port, known)]
+            failing = subtract(followed, possible)
+            found.possible.extend((*others, *subtract(followed, failing)))
+            found.failing.extend(failing)
     return found
 
 
@@ -83,10 +84,11 @@ def _for_external_router(stray: Stray) -> list[Box]:
     network, left = stray.context.network, stray.left
     boxes, routers = left.boxes, network.routers(left.datapath.uuid)
     near, far = within(left.destination, subnets((own for _, own in routers), ipv6=left.ipv6).ranges(), boxes)
-    for hop in physical_routers(network, left.datapath.uuid) if near else ():
-        learned = (network.mac_bindings(port.name).get((hop.ip, hop.ipv6)) for port, _ in routers)
-        if any(address == hop.ip for address, _ in left.assumed) or any(mac == left.fields[slot.ETH_DST] for mac in learned):
-            return boxes
+    if near:
+        for hop in physical_routers(network, left.datapath.uuid):
+            learned = (network.mac_bindings(port.name).get((hop.ip, hop.ipv6)) for port, _ in routers)
+            if any(address == hop.ip for address, _ in left.assumed) or any(mac == left.fields[slot.ETH_DST] for mac in learned):
+                return boxes
     return far
 
 
@@ -137,9 +139,10 @@ def _may_arrive(context: WalkContext, left: PacketSet, localnet: LogicalPort, ma
 def _may_succeed(context: WalkContext, sent: PacketSet, request: Sending) -> Iterator[list[Box]]:
     """The requests whose reply reaches the sender, and those whose outcome is unknown for another reason."""
     yield from _uncertain(context.network, request, is_request=True)
-    for back in (each for arrival in request.arrivals for each in replies(context, arrival)):
-        yield from _uncertain(context.network, back, is_request=False)
-        yield from (understood(sent, reply)[0] for reply in back.arrivals)
+    for arrival in request.arrivals:
+        for back in replies(context, arrival):
+            yield from _uncertain(context.network, back, is_request=False)
+            yield from (understood(sent, reply)[0] for reply in back.arrivals)
 
 
 def _uncertain(network: ReadNetwork, sending: Sending, *, is_request: bool) -> Iterator[list[Box]]:

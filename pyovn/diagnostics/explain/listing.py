@@ -113,12 +113,14 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
 def _dropped_on_late_hosts(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box], Answer]]:
     """The packets that a host which is behind should drop, or whose replies it should. Each set has an example answer."""
     results, late = [], behind(network)
-    for journey in (each for passage in part.passages for each in passage.journeys) if late else ():
-        drops = (step for step in journey.steps if not step.uuid)
-        lost = (box for step in drops for host in late for box in having(step.fields[HOST], host, -1, step.boxes)[0])
-        boxes = to_others(subtract(as_traffic(lost), part.answered))
-        if boxes and not (answer := explained(network, part, min(boxes), on_hosts=True)).certain:
-            results.append((boxes, answer))
+    if late:
+        for passage in part.passages:
+            for journey in passage.journeys:
+                drops = (step for step in journey.steps if not step.uuid)
+                lost = (box for step in drops for host in late for box in having(step.fields[HOST], host, -1, step.boxes)[0])
+                boxes = to_others(subtract(as_traffic(lost), part.answered))
+                if boxes and not (answer := explained(network, part, min(boxes), on_hosts=True)).certain:
+                    results.append((boxes, answer))
     return results
 
 

@@ -126,11 +126,13 @@ def _too_long(question: Question, mtu: int, fact: str) -> Iterator[str]:
 
 def _narrow_gateways(question: Question) -> Iterator[str]:
     """Notes on router ports whose `gateway_mtu` is below the VMs' MTU."""
-    for table in (table for leg in question.legs for table in leg.tables if "check_pkt_larger" in table.actions):
-        port = question.network.port_at(table.packet[OUTPORT] or table.packet[INPORT])
-        row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
-        mtu = RouterPortOptions.gateway_mtu(row.options) if row else 0
-        yield from _too_long(question, mtu, f"router port {port and port.name} has options:gateway_mtu={mtu}")
+    for leg in question.legs:
+        for table in leg.tables:
+            if "check_pkt_larger" in table.actions:
+                port = question.network.port_at(table.packet[OUTPORT] or table.packet[INPORT])
+                row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
+                mtu = RouterPortOptions.gateway_mtu(row.options) if row else 0
+                yield from _too_long(question, mtu, f"router port {port and port.name} has options:gateway_mtu={mtu}")
 
 
 def _narrow_tunnels(question: Question) -> Iterator[str]:

@@ -128,9 +128,10 @@ class Reachability:
 
     def facts(self) -> Iterator[UsedFact]:
         """The facts about the outside that the requests and their replies use."""
-        for sending in (sending for passage in self.passages for sending in passage.sendings):
-            for arrival in sending.arrivals:
-                yield from ((fact, as_traffic(boxes)) for fact, boxes in used_facts(sending, arrival))
+        for passage in self.passages:
+            for sending in passage.sendings:
+                for arrival in sending.arrivals:
+                    yield from ((fact, as_traffic(boxes)) for fact, boxes in used_facts(sending, arrival))
 
     def corrected(self, passing: list[Box], failing: list[Box]) -> Reachability:
         """A copy in which some packets have other outcomes."""

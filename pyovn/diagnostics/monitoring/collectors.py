@@ -212,11 +212,16 @@ def progress(node: Node) -> Iterator[Metric]:
 
 def _collectors(node: Node) -> Iterator[Collector]:
     yield from (daemons, databases, disk_space, certificates)
-    yield from (clusters, replication) if node.servers or node.has_relay else ()
-    yield from (datapath, conntrack, interfaces, tunnel_bfd) if node.has_switch else ()
-    yield from (ipsec,) if node.has_ipsec_monitor else ()
-    yield from (controller, tunnel_endpoint, uplinks, conntrack_zones) if node.is_host else ()
-    yield from (progress, route_bfd) if node.is_central else ()
+    if node.servers or node.has_relay:
+        yield from (clusters, replication)
+    if node.has_switch:
+        yield from (datapath, conntrack, interfaces, tunnel_bfd)
+    if node.has_ipsec_monitor:
+        yield ipsec
+    if node.is_host:
+        yield from (controller, tunnel_endpoint, uplinks, conntrack_zones)
+    if node.is_central:
+        yield from (progress, route_bfd)
 
 
 def collect(node: Node) -> str:

@@ -63,13 +63,14 @@ def balancers_of(network: ReadNetwork, datapath: str) -> set[str]:
 def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, list[HairpinSource]]:
     """The `hairpin_snat_ip` settings for each VIP of a switch that has any."""
     attached, sources_by_vip = balancers_of(network, switch), dict[int, list[HairpinSource]]()
-    for balancer in (row for row in network.northbound.where(nb.LoadBalancer) if row.uuid in attached):
-        sources = filter(None, map(parse_address, LoadBalancerOptions.hairpin_snat_ip(balancer.options).split()))
-        if source := next((each for each in sources if each.ipv6 == ipv6), None):
-            vips = ((parse_address(without_port(vip)), _port_of(vip)) for vip, _ in vips_of(network, balancer))
-            protocol = PROTOCOLS[balancer.protocol or "tcp"]
-            for vip, port in ((vip.ip, port) for vip, port in vips if vip and vip.ipv6 == ipv6):
-                sources_by_vip.setdefault(vip, []).append(HairpinSource(protocol if port else 0, port, source.ip))
+    for balancer in network.northbound.where(nb.LoadBalancer):
+        if balancer.uuid in attached:
+            sources = filter(None, map(parse_address, LoadBalancerOptions.hairpin_snat_ip(balancer.options).split()))
+            if source := next((each for each in sources if each.ipv6 == ipv6), None):
+                vips = ((parse_address(without_port(vip)), _port_of(vip)) for vip, _ in vips_of(network, balancer))
+                protocol = PROTOCOLS[balancer.protocol or "tcp"]
+                for vip, port in ((vip.ip, port) for vip, port in vips if vip and vip.ipv6 == ipv6):
+                    sources_by_vip.setdefault(vip, []).append(HairpinSource(protocol if port else 0, port, source.ip))
     return sources_by_vip
 
 

@@ -17,8 +17,9 @@ def links(network: ReadNetwork) -> dict[str, set[str]]:
     rows = network.southbound.among(sb.PortBinding, "type", ("patch", "l3gateway"), columns="logical_port datapath options")
     datapath_of = {row.logical_port: row.datapath for row in rows}
     linked: dict[str, set[str]] = {}
-    for row in (row for row in rows if PortOptions.peer(row.options) in datapath_of):
-        linked.setdefault(row.datapath, set()).add(datapath_of[PortOptions.peer(row.options)])
+    for row in rows:
+        if PortOptions.peer(row.options) in datapath_of:
+            linked.setdefault(row.datapath, set()).add(datapath_of[PortOptions.peer(row.options)])
     return linked
 
 

@@ -30,9 +30,10 @@ def external_addresses(network: ReadNetwork) -> dict[str, list[str]]:
     routers: dict[str, Sequence[str]] = (
         {row.uuid: row.nat for row in network.northbound.where(nb.LogicalRouter, columns="nat")} if rules else {}
     )
-    for row in network.southbound.where(sb.DatapathBinding) if rules else ():
-        for uuid in rules.keys() & routers.get(DatapathIds.logical_router(row.external_ids), ()):
-            by_address.setdefault(plain_address(rules[uuid].external_ip), []).append(row.uuid)
+    if rules:
+        for row in network.southbound.where(sb.DatapathBinding):
+            for uuid in rules.keys() & routers.get(DatapathIds.logical_router(row.external_ids), ()):
+                by_address.setdefault(plain_address(rules[uuid].external_ip), []).append(row.uuid)
     return by_address
 
 
@@ -79,9 +80,11 @@ def _users(network: ReadNetwork) -> dict[str, list[Datapath]]:
     columns, found = ("load_balancer", "load_balancer_group"), dict[str, list[Datapath]]()
     datapaths = {each.northbound: each for each in map(datapath_of, network.southbound.where(sb.DatapathBinding))}
     rows = (row for table in (nb.LogicalSwitch, nb.LogicalRouter) for row in network.northbound.where(table, columns=" ".join(columns)))
-    for row in (row for row in rows if row.uuid in datapaths):
-        for uuid in (uuid for column in columns for uuid in elements(row, column)):
-            found.setdefault(uuid, []).append(datapaths[row.uuid])
+    for row in rows:
+        if row.uuid in datapaths:
+            for column in columns:
+                for uuid in elements(row, column):
+                    found.setdefault(uuid, []).append(datapaths[row.uuid])
     return found
 
 

@@ -68,9 +68,10 @@ def behind_port(address: str, port: LogicalPort) -> str:
 
 def _allowed_in_subnet(network: ReadNetwork, address: PortAddress) -> Iterator[LogicalPort]:
     switches = (each.uuid for each in network.switches() if any(own.covers(address) for _, own in network.routers(each.uuid)))
-    for port in (port for switch in switches for port in network.ports(switch, "")):
-        if may_use(port, address) or ("unknown" in port.addresses and not network.localnets(port.datapath)):
-            yield port
+    for switch in switches:
+        for port in network.ports(switch, ""):
+            if may_use(port, address) or ("unknown" in port.addresses and not network.localnets(port.datapath)):
+                yield port
 
 
 def may_use(port: LogicalPort, address: PortAddress) -> bool:
@@ -83,9 +84,11 @@ def further_addresses(network: ReadNetwork, switch: str) -> dict[PortAddress, li
     """The single addresses in the `port_security` of a switch's VMs that no port has in `addresses`, like Neutron's address pairs."""
     listed = {own.ip for port in network.ports(switch) for own in addresses_in(port.addresses)}
     found: dict[PortAddress, list[LogicalPort]] = {}
-    for port in (each for each in network.ports(switch, "") if each.addresses and missing_guest(network, each)):
-        for address in (each for each in allowed_by(port.security) if each.ip not in listed and not each.has_subnet):
-            found.setdefault(PortAddress(address.ip, address.ipv6, address.mask), []).append(port)
+    for port in network.ports(switch, ""):
+        if port.addresses and missing_guest(network, port):
+            for address in allowed_by(port.security):
+                if address.ip not in listed and not address.has_subnet:
+                    found.setdefault(PortAddress(address.ip, address.ipv6, address.mask), []).append(port)
     return found
 
 
@@ -137,8 +140,9 @@ def _fault_of_router(network: ReadNetwork, switch: str, router: str) -> str:
     if parse_address(router) is None or any(str(own) == router for _, own in network.routers(switch)):
         return ""
     ports = network.ports(switch)
-    for port in (each for each in ports if router in map(str, addresses_in(each.addresses))):
-        return f"which is the address of {port.name}" if port.kind in MACHINES else ""
+    for port in ports:
+        if router in map(str, addresses_in(port.addresses)):
+            return f"which is the address of {port.name}" if port.kind in MACHINES else ""
     is_answered = any(port.kind in OUTWARD or _is_proxy_for(network, port, router) for port in ports)
     return "" if is_answered else "which no port of its switch has"
 

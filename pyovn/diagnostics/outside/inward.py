@@ -185,12 +185,13 @@ def _snat_rules(network: ReadNetwork, nat: list[nb.NAT], networks: dict[str, Ran
 def _islands(network: ReadNetwork) -> dict[str, frozenset[str]]:
     """For each linked datapath, all that it is linked to without crossing a switch with a physical network."""
     linked, physical, found = links(network), physical_ports(network), dict[str, frozenset[str]]()
-    for first in (each for each in linked if each not in found and each not in physical):
-        island, frontier = set[str](), {first}
-        while frontier:
-            island |= frontier
-            frontier = {other for each in frontier for other in linked.get(each, ()) if other not in island and other not in physical}
-        found |= dict.fromkeys(island, frozenset(island))
+    for first in linked:
+        if first not in found and first not in physical:
+            island, frontier = set[str](), {first}
+            while frontier:
+                island |= frontier
+                frontier = {other for each in frontier for other in linked.get(each, ()) if other not in island and other not in physical}
+            found |= dict.fromkeys(island, frozenset(island))
     return found
 
 

@@ -76,10 +76,11 @@ class Assumptions:
 
     def _deleted_targets(self, expected: Expectation) -> Iterator[str]:
         """The VIPs and NAT addresses that would be gone, if a physical router may deliver the line's traffic to them now."""
-        for part in (each for each in parts_of(self._before, expected) if each.missing):
-            hoped = members(spread([box for boxes, _ in undecided(self._before, part) for box in boxes], TARGET))
-            inside = (part.targets[each] for each in hoped if is_inside_address(self._before, part.targets[each]))
-            yield from (f"no router would have the address {end.key}" for end in inside if is_stranger(self._after, end))
+        for part in parts_of(self._before, expected):
+            if part.missing:
+                hoped = members(spread([box for boxes, _ in undecided(self._before, part) for box in boxes], TARGET))
+                inside = (part.targets[each] for each in hoped if is_inside_address(self._before, part.targets[each]))
+                yield from (f"no router would have the address {end.key}" for end in inside if is_stranger(self._after, end))
 
     def _meanings(self, traffic: _Traffic) -> Iterator[str]:
         """The addresses in a line that stand for a port on only one side of the change. The line then holds for other traffic."""
@@ -111,10 +112,11 @@ class Assumptions:
 
     def _lost_on_hosts(self, network: ReadNetwork, expected: Expectation) -> Iterator[tuple[Reachability, list[Box]]]:
         """The packets that pass now, but not in `network` with the hosts as they are."""
-        for part in (each for each in parts_of(network, expected, on_hosts=True) if each.missing):
-            passing = [box for each in parts_of(self._before, expected, on_hosts=True) for box in each.reliable]
-            if lost := to_others(intersect(part.missing, passing)):
-                yield part, lost
+        for part in parts_of(network, expected, on_hosts=True):
+            if part.missing:
+                passing = [box for each in parts_of(self._before, expected, on_hosts=True) for box in each.reliable]
+                if lost := to_others(intersect(part.missing, passing)):
+                    yield part, lost
 
 
 def ends_of(network: ReadNetwork, expected: Expectation) -> list[EndSet]:
@@ -155,7 +157,8 @@ def _families(traffic: _Traffic) -> Iterator[str]:
     """The address families in which alone some traffic would pass, although it passes in the other one before the change."""
     for ipv6 in (False, True):
         single = [box for part in traffic.after for box in part.without_node_ports(part.only_by(ipv6=ipv6))]
-        earlier = [box for part in traffic.before for each in part.passages if each.context.sender.ipv6 != ipv6 for box in each.answered]
+        other_family = [passage for part in traffic.before for passage in part.passages if passage.context.sender.ipv6 != ipv6]
+        earlier = [box for passage in other_family for box in passage.answered]
         if to_others(intersect(single, earlier)):
             yield f"it would pass only by IPv{6 if ipv6 else 4}"
 
@@ -165,24 +168,28 @@ def _lost_addresses(traffic: _Traffic) -> Iterator[str]:
     asked = [box for part in traffic.after for box in part.asked]
     for dimension, ipv6 in product((SENDER, TARGET), (False, True)):
         old, new = (_by_address(parts, dimension, ipv6=ipv6) for parts in (traffic.before, traffic.after))
-        for element in (each for each in old if len(old[each]) > 1):
-            losses = _losses(old[element], new.get(element, {}), divide(asked, dimension, 1 << element)[0])
-            yield from (f"it would no longer pass {'from' if dimension == SENDER else 'to'} the address {each}" for each in losses)
+        for element in old:
+            if len(old[element]) > 1:
+                losses = _losses(old[element], new.get(element, {}), divide(asked, dimension, 1 << element)[0])
+                yield from (f"it would no longer pass {'from' if dimension == SENDER else 'to'} the address {each}" for each in losses)
 
 
 def _losses(old: dict[str, list[Passage]], new: dict[str, list[Passage]], asked: list[Box]) -> Iterator[str]:
     """The addresses of one VM by which some of the packets in `asked` pass only before the change."""
-    for address in (each for each in old if each in new or new.keys() <= old.keys()):
-        before, after = ([box for each in side.get(address, ()) for box in each.answered] for side in (old, new))
-        if to_others(subtract(intersect(before, asked), after)):
-            yield address
+    for address in old:
+        if address in new or new.keys() <= old.keys():
+            before, after = ([box for each in side.get(address, ()) for box in each.answered] for side in (old, new))
+            if to_others(subtract(intersect(before, asked), after)):
+                yield address
 
 
 def _by_address(parts: list[Reachability], dimension: int, *, ipv6: bool) -> dict[int, dict[str, list[Passage]]]:
     """For each sender or target, the passages of each of its addresses."""
     by_party: dict[Party, list[Passage]] = {}
-    for passage in (each for part in parts for each in part.passages if each.context.sender.ipv6 == ipv6):
-        by_party.setdefault(passage.context.sender if dimension == SENDER else passage.context.receiver, []).append(passage)
+    for part in parts:
+        for passage in part.passages:
+            if passage.context.sender.ipv6 == ipv6:
+                by_party.setdefault(passage.context.sender if dimension == SENDER else passage.context.receiver, []).append(passage)
     found: dict[int, dict[str, list[Passage]]] = {}
     for party, passages in by_party.items():
         for element, member in party.members.items():

@@ -297,9 +297,10 @@ def _of_offers(after: Store, change: Change) -> Iterator[Dependency]:
 def _of_nested_ports(after: Store, network: ReadNetwork, changes: Sequence[Change]) -> Iterator[Dependency]:
     """The nested ports whose parent may lose its host. They are bound only as long as it is."""
     unbound = {each.old.name for each in changes if isinstance(each.old, nb.LogicalSwitchPort) and _may_unbind(network, each)}
-    for row in after.rows(nb.LogicalSwitchPort).values() if unbound else ():
-        if row.parent_name in unbound:
-            yield Dependency(PORT, row.name, "parent_name", f"its parent {row.parent_name} must stay bound to a host", (row.name,))
+    if unbound:
+        for row in after.rows(nb.LogicalSwitchPort).values():
+            if row.parent_name in unbound:
+                yield Dependency(PORT, row.name, "parent_name", f"its parent {row.parent_name} must stay bound to a host", (row.name,))
 
 
 def _may_unbind(network: ReadNetwork, change: Change) -> bool:
@@ -320,9 +321,10 @@ def _of_tunnel_key(after: Store, change: Change) -> Iterator[Dependency]:
     if isinstance(change.old, nb.LogicalSwitchPort) and requested(change.old.options) == key:
         return
     beside = {uuid for switch in after.rows(nb.LogicalSwitch).values() if row.uuid in switch.ports for uuid in switch.ports} - {row.uuid}
-    for other in (port for port in after.rows(nb.LogicalSwitchPort).values() if port.uuid in beside and requested(port.options) == key):
-        sentence = f"{other.name} must keep the tunnel key {key}, which both ports request"
-        yield Dependency(PORT, row.name, "options:requested-tnl-key", sentence, (other.name,))
+    for other in after.rows(nb.LogicalSwitchPort).values():
+        if other.uuid in beside and requested(other.options) == key:
+            sentence = f"{other.name} must keep the tunnel key {key}, which both ports request"
+            yield Dependency(PORT, row.name, "options:requested-tnl-key", sentence, (other.name,))
 
 
 def _of_way_out(after: Store, change: Change) -> Iterator[Dependency]:

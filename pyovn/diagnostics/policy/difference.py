@@ -73,11 +73,12 @@ def flow_difference(networks: tuple[ReadNetwork, ReadNetwork], changes: list[Cha
     columns = "_uuid", "logical_datapath", "logical_dp_group", "pipeline", "table_id", "priority", "match", "actions", "external_ids"
     before, after = sides = [dict[FlowText, set[str]]() for _ in networks]
     for network, by_flow in zip(networks, sides):
-        for row in (row for rows in network.southbound.fetch(sb.LogicalFlow, asked, columns) for row in rows):
-            ids, place = row.external_ids, (row.pipeline == "egress", row.table_id, row.priority)
-            flow = FlowText(*place, FlowIds.stage_name(ids), row.match, row.actions, FlowIds.stage_hint in ids)
-            groups = network.southbound.among(sb.LogicalDPGroup, "_uuid", present(row.logical_dp_group))
-            by_flow.setdefault(flow, set()).update(present(row.logical_datapath), *(group.datapaths for group in groups))
+        for rows in network.southbound.fetch(sb.LogicalFlow, asked, columns):
+            for row in rows:
+                ids, place = row.external_ids, (row.pipeline == "egress", row.table_id, row.priority)
+                flow = FlowText(*place, FlowIds.stage_name(ids), row.match, row.actions, FlowIds.stage_hint in ids)
+                groups = network.southbound.among(sb.LogicalDPGroup, "_uuid", present(row.logical_dp_group))
+                by_flow.setdefault(flow, set()).update(present(row.logical_datapath), *(group.datapaths for group in groups))
     both = (before, after), (after, before)
     return [{flow: only for flow, datapaths in one.items() if (only := datapaths - other.get(flow, set()))} for one, other in both]
 
@@ -176,8 +177,9 @@ class Comparison:
         addresses = _portions(others, sorted(others[0] | others[1]))
         order = [(True, close), (False, close), (True, far), (True, addresses), (False, addresses)]
         for is_near, portions in order if self._is_confined() else (*order, (False, far)):
-            for switch in (switch for switch in ordered if (switch in near) == is_near):
-                yield from (([group.get(switch, frozenset()) for group in groups], targets) for targets in portions)
+            for switch in ordered:
+                if (switch in near) == is_near:
+                    yield from (([group.get(switch, frozenset()) for group in groups], targets) for targets in portions)
 
     def _linked(self) -> set[str]:
         """The datapaths from which packets can reach the changed ones."""

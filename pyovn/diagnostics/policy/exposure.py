@@ -78,8 +78,10 @@ def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expo
             own = sum(1 << element for element in elements if _is_same(ends[element], target, attack.watch, packets))
             boxes = tidy(_asked(packets.copy(divide(packets.boxes, SENDER, own)[1]), terms.traffic))
             sure = [] if doubt else headers.certain(boxes, ipv6=ipv6)
-            yield from [Arrival(attack, ends, target, packets.copy(sure))] if sure else []
-            yield from [Arrival(attack, ends, target, packets.copy(boxes), doubt or DATAPATHS)] if boxes else []
+            if sure:
+                yield Arrival(attack, ends, target, packets.copy(sure))
+            if boxes:
+                yield Arrival(attack, ends, target, packets.copy(boxes), doubt or DATAPATHS)
 
 
 def _is_same(sender: End, target: End, watch: Watch, packets: PacketSet) -> bool:
@@ -139,17 +141,18 @@ def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms
     """
     ipv6, span = watch.ipv6, span_of(end, ipv6=watch.ipv6)
     own = next((each for each in map(parse_address, end.addresses) if each and each.ipv6 == ipv6), None)
-    for port in ports_of(network, end) if span and not (terms.well_behaved and end == NEIGHBOR) else ():
-        on_link = subnets((address for _, address in network.routers(port.datapath)), ipv6=ipv6)
-        is_far = end == INTERNET or not (span - PUBLIC[ipv6] or span & on_link)
-        destinations = routed_to(network, port.datapath, ipv6) if is_far else ANY_ADDRESS[ipv6]
-        if is_far and end != INTERNET:
-            # A named subnet may be the operator's own, with routes to the private addresses that are used outside.
-            destinations = union([destinations, *routes_toward(network, port.datapath, watch).values()])
-        sources = span if end != INTERNET else span - _inside(network, ipv6) if terms.well_behaved else ANY_ADDRESS[ipv6]
-        usual = own or PortAddress(span.nearest(on_link[-1] - 2 if on_link else 1), ipv6, -1)
-        macs, source_macs = (UNICAST, _source_macs(network)) if is_far else (ANY_MAC, UNICAST)
-        yield Spoofer(PartyMember(port, usual), sources, macs, destinations, source_macs, (end.key, is_far))
+    if span and not (terms.well_behaved and end == NEIGHBOR):
+        for port in ports_of(network, end):
+            on_link = subnets((address for _, address in network.routers(port.datapath)), ipv6=ipv6)
+            is_far = end == INTERNET or not (span - PUBLIC[ipv6] or span & on_link)
+            destinations = routed_to(network, port.datapath, ipv6) if is_far else ANY_ADDRESS[ipv6]
+            if is_far and end != INTERNET:
+                # A named subnet may be the operator's own, with routes to the private addresses that are used outside.
+                destinations = union([destinations, *routes_toward(network, port.datapath, watch).values()])
+            sources = span if end != INTERNET else span - _inside(network, ipv6) if terms.well_behaved else ANY_ADDRESS[ipv6]
+            usual = own or PortAddress(span.nearest(on_link[-1] - 2 if on_link else 1), ipv6, -1)
+            macs, source_macs = (UNICAST, _source_macs(network)) if is_far else (ANY_MAC, UNICAST)
+            yield Spoofer(PartyMember(port, usual), sources, macs, destinations, source_macs, (end.key, is_far))
 
 
 @remembered
@@ -209,8 +212,9 @@ def _at_targets(attack: Attack, targets: EndSet, terms: ExposureTerms) -> Iterat
         assert port is not None
         for end in by_port.get(port.name, ()):
             yield end, packets.copy(_for_end(attack, end, port, packets, terms)), packets.doubt
-        for end in addresses if not is_chosen(packets.destination) else ():
-            yield end, packets.copy(divide(packets.boxes, IP_DST, span_of(end, ipv6=ipv6))[0]), packets.doubt
+        if not is_chosen(packets.destination):
+            for end in addresses:
+                yield end, packets.copy(divide(packets.boxes, IP_DST, span_of(end, ipv6=ipv6))[0]), packets.doubt
         yield from _relayed(attack, targets, port, packets)
     for end, packets in product(addresses, attack.reflected):
         yield end, packets.copy(divide(packets.boxes, IP_DST, span_of(end, ipv6=ipv6))[0]), packets.doubt
@@ -237,8 +241,9 @@ def _relayed(attack: Attack, targets: EndSet, port: LogicalPort, packets: Packet
     if not is_diverted or is_flooded or (port.kind in OUTWARD and port.kind != "remote"):
         return
     strays = within(packets.destination, attack.watch.addresses.ranges(), owned(attack.context, port, packets)[1])[0]
-    for end in (end for end in targets if strays and port not in ports_of(attack.network, end)):
-        whole = end.port is not None and is_whole(attack.network, end) and not end.is_guessed
-        span = addresses_of(attack.network, end.port, ipv6=packets.ipv6) if whole and end.port else span_of(end, ipv6=packets.ipv6)
-        doubt = f"it goes to {called(port)}, which may forward it"
-        yield end, packets.copy(within(packets.destination, span.ranges(), strays)[0]), doubt
+    for end in targets:
+        if strays and port not in ports_of(attack.network, end):
+            whole = end.port is not None and is_whole(attack.network, end) and not end.is_guessed
+            span = addresses_of(attack.network, end.port, ipv6=packets.ipv6) if whole and end.port else span_of(end, ipv6=packets.ipv6)
+            doubt = f"it goes to {called(port)}, which may forward it"
+            yield end, packets.copy(within(packets.destination, span.ranges(), strays)[0]), doubt

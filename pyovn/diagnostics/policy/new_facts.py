@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Sequence
+from itertools import chain
 
 from pyovn.diagnostics.explain.dhcp import without_lease
 from pyovn.diagnostics.explain.survey import Reachability
@@ -47,7 +48,8 @@ def new_facts(
 
 def _localnets(network: ReadNetwork, parts: list[Reachability]) -> Iterator[LogicalPort]:
     """The localnet ports that carry unicast packets of the traffic."""
-    for sending in (sending for part in parts for passage in part.passages if passage.answered for sending in passage.sendings):
+    working = [passage for part in parts for passage in part.passages if passage.answered]
+    for sending in chain(*(passage.sendings for passage in working)):
         for arrival in sending.arrivals:
             ports = [network.localnet_at(sending.packets.fields[INPORT]), *(network.port(name) for _, name in arrival.assumed)]
             ports += [port for fact in arrival.facts if fact.segment for port in ports_on_segment(network, fact.segment)]
@@ -67,9 +69,11 @@ def _facts(network: ReadNetwork, today: ReadNetwork, part: Reachability, up: Col
             yield Fact(("running", name), f"{name}, whose port is not up", name in up), boxes
     for name in sorted(without_lease(network, ports)):
         yield Fact(("static address", name), f"a static address in {name}, which would get no DHCP reply"), part.answered
-    for sending in (sending for passage in part.passages for sending in passage.sendings if sending.arrivals):
-        sent, switch = sending.packets, sending.packets.datapath
-        is_routed = sent.ipv6 and sending.next_hop != sent.destination and network.kind_at(sent.fields[INPORT]) not in OUTWARD
-        if is_routed and advertised(today, switch.uuid) not in (set(), advertised(network, switch.uuid)):
-            sentence = f"the VMs of {place(switch)} to work with other router advertisements, or none"
-            yield Fact(("advertisements", switch.uuid), sentence), part.answered
+    for passage in part.passages:
+        for sending in passage.sendings:
+            if sending.arrivals:
+                sent, switch = sending.packets, sending.packets.datapath
+                is_routed = sent.ipv6 and sending.next_hop != sent.destination and network.kind_at(sent.fields[INPORT]) not in OUTWARD
+                if is_routed and advertised(today, switch.uuid) not in (set(), advertised(network, switch.uuid)):
+                    sentence = f"the VMs of {place(switch)} to work with other router advertisements, or none"
+                    yield Fact(("advertisements", switch.uuid), sentence), part.answered

@@ -42,7 +42,8 @@ def only_in(some: Iterable[Arrival], others: Iterable[Arrival], reported: list[B
         boxes = subtract(boxes, _widened(each, reported)) if boxes else []
         boxes = divide(boxes, IP_DST, PUBLIC[each.packets.ipv6])[1] if _is_also_internet(each) else boxes
         boxes = _genuine(each, boxes) if is_loss else boxes
-        yield from [each._replace(packets=each.packets.copy(tidy(boxes)))] if boxes else []
+        if boxes:
+            yield each._replace(packets=each.packets.copy(tidy(boxes)))
 
 
 class _Rivals:
@@ -80,17 +81,18 @@ def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
     """
     yield from other.packets.boxes
     new = [each for each in members(spread(own.packets.boxes, SENDER)) if each not in other.senders]
-    for element, twin in ((each, twin) for each in new for twin in members(spread(other.packets.boxes, SENDER))):
-        mine, theirs = own.attack.spoofers[element], other.attack.spoofers[twin]
-        if _entry_key(own.senders[element], mine) != _entry_key(other.senders[twin], theirs) or (mine.sources is None) == (
-            theirs.sources is None
-        ):
-            continue
-        address = (mine if mine.sources is None else theirs).member.address
-        pinned = {SENDER: 1 << twin, IP_SRC: exactly([address.ip]), ETH_SRC: exactly([address.mac])}
-        free = {IP_SRC: ANY_ADDRESS[address.ipv6], ETH_SRC: ANY_MAC} if mine.sources is None else {}
-        for box in headers.restricted(other.packets.boxes, dict(pinned)):
-            yield tuple(({SENDER: 1 << element} | free).get(at, values) for at, values in enumerate(box))
+    for element in new:
+        for twin in members(spread(other.packets.boxes, SENDER)):
+            mine, theirs = own.attack.spoofers[element], other.attack.spoofers[twin]
+            if _entry_key(own.senders[element], mine) != _entry_key(other.senders[twin], theirs) or (mine.sources is None) == (
+                theirs.sources is None
+            ):
+                continue
+            address = (mine if mine.sources is None else theirs).member.address
+            pinned = {SENDER: 1 << twin, IP_SRC: exactly([address.ip]), ETH_SRC: exactly([address.mac])}
+            free = {IP_SRC: ANY_ADDRESS[address.ipv6], ETH_SRC: ANY_MAC} if mine.sources is None else {}
+            for box in headers.restricted(other.packets.boxes, dict(pinned)):
+                yield tuple(({SENDER: 1 << element} | free).get(at, values) for at, values in enumerate(box))
 
 
 def _entry_key(end: End, spoofer: Spoofer) -> tuple[str, str]:
@@ -100,10 +102,12 @@ def _entry_key(end: End, spoofer: Spoofer) -> tuple[str, str]:
 def _widened(arrival: Arrival, reported: list[Box]) -> Iterator[Box]:
     """All packets, with any other header fields, that have the endpoints, protocols and L4 ports of the ordinary traffic in `reported`."""
     number, everything = arrival.attack.network.end_number, _everything(ipv6=arrival.packets.ipv6)
-    for box in (box for box in reported if box[TARGET] >> number(arrival.target.key) & 1):
-        senders = sum(1 << element for element, end in arrival.senders.items() if box[SENDER] >> number(end.key) & 1)
-        ports = -1 if is_ping(box) or box[PORT] in (ANY_PORT, 1) else box[PORT]
-        yield from [(senders, -1, protocols_of(box, ipv6=arrival.packets.ipv6), -1, ports, *everything)] if senders else []
+    for box in reported:
+        if box[TARGET] >> number(arrival.target.key) & 1:
+            senders = sum(1 << element for element, end in arrival.senders.items() if box[SENDER] >> number(end.key) & 1)
+            ports = -1 if is_ping(box) or box[PORT] in (ANY_PORT, 1) else box[PORT]
+            if senders:
+                yield (senders, -1, protocols_of(box, ipv6=arrival.packets.ipv6), -1, ports, *everything)
 
 
 def _everything(*, ipv6: bool) -> Box:

@@ -97,9 +97,10 @@ def addresses_of(network: ReadNetwork, port: LogicalPort, *, ipv6: bool) -> Rang
 @remembered
 def _virtual_addresses(network: ReadNetwork, switch: str) -> dict[str, list[PortAddress | None]]:
     found: dict[str, list[PortAddress | None]] = {}
-    for port in (each for each in network.ports(switch) if each.kind == "virtual"):
-        for parent in SwitchPortOptions.virtual_parents(port.options).split(","):
-            found.setdefault(parent, []).append(parse_address(SwitchPortOptions.virtual_ip(port.options)))
+    for port in network.ports(switch):
+        if port.kind == "virtual":
+            for parent in SwitchPortOptions.virtual_parents(port.options).split(","):
+                found.setdefault(parent, []).append(parse_address(SwitchPortOptions.virtual_ip(port.options)))
     return found
 
 
@@ -118,7 +119,8 @@ def watch_of(network: ReadNetwork, targets: EndSet, ipv6: bool) -> Watch:
     homes = near if all(end.port for end in targets) else None
     destinations = ANY_ADDRESS[ipv6] if is_transit else _leading_to(network, resolved, homes, ipv6=ipv6) | MULTICAST[ipv6]
     virtual = {*balanced(network), *external_addresses(network)}
-    translated = _parsed((each for end in targets if end.port is None for each in end.addresses if each in virtual), ipv6=ipv6)
+    portless = {address for end in targets if end.port is None for address in end.addresses}
+    translated = _parsed(portless & virtual, ipv6=ipv6)
     hops = frozenset(port.name for port in machines if is_transit and routed_to_vm(network, port, ipv6=ipv6))
     return Watch(ipv6, owned, near, destinations, addresses, translated, _relays(network), next_hops=hops)
 

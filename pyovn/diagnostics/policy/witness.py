@@ -191,8 +191,9 @@ class Exposed:
     def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
         """An example packet between two endpoints: the endpoints, its microflow, and its unusual properties."""
         start, goal, theirs = self.senders[sender], self.targets[target], []
-        for each in (each for each in self._found if each.target == goal):
-            elements = sum(1 << element for element in members(spread(each.packets.boxes, SENDER)) if each.senders[element] == start)
-            theirs += [each._replace(packets=each.packets.copy(divide(each.packets.boxes, SENDER, elements)[0]))] if elements else []
+        for each in self._found:
+            if each.target == goal:
+                elements = sum(1 << element for element in members(spread(each.packets.boxes, SENDER)) if each.senders[element] == start)
+                theirs += [each._replace(packets=each.packets.copy(divide(each.packets.boxes, SENDER, elements)[0]))] if elements else []
         found = best_witness(theirs)
         return start, goal, found.microflow(), f"{found.kind} {', '.join(found.oddities())}".strip()

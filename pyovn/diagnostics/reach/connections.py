@@ -74,9 +74,10 @@ def same_ends(one: Ends, other: Ends, boxes: list[Box]) -> Divided:
     """Split packets by whether two connection tuples are equal."""
     inside = boxes
     outside: list[Box] = []
-    for left, right in zip(one, other) if one != other else ():
-        inside, others = equal(left, right, inside)
-        if not inside:
-            return [], boxes
-        outside += others
+    if one != other:
+        for left, right in zip(one, other):
+            inside, others = equal(left, right, inside)
+            if not inside:
+                return [], boxes
+            outside += others
     return inside, outside

@@ -93,9 +93,10 @@ class Sending(Value, frozen=True):
     def strays(self) -> Iterator[Stray]:
         """The packets that have left the network, but have not arrived."""
         arrived = {box for each in self.arrivals for box in each.boxes}
-        for last in self.departures() if self.is_resolved else ():
-            if self.walk and (boxes := subtract([box for box in last.boxes if box not in arrived], arrived)):
-                yield Stray(self.walk.context, self.packets, last.copy(boxes))
+        if self.is_resolved:
+            for last in self.departures():
+                if self.walk and (boxes := subtract([box for box in last.boxes if box not in arrived], arrived)):
+                    yield Stray(self.walk.context, self.packets, last.copy(boxes))
 
 
 def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
@@ -103,8 +104,9 @@ def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
     sender, target = context.sender, context.receiver
     port, boxes = next(iter(sender.members.values())).port, [(sender.everybody, target.everybody, *box[PROTOCOL:]) for box in traffic]
     assert port is not None
-    for host in (NO_HOST, *context.absent) if context.on_hosts else ():
-        boxes = having(sender.host, host, -1, boxes)[1]
+    if context.on_hosts:
+        for host in (NO_HOST, *context.absent):
+            boxes = having(sender.host, host, -1, boxes)[1]
     packets = entering(context.network.datapath(port.datapath), sender.port, sender.host, boxes)
     source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if sender.ipv6 else (slot.NW_SRC, slot.NW_DST)
     packets.fields[source], packets.fields[destination] = sender.ip, target.ip
@@ -288,7 +290,8 @@ def _by_subnets(
         routed, alone, forwards = packets.boxes, [], True
     elif routers and alone:
         others, alone = divide(alone, context.sender.dimension, routing.with_router(context.sender, routers))
-        yield from _by_subnets(context, packets.copy(others), arrived, forwards=True) if others else ()
+        if others:
+            yield from _by_subnets(context, packets.copy(others), arrived, forwards=True)
     near, far = routing.on_link(packets, routers, routed, forwards=forwards)
     if context.network.kind_at(packets.fields[INPORT]) in PHYSICAL and not context.tracing:
         # Drop packets from the internet to private addresses, to which it has no routes. When tracing, send them anyway, because their
@@ -305,14 +308,17 @@ def _by_subnets(
     for gateway in gateways:
         # On a provider network, send packets for public addresses to the physical router, which is the VMs' default gateway.
         private, public = in_networks(packets.destination, PRIVATE, far) if gateway.ipv6 == packets.ipv6 else (far, [])
-        yield from _to_hop(context, packets.copy(public), gateway.ip, arrived) if public else ()
+        if public:
+            yield from _to_hop(context, packets.copy(public), gateway.ip, arrived)
         far = private
-    for router in routers if far else ():
-        boxes = far if forwards else in_networks(packets.source, [router], far)[0]
-        is_guessed = not forwards and any(each is not router and router.covers(each) for each in (*routers, *gateways))
-        for sending in _to_hop(context, packets.copy(boxes), router.ip, arrived) if boxes else ():
-            yield replace(sending, is_guessed=is_guessed)
-            far = [] if router is routers[-1] else subtract(far, (box for each in sending.arrivals for box in each.boxes))
+    if far:
+        for router in routers:
+            boxes = far if forwards else in_networks(packets.source, [router], far)[0]
+            is_guessed = not forwards and any(each is not router and router.covers(each) for each in (*routers, *gateways))
+            if boxes:
+                for sending in _to_hop(context, packets.copy(boxes), router.ip, arrived):
+                    yield replace(sending, is_guessed=is_guessed)
+                    far = [] if router is routers[-1] else subtract(far, (box for each in sending.arrivals for box in each.boxes))
 
 
 def _to_hop(context: WalkContext, packets: PacketSet, hop: Bits, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:

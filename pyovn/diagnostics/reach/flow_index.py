@@ -98,8 +98,9 @@ class FlowIndex:
         """Add, replace or remove a flow."""
         old = self.flows.pop(uuid, None)
         self._sorted.clear()
-        for field, mask, value in keys_of(old.match) if old and self._filed else ():
-            self._filed[field, mask][value] = [other for other in self._filed[field, mask][value] if other is not old]
+        if old and self._filed:
+            for field, mask, value in keys_of(old.match):
+                self._filed[field, mask][value] = [other for other in self._filed[field, mask][value] if other is not old]
         if flow is not None:
             self.flows[uuid] = flow
             self._file([flow] if self._filed else [])

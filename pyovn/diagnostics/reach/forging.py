@@ -284,7 +284,8 @@ class Attack:
             sent = PacketSet(self.network.datapath(datapath), self.fields_of(spoofer), headers.restricted(packets, allowed | sources))
             if is_outward and spoofer.member.port and self.network.host_of(spoofer.member.port) == ANY_HOST:
                 sent.fields[HOST] = ANY_HOST
-            yield from [sent] if sent.boxes else []
+            if sent.boxes:
+                yield sent
 
     def _bystanders(self, switch: str) -> RangeSet:
         """The MAC addresses of the VMs on a logical switch that are not watched ports. Frames for them need not be followed."""
@@ -303,14 +304,16 @@ class Attack:
         network, mac, outsiders = self.network, packets.fields[slot.ETH_DST], self._able_to_send(packets)
         is_inside = isinstance(mac, int) and any(contains(each.macs, mac) for each in attachments(network, network.segment(port)))
         is_routed = self.watch.through_external_routers and not is_inside
-        for other in (each for ports in physical_ports(network).values() for each in ports):
-            boxes = self._not_sent_directly(other, outsiders, packets.boxes)
-            if other.kind == "localnet" and network.segment(other) == network.segment(port) and not is_foreign(network, other, mac):
-                # Always follow frames that a router has addressed to some other VM, which may forward them.
-                beside = boxes if is_chosen(mac) or mac in _listeners(network, other.datapath, self._watched) else packets.boxes
-                yield from [self._entering(packets, other, beside)] if beside else []
-            if boxes and is_routed:
-                yield from self._routed(packets, port, other, boxes)
+        for ports in physical_ports(network).values():
+            for other in ports:
+                boxes = self._not_sent_directly(other, outsiders, packets.boxes)
+                if other.kind == "localnet" and network.segment(other) == network.segment(port) and not is_foreign(network, other, mac):
+                    # Always follow frames that a router has addressed to some other VM, which may forward them.
+                    beside = boxes if is_chosen(mac) or mac in _listeners(network, other.datapath, self._watched) else packets.boxes
+                    if beside:
+                        yield self._entering(packets, other, beside)
+                if boxes and is_routed:
+                    yield from self._routed(packets, port, other, boxes)
 
     def _routed(self, packets: PacketSet, port: LogicalPort, entry: LogicalPort, boxes: list[Box]) -> Iterator[PacketSet]:
         """Packets that have left by `port`, as a physical router may send them to `entry`."""
@@ -373,9 +376,10 @@ class Attack:
 def routes_toward(network: ReadNetwork, switch: str, watch: Watch) -> dict[int, RangeSet]:
     """For each MAC address of a switch, the destinations that an external router may send there and that may lead to a watched port."""
     routes, known = dict(routes_into(network, switch, watch.ipv6)), routed_to(network, switch, watch.ipv6)
-    for port in (each for each in network.ports(switch) if each.name in watch.ports and each.kind in MACHINES):
-        mac = mac_in(port.addresses)
-        routes[mac] = routes.get(mac, NOTHING) | known | watch.ports[port.name] - _UNROUTED[watch.ipv6]
+    for port in network.ports(switch):
+        if port.name in watch.ports and port.kind in MACHINES:
+            mac = mac_in(port.addresses)
+            routes[mac] = routes.get(mac, NOTHING) | known | watch.ports[port.name] - _UNROUTED[watch.ipv6]
     for port in filter(None, map(network.port, watch.next_hops)):
         for mac, prefixes in routes_into_vm(network, switch, port, ipv6=watch.ipv6):
             routes[mac] = routes.get(mac, NOTHING) | prefixes

@@ -57,12 +57,13 @@ class Resolution:
         self.walk = SetWalk(context, [self.request], self._is_answered)
         """The walk through the logical flows of the ARP or ND request, or of the last reply."""
         self._take_replies((), is_watched=False)
-        for received, assumed in self._owners(self.walk.delivered) if self.left or context.watched else ():
-            is_watched = context.network.port_number.names[number_at(received.fields[OUTPORT], 0)] in (context.watched or ())
-            received.boxes = received.boxes if is_watched and not assumed else intersect(received.boxes, self.left)
-            if received.boxes:
-                self.walk = SetWalk(context.turned(), [self._reply(received)], self._is_answered)
-                self._take_replies(assumed, is_watched=is_watched)
+        if self.left or context.watched:
+            for received, assumed in self._owners(self.walk.delivered):
+                is_watched = context.network.port_number.names[number_at(received.fields[OUTPORT], 0)] in (context.watched or ())
+                received.boxes = received.boxes if is_watched and not assumed else intersect(received.boxes, self.left)
+                if received.boxes:
+                    self.walk = SetWalk(context.turned(), [self._reply(received)], self._is_answered)
+                    self._take_replies(assumed, is_watched=is_watched)
 
     def packets(self, waiting: PacketSet) -> Iterator[PacketSet]:
         """The waiting packets whose next hop is resolved, with its MAC address as their destination."""
@@ -100,22 +101,23 @@ class Resolution:
         receiver = self._scene.receiver
         # Collect the packets for which OVN has answered ARP or ND itself. Their next hop is not external, even if that reply is lost.
         answered = [] if self._scene.watched else [box for each in filter(_is_reply, self.walk.lost) for box in each.boxes]
-        for received in (each for each in delivered if not _is_reply(each)):
-            for number, boxes in cases(received.fields[OUTPORT], received.boxes):
-                port = self._scene.network.port_at(number)
-                assert port is not None
-                there = received.copy(boxes)
-                there.fields[OUTPORT] = number
-                own, others = owned(self._scene, port, there)
-                candidates.append((0, _at_parent(self._scene, port, there.copy(own)), ()))
-                # On a provider network, assume that an address without a port is outside, not on a VM with `unknown` addresses, even
-                # if the physical network is unreachable.
-                may_be_inside = self._scene.watched or not self._scene.network.localnets(port.datapath)
-                if port.kind in PHYSICAL or ("unknown" in port.addresses and (may_be_inside or port.kind not in MACHINES)):
-                    # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
-                    inside = equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0] + answered
-                    others = subtract(others, inside) if inside else others
-                    candidates.append((1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),)))
+        for received in delivered:
+            if not _is_reply(received):
+                for number, boxes in cases(received.fields[OUTPORT], received.boxes):
+                    port = self._scene.network.port_at(number)
+                    assert port is not None
+                    there = received.copy(boxes)
+                    there.fields[OUTPORT] = number
+                    own, others = owned(self._scene, port, there)
+                    candidates.append((0, _at_parent(self._scene, port, there.copy(own)), ()))
+                    # On a provider network, assume that an address without a port is outside, not on a VM with `unknown` addresses, even
+                    # if the physical network is unreachable.
+                    may_be_inside = self._scene.watched or not self._scene.network.localnets(port.datapath)
+                    if port.kind in PHYSICAL or ("unknown" in port.addresses and (may_be_inside or port.kind not in MACHINES)):
+                        # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
+                        inside = equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0] + answered
+                        others = subtract(others, inside) if inside else others
+                        candidates.append((1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),)))
         return [(received, assumed) for _, received, assumed in sorted(candidates, key=lambda each: each[0])]
 
     def _reply(self, received: PacketSet) -> PacketSet:
@@ -231,11 +233,12 @@ def resolve_by_router(
     found = [Resolution(context, _asker(context, packets, peer, own, gateway), target, gateway)]
     left = found[0].left
     # For a VM with a distributed floating IP, the router sends the request from the VM's chassis, with that IP as its source.
-    for inner, floating, *_ in distributed_addresses(network, port.datapath) if left and gateway > NO_HOST else ():
-        boxes, others = equal(packets.source, inner.ip, left) if inner.ipv6 == packets.ipv6 == ipv6 else ([], left)
-        if boxes:
-            found.append(Resolution(context, _asker(context, packets.copy(boxes), peer, floating, ANY_HOST), target))
-            left = others + found[-1].left
+    if left and gateway > NO_HOST:
+        for inner, floating, *_ in distributed_addresses(network, port.datapath):
+            boxes, others = equal(packets.source, inner.ip, left) if inner.ipv6 == packets.ipv6 == ipv6 else ([], left)
+            if boxes:
+                found.append(Resolution(context, _asker(context, packets.copy(boxes), peer, floating, ANY_HOST), target))
+                left = others + found[-1].left
     return found, left
 
 

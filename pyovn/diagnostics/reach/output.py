@@ -133,13 +133,14 @@ def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host
     again."""
     network = walk.network
     side = network.peer(gateway) if gateway else None
-    for localnet in segments_of(network, side.datapath, host)[:1] if side else ():
-        packets.boxes, far = same_host(packets.fields[HOST], host, packets.boxes)
-        for near, boxes in cases(packets.fields[HOST], far):
-            further = _cleared(packets.copy(boxes))
-            further.fields[HOST] = host
-            if not walk.context.on_hosts or (is_mapped(network, near, localnet) and is_mapped(network, host, localnet)):
-                _enter(walk, further, localnet)
+    if side:
+        for localnet in segments_of(network, side.datapath, host)[:1]:
+            packets.boxes, far = same_host(packets.fields[HOST], host, packets.boxes)
+            for near, boxes in cases(packets.fields[HOST], far):
+                further = _cleared(packets.copy(boxes))
+                further.fields[HOST] = host
+                if not walk.context.on_hosts or (is_mapped(network, near, localnet) and is_mapped(network, host, localnet)):
+                    _enter(walk, further, localnet)
 
 
 def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:

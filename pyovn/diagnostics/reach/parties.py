@@ -71,8 +71,9 @@ def on_segments(network: ReadNetwork, party: Party) -> dict[LogicalPort, int]:
     """Maps each localnet port to the bit set of those members of `party` that are VMs on the port's logical switch."""
     found: dict[LogicalPort, int] = {}
     for element, member in party.members.items():
-        for localnet in network.localnets(member.port.datapath) if member.port and member.port.kind in MACHINES else ():
-            found[localnet] = found.get(localnet, 0) | 1 << element
+        if member.port and member.port.kind in MACHINES:
+            for localnet in network.localnets(member.port.datapath):
+                found[localnet] = found.get(localnet, 0) | 1 << element
     return found
 
 

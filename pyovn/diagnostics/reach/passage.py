@@ -56,12 +56,13 @@ class Passage:
         self.arrivals += sending.arrivals
         for arrival in sending.arrivals:
             answered = understood(sending.packets, arrival)[0] if arrival.is_echo_reply else []
-            for back in () if arrival.is_echo_reply else replies(self.context, arrival):
-                self.journeys.append(back.journey(is_request=False))
-                self._note_risk(back)
-                self.sendings.append(back)
-                self.strayed += back.strays()
-                answered = answered + [box for reply in back.arrivals for box in self._established(sending, reply)]
+            if not arrival.is_echo_reply:
+                for back in replies(self.context, arrival):
+                    self.journeys.append(back.journey(is_request=False))
+                    self._note_risk(back)
+                    self.sendings.append(back)
+                    self.strayed += back.strays()
+                    answered = answered + [box for reply in back.arrivals for box in self._established(sending, reply)]
             # Exclude packets whose source and destination are equal, because a VM ignores packets from its own address.
             answered = subtract(answered, equal(arrival.source, arrival.destination, arrival.boxes)[0])
             self.arrives += arrival.boxes
@@ -75,10 +76,11 @@ class Passage:
         return subtract(boxes, subtract(later.packets.boxes, (box for each in later.arrivals for box in each.boxes))) if later else boxes
 
     def _note_risk(self, sending: Sending) -> None:
-        for last in (*sending.walk.lost, *sending.walk.delivered) if sending.walk and sending.arrivals else ():
-            if last.choices != sending.packets.choices:
-                alike = (each for each in sending.arrivals if each.choices[: len(last.choices)] == last.choices)
-                self.at_risk += subtract(last.boxes, (box for each in alike for box in each.boxes))
+        if sending.walk and sending.arrivals:
+            for last in (*sending.walk.lost, *sending.walk.delivered):
+                if last.choices != sending.packets.choices:
+                    alike = (each for each in sending.arrivals if each.choices[: len(last.choices)] == last.choices)
+                    self.at_risk += subtract(last.boxes, (box for each in alike for box in each.boxes))
 
     def is_answered(self, packet: tuple[int, ...]) -> bool:
         """Whether a packet arrives and its reply returns."""

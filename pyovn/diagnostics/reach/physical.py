@@ -134,8 +134,9 @@ def attachments(network: ReadNetwork, segment: tuple[str, int]) -> list[Attachme
     machines: dict[str, list[str]] = {switch: [] for switch in found.values()}
     peers: dict[str, list[tuple[PortAddress, ...]]] = {switch: [] for switch in found.values()}
     # Leave out `external` ports, because their machines are on the physical network rather than behind the switch.
-    for row in (row for row in rows if row.type in ("", "virtual")):
-        machines[row.datapath] += network.addresses(row)
+    for row in rows:
+        if row.type in ("", "virtual"):
+            machines[row.datapath] += network.addresses(row)
     for row in network.southbound.among(sb.PortBinding, "logical_port", list(sides), columns="logical_port mac"):
         peers[sides[row.logical_port]].append(addresses_in(network.addresses(row)))
     return [_attachment(name, machines[switch], _routers(network, switch, peers[switch])) for name, switch in found.items()]
@@ -207,16 +208,18 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
         for_routers = [] if not outside or _is_external_next_hop(network, asked, ipv6=packets.ipv6) else outside
     else:
         for_routers, outside = within(mac, _floating_macs(network), outside) if outside and mac != UNKNOWN_MAC else ([], outside)
-    for switch in (each for each in switches if each.has_routers and for_routers):
-        entering[switch.localnet] = entering.get(switch.localnet, []) + for_routers
+    for switch in switches:
+        if switch.has_routers and for_routers:
+            entering[switch.localnet] = entering.get(switch.localnet, []) + for_routers
     # Also follow the remaining frames to the receiver's switch, because the receiver may have addresses that are in no database.
-    for port, machines in on_segments(network, context.receiver).items() if outside else ():
-        if network.segment(port) == network.segment(localnet):
-            # The frames for an external next hop are not for the receiver.
-            hops = next_hops(network, packets)
-            direct = within(packets.destination, merge((hop, hop) for hop in hops), outside)[0] if hops else outside
-            boxes = subtract(divide(direct, context.receiver.dimension, machines)[0], entering.get(port.name, ()))
-            entering[port.name] = entering.get(port.name, []) + boxes
+    if outside:
+        for port, machines in on_segments(network, context.receiver).items():
+            if network.segment(port) == network.segment(localnet):
+                # The frames for an external next hop are not for the receiver.
+                hops = next_hops(network, packets)
+                direct = within(packets.destination, merge((hop, hop) for hop in hops), outside)[0] if hops else outside
+                boxes = subtract(divide(direct, context.receiver.dimension, machines)[0], entering.get(port.name, ()))
+                entering[port.name] = entering.get(port.name, []) + boxes
     # A frame from an unbound port need not enter the sending switch again, which has already delivered it to all of its own ports.
     # The exception is a router whose gateway is bound, because it accepts the frame only on that host.
     own = localnet.datapath if packets.fields[HOST] == NO_HOST and not _has_bound_gateway(network, localnet.datapath) else ""

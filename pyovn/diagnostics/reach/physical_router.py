@@ -45,9 +45,10 @@ def forwarded(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -
     ):
         return
     hops = next_hops(network, packets)
-    for router in routers_on(network, switch) if hops else ():
-        if any(route.source.ip in hops for route in routes_onto(network, router, switch)):
-            yield from _through(context, packets, router, localnet)
+    if hops:
+        for router in routers_on(network, switch):
+            if any(route.source.ip in hops for route in routes_onto(network, router, switch)):
+                yield from _through(context, packets, router, localnet)
 
 
 @remembered

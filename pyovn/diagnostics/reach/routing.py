@@ -177,9 +177,10 @@ def beside(context: WalkContext, packets: PacketSet) -> Divided:
     if leads_outside or not all(context.network.datapath(peer.datapath).is_router for peer in peers):
         return packets.boxes, []
     near: list[Box] = []
-    for port in (each for each in ports if each.kind not in PHYSICAL):
-        more, packets.boxes = neighbors.owned(context, port, packets)
-        near += more
+    for port in ports:
+        if port.kind not in PHYSICAL:
+            more, packets.boxes = neighbors.owned(context, port, packets)
+            near += more
     return near, packets.boxes
 
 
@@ -187,7 +188,8 @@ def in_networks(address: Bits, networks: Sequence[PortAddress], boxes: list[Box]
     """Split packets by whether an address is in one of the networks."""
     ipv6 = address >> 32 > 0 if isinstance(address, int) else sum(piece.bits for piece in address) > 32
     inside: list[Box] = []
-    for network in (each for each in networks if each.ipv6 == ipv6):
-        more, boxes = having(address, network.ip & network.mask, network.mask, boxes)
-        inside += more
+    for network in networks:
+        if network.ipv6 == ipv6:
+            more, boxes = having(address, network.ip & network.mask, network.mask, boxes)
+            inside += more
     return inside, boxes

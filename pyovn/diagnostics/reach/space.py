@@ -128,9 +128,10 @@ def subtract(boxes: list[Box], others: Iterable[Box]) -> list[Box]:
         inside: list[Box] = []
         for box in boxes:
             (inside if box[TARGET] & other[TARGET] and all(map(and_, box, other)) else remaining).append(box)
-        for dimension, values in enumerate(other) if inside else ():
-            inside, outside = divide(inside, dimension, values)
-            remaining += outside
+        if inside:
+            for dimension, values in enumerate(other):
+                inside, outside = divide(inside, dimension, values)
+                remaining += outside
         boxes = remaining
     return boxes
 

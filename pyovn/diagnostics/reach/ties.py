@@ -52,10 +52,11 @@ class Rivals:
 
     def __init__(self, flows: list[sb.LogicalFlow]) -> None:
         self._filed: dict[tuple[str, ...], dict[tuple[str, ...], list[sb.LogicalFlow]]] = {}
-        for flow in flows if len({decision_of(flow.actions) for flow in flows}) > 1 else ():
-            if "^" not in flow.match:
-                fields, values = _equalities(flow.match)
-                self._filed.setdefault(fields, {}).setdefault(values, []).append(flow)
+        if len({decision_of(flow.actions) for flow in flows}) > 1:
+            for flow in flows:
+                if "^" not in flow.match:
+                    fields, values = _equalities(flow.match)
+                    self._filed.setdefault(fields, {}).setdefault(values, []).append(flow)
 
     def of(self, flow: sb.LogicalFlow) -> Iterator[sb.LogicalFlow]:
         """The flows that disagree with this one and may match some of its packets."""

@@ -58,15 +58,16 @@ def nat_zone(packets: PacketSet, of_router: str) -> Zone:
 def _find(packets: PacketSet, zone: Zone, *, translated: bool = False) -> Iterator[tuple[PacketSet, CommittedConnection | None, bool]]:
     """Split packets by conntrack entry, and say whether each part is a reply. With `translated`, the packets have already passed NAT."""
     ends, left = ends_of(packets.fields), packets.boxes
-    for known in (each for each in packets.connections if each.zone[0] == zone[0]):
-        for theirs, is_reply in ((known.answer, True), (turned(known.answer) if translated else known.sent, False)):
-            if is_reply and _has_begun(packets, known):
-                continue
-            boxes = same_ends(theirs, ends, equal(known.zone[2], zone[2], left)[0])[0]
-            boxes = _on_same_host(packets, known.zone[1], zone[1], boxes) if boxes else boxes
-            if boxes:
-                yield packets.copy(boxes), known, is_reply
-                left = [] if boxes is left else subtract(left, boxes)
+    for known in packets.connections:
+        if known.zone[0] == zone[0]:
+            for theirs, is_reply in ((known.answer, True), (turned(known.answer) if translated else known.sent, False)):
+                if is_reply and _has_begun(packets, known):
+                    continue
+                boxes = same_ends(theirs, ends, equal(known.zone[2], zone[2], left)[0])[0]
+                boxes = _on_same_host(packets, known.zone[1], zone[1], boxes) if boxes else boxes
+                if boxes:
+                    yield packets.copy(boxes), known, is_reply
+                    left = [] if boxes is left else subtract(left, boxes)
     if left:
         yield packets.copy(left), None, False
 
@@ -222,10 +223,11 @@ def _translate_after_handshake(walk: SetWalk, packets: PacketSet, zone: Zone, ad
     """
     segments = having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)[0]
     boxes, others = equal(packets.source, walk.context.sender.ip, segments)
-    for known in (each for each in packets.connections if each.zone[0] != zone[0] and each.answer[1::2] != turned(each.sent)[1::2]):
-        # Compare only the source's address and port, because SNAT on the request's way may have changed the destination.
-        more, others = same_ends(known.answer[1::2], ends_of(packets.fields)[1::2], others)
-        boxes = boxes + more
+    for known in packets.connections:
+        if known.zone[0] != zone[0] and known.answer[1::2] != turned(known.sent)[1::2]:
+            # Compare only the source's address and port, because SNAT on the request's way may have changed the destination.
+            more, others = same_ends(known.answer[1::2], ends_of(packets.fields)[1::2], others)
+            boxes = boxes + more
     if boxes:
         later, packets.boxes = packets.copy(boxes), subtract(packets.boxes, boxes)
         _translate(later, zone, "src", (address, 0))

@@ -55,16 +55,17 @@ def join(parts: Iterable[tuple[Bits, int]]) -> Bits:
     """Concatenate values, each given with its width, least significant first."""
     joined: list[Piece] = []
     for value, width in parts:
-        for piece in _pieces(value, width) if width else ():
-            last = joined[-1] if joined else None
-            if last is None or last.origin != piece.origin:
-                joined.append(piece)
-            elif piece.origin is None:
-                joined[-1] = Piece(last.bits + piece.bits, None, last.at | piece.at << last.bits)
-            elif last.at + last.bits == piece.at:
-                joined[-1] = Piece(last.bits + piece.bits, piece.origin, last.at)
-            else:
-                joined.append(piece)
+        if width:
+            for piece in _pieces(value, width):
+                last = joined[-1] if joined else None
+                if last is None or last.origin != piece.origin:
+                    joined.append(piece)
+                elif piece.origin is None:
+                    joined[-1] = Piece(last.bits + piece.bits, None, last.at | piece.at << last.bits)
+                elif last.at + last.bits == piece.at:
+                    joined[-1] = Piece(last.bits + piece.bits, piece.origin, last.at)
+                else:
+                    joined.append(piece)
     if len(joined) == 1 and joined[0].origin is None:
         return joined[0].at
     return tuple(joined)
@@ -205,7 +206,8 @@ def having(value: Bits, wanted: int, mask: int, boxes: list[Box]) -> Divided:
 def cases(value: Bits, boxes: list[Box]) -> Iterator[tuple[int, list[Box]]]:
     """Split packets by the number that a value evaluates to. The value may depend only on the sender or only on the target."""
     if isinstance(value, int):
-        yield from [(value, boxes)] if boxes else []
+        if boxes:
+            yield (value, boxes)
         return
     dimension = dimension_of(value)
     assert dimension is not None and dimension <= TARGET, "the value must depend only on the sender or only on the target"

@@ -227,9 +227,10 @@ class SetWalk:
 
     def _note_ties(self, flow: sb.LogicalFlow, rivals: list[sb.LogicalFlow], packets: PacketSet, boxes: list[Box]) -> None:
         taken = self._split(flow, packets, boxes)[0] if rivals else []
-        for rival in rivals if taken else ():
-            if both := self._split(rival, packets, taken)[0]:
-                self.ties.append(Tie(packets.datapath, flow, rival, both))
+        if taken:
+            for rival in rivals:
+                if both := self._split(rival, packets, taken)[0]:
+                    self.ties.append(Tie(packets.datapath, flow, rival, both))
 
     def _split(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> Divided:
         """Divide packets by whether they match a flow."""

@@ -219,8 +219,9 @@ def walk(step: Step, table: int) -> None:
     if flow is None:
         return
     inner = Step(step.trace, step.datapath, step.pipeline, table, step.flow, node, step.stack, step.depth + 1)
-    for line in step.trace.rows(flow.uuid, step.datapath.uuid) if step.trace.rows else ():
-        node.add(Kind.ACTION, f"/* {line} */")
+    if step.trace.rows:
+        for line in step.trace.rows(flow.uuid, step.datapath.uuid):
+            node.add(Kind.ACTION, f"/* {line} */")
     _add_openflow_flows(inner, flow)
     run(inner, _parse(step, flow).actions)
 

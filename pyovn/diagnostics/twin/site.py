@@ -137,9 +137,10 @@ class Site:
         host.switch.receive(device, packet, self.now)
 
     def _note(self, packet: bytes, *places: str) -> None:
-        for place in places if MARK in packet else ():
-            if place and self.path[-1:] != [place]:
-                self.path.append(place)
+        if MARK in packet:
+            for place in places:
+                if place and self.path[-1:] != [place]:
+                    self.path.append(place)
 
     def _carry(self, host: Host, packet: Transmit | Udp) -> None:
         if isinstance(packet, Transmit):

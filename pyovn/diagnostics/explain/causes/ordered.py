@@ -68,8 +68,10 @@ def _on_path(question: Question) -> Iterator[Cause]:
             # Check the receiver's port first, because a fault there would explain why its logical switch cannot deliver.
             is_undelivered = there.tables and there.tables[-1].stage in (Stage.LS_IN_L2_LKUP, Stage.LS_IN_L2_UNKNOWN)
             is_unanswered = not there.resolved and there.next_hop == there.destination
-            yield from port_faults(question, question.goal.port or question.receiver(there)) if is_undelivered or is_unanswered else ()
-            yield from arp_blocked(question, there) if is_unanswered or there.resolved else ()
+            if is_undelivered or is_unanswered:
+                yield from port_faults(question, question.goal.port or question.receiver(there))
+            if is_unanswered or there.resolved:
+                yield from arp_blocked(question, there)
             yield from untranslated(question, there)
             yield _dropped(question, there)
         elif back is None:
@@ -88,7 +90,8 @@ def _on_path(question: Question) -> Iterator[Cause]:
         is_translated = is_mistranslated(question)
         if back.arrived or is_translated or (is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)):
             yield from wrong_reply_source(question, back)
-        yield from () if back.arrived else [_dropped(question, back)]
+        if not back.arrived:
+            yield _dropped(question, back)
     if question.later is not None and not question.later.arrived:
         yield _dropped(question, question.later)
 
