@@ -15,7 +15,7 @@ from pyovn.diagnostics.explain.notes import doubts, notes
 from pyovn.diagnostics.explain.packet_trace import packet_traces
 from pyovn.diagnostics.explain.path import hops
 from pyovn.diagnostics.explain.question import Question, kind_of
-from pyovn.diagnostics.explain.result import NOT_ALWAYS, PERHAPS_NOT_ALWAYS, Answer, Cause
+from pyovn.diagnostics.explain.result import NOT_ALWAYS, OTHER_ZONE, PERHAPS_NOT_ALWAYS, Answer, Cause
 from pyovn.diagnostics.network.endpoints import (
     INTERNET,
     End,
@@ -153,6 +153,8 @@ def explain(question: Question) -> Answer:
     elif all(reasons for _, reasons in attempts):
         # If the outcome is unknown for any backend or route, the answer is unknown.
         result = _no(*min(attempts, key=lambda attempt: attempt[1][0].certain))
+    elif question.needs_every_path and (failed := [(each, reasons) for each, reasons in attempts if reasons and reasons[0].certain]):
+        result = _no(*failed[0])
     else:
         result = _yes([each for each, reasons in attempts if not reasons], [reasons[0] for _, reasons in attempts if reasons])
     return _verified([each for each, _ in attempts], result)
@@ -229,7 +231,7 @@ def _yes(working: list[Question], failing: list[Cause]) -> Answer:
     if failing:
         sentence += ", but only sometimes" if any(cause.certain for cause in failing) else ", at least sometimes"
     if any(leg.departed and leg.departed.kind == "remote" for each in working for leg in each.legs):
-        sentence += ", unless another availability zone drops it"
+        sentence += OTHER_ZONE
     ways = hops(question, question.there), hops(question, question.back)
     others = ((NOT_ALWAYS if cause.certain else PERHAPS_NOT_ALWAYS) + cause.sentence for cause in failing)
     seen = dict.fromkeys([*others, *notes(question)])

@@ -79,6 +79,8 @@ class Question(Value, frozen=True):
     """The sender's second packet, if it can be treated differently from the first."""
     pipeline: Literal["if needed", "always", "never"] = "if needed"
     """When to send the packet through a copy of the hosts too."""
+    needs_every_path: bool = False
+    """Whether one failing backend or route makes the answer *no*, as in the test of a fix."""
 
     @property
     def northbound(self) -> FetchedRows:

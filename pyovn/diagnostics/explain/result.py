@@ -8,6 +8,7 @@ NOT_ALWAYS = "not always: "
 """Begins a note about a load balancer backend or an ECMP route that fails while others work."""
 PERHAPS_NOT_ALWAYS = "perhaps not always: "
 """Begins a note about a backend or route whose outcome is unknown, while others work."""
+OTHER_ZONE = ", unless another availability zone drops it"
 
 
 class Hop(Value, frozen=True):
