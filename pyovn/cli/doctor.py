@@ -13,6 +13,7 @@ from pyovn.core.listing import counted
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
 from pyovn.diagnostics.doctor.node import TLS_OPTIONS, local_node
+from pyovn.diagnostics.doctor.owners import with_readable_names
 from pyovn.diagnostics.doctor.report import Result, examine
 from pyovn.diagnostics.doctor.system import System
 
@@ -60,7 +61,13 @@ def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int
         return HEALTHY
     given = {name: options.last(name, "") for name in _WITH_VALUES if name in options}
     with closing(system_with(timeout_s)) as system:
-        results = examine(local_node(system, env, given), probe="probe" in options)
+        node = local_node(system, env, given)
+        results = examine(node, probe="probe" in options)
+        if "json" not in options:
+            results = [
+                each._replace(findings=with_readable_names(node, each.findings), notes=with_readable_names(node, each.notes))
+                for each in results
+            ]
     if not results:
         err.write("pyovn doctor: found neither a switch with external_ids:ovn-remote nor a northbound database; are the daemons started?\n")
         return INCOMPLETE

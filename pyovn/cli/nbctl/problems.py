@@ -11,7 +11,7 @@ from pyovn.cli.ctl.program import Family
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Collection, Iterable
 
     from pyovn.cli.ctl.rows import Rows
     from pyovn.northd.flow import Problem
@@ -37,7 +37,7 @@ def problems(nb: Rows, *, json: bool = False, fail_on_error: bool = False) -> st
     reach_packages()
     from json import dumps
 
-    found, has_hosts = _examine(nb)
+    found, has_hosts = _examine(nb, is_for_people=not json)
     errors = sum(each.severity == ERROR for each in found)
     if fail_on_error and errors:
         nb.failure = f"{errors} error{'s' if errors > 1 else ''} found"
@@ -59,10 +59,10 @@ class Finding:
         self.fix = (problem.remedy or None) if problem else None
 
 
-def _examine(nb: Rows) -> tuple[list[Finding], bool]:
+def _examine(nb: Rows, *, is_for_people: bool) -> tuple[list[Finding], bool]:
     """All findings, and whether the southbound database's rows of the hosts were examined too."""
     from pyovn.cli.copies import scratch, selected, whole_tables
-    from pyovn.diagnostics.clouds.known import with_owners_fixes
+    from pyovn.diagnostics.clouds.problems import with_owners_fixes, with_readable_names
     from pyovn.northd.northd import Northd
     from pyovn.northd.problems.finder import shown
     from pyovn.schemas import nb as northbound
@@ -77,11 +77,17 @@ def _examine(nb: Rows) -> tuple[list[Finding], bool]:
     other_problems = shown([*rows, *southbound_changes])
     northd = Northd(copy, scratch(southbound))
     northd.tick(0.0)
+    hosts = scratch(southbound, (row for row in southbound_changes if row.table in (southbound.Chassis, southbound.Encap)))
+
+    def findings(some: Iterable[Problem]) -> list[Finding]:
+        safe = list(with_owners_fixes(some, copy, hosts))
+        return [Finding(each.text, each) for each in (with_readable_names(safe, copy) if is_for_people else safe)]
+
     found = [Finding(line) for line in left_out.splitlines()]
-    found += (Finding(problem.text, problem) for problem in with_owners_fixes(northd.problems, copy))
+    found += findings(northd.problems)
     if not southbound_changes:
         found += (Finding(f"Chassis {fact}") for fact in reported.splitlines())
-    found += (Finding(problem.text, problem) for problem in with_owners_fixes(other_problems, copy))
+    found += findings(other_problems)
     return [*found, *_of_this_host(nb)], bool(southbound_changes)
 
 

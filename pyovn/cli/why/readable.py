@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, TypeVar
 
@@ -10,7 +9,7 @@ from pyovn.core.listing import counted
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
 from pyovn.diagnostics.explain.result import Answer, Hop
-from pyovn.diagnostics.network.names import readable_names
+from pyovn.diagnostics.network.names import readable_names, renamed
 from pyovn.diagnostics.network.view import ReadNetwork
 
 if TYPE_CHECKING:
@@ -20,13 +19,6 @@ if TYPE_CHECKING:
 Listing = TypeVar("Listing", TrafficTable, "CheckResult")
 MAX_CHANGES = 6
 _SECTIONS = ("passes", "only_ipv4", "only_ipv6", "sometimes", "one_way", "unknown", "nothing", "against")
-
-
-def _renamed(texts: Iterable[str], names: Mapping[str, str]) -> tuple[str, ...]:
-    """Replace whole words, but no values of settings or matches."""
-    if not names:
-        return tuple(texts)
-    return tuple(re.sub(r'[="]*[\w.-]+', lambda word: names.get(word[0], word[0]), text) for text in texts)
 
 
 def _shortened(lines: tuple[str, ...]) -> tuple[str, ...]:
@@ -45,9 +37,9 @@ def readable_answer(network: ReadNetwork, answer: Answer, *, everything: bool = 
     def hops(way: tuple[Hop, ...]) -> tuple[Hop, ...]:
         return tuple(replace(hop, name=names.get(hop.name, hop.name)) for hop in way)
 
-    texts = {field: _renamed([getattr(answer, field)], names)[0] for field in ("source", "destination", "sentence", "effect")}
+    texts = {field: renamed([getattr(answer, field)], names)[0] for field in ("source", "destination", "sentence", "effect")}
     lists = {
-        field: _renamed(getattr(answer, field), names) for field in ("owner", "advice", "opens", "closes", "depends", "notes", "pipeline")
+        field: renamed(getattr(answer, field), names) for field in ("owner", "advice", "opens", "closes", "depends", "notes", "pipeline")
     }
     return replace(answer, way=hops(answer.way), back=hops(answer.back), **texts, **lists)
 
@@ -60,7 +52,7 @@ def _shown_ports(lines: Iterable[TrafficLine]) -> set[str]:
 
 
 def _renamed_line(line: TrafficLine, names: Mapping[str, str]) -> TrafficLine:
-    return replace(line, senders_briefly=_renamed(line.senders_briefly, names), targets_briefly=_renamed(line.targets_briefly, names))
+    return replace(line, senders_briefly=renamed(line.senders_briefly, names), targets_briefly=renamed(line.targets_briefly, names))
 
 
 def readable_changes(network: ReadNetwork, changes: tuple[TrafficChange, ...]) -> tuple[TrafficChange, ...]:
@@ -77,5 +69,5 @@ def readable_table(network: ReadNetwork, table: Listing) -> Listing:
         ports |= _shown_ports(lines)
     names = readable_names(network, ports)
     sections = {field: tuple(_renamed_line(line, names) for line in lines) for field, lines in sections.items()}
-    lists = {field: _renamed(texts, names) for field, texts in lists.items()}
+    lists = {field: renamed(texts, names) for field, texts in lists.items()}
     return replace(table, example=table.example and readable_answer(network, table.example), **lists, **sections)

@@ -16,7 +16,7 @@ from pyovn.cli.why.text import MAX_NAMES
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.notes import NOT_COMPILED
-from pyovn.diagnostics.explain.result import Answer
+from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.words import Command, is_complete, notes_of
 from pyovn.diagnostics.policy.consequences import consequences
@@ -52,12 +52,12 @@ def tried(
     # If the traffic already passes in the copy, no fix is needed: the copy's logical flows include changes that the real ovn-northd
     # has not processed yet.
     if ask(on_hosts).reached:
-        sentence = f"the northbound database allows it, but {NOT_COMPILED}"
+        delay = f"the northbound database already allows it, but {NOT_COMPILED}"
         obsolete = NOT_COMPILED, *notes_of(original.remedy)
-        notes = (f"at present, {original.sentence}", *(note for note in original.notes if note not in obsolete))
-        return replace(original, sentence=sentence, row=None, remedy=(), owner=(), notes=notes)
+        notes = (delay, *(note for note in original.notes if note not in obsolete))
+        return replace(original, row=None, remedy=(), owner=(), notes=notes)
     commands, after, error = list[str](), original, ""
-    while not error and is_complete(after.remedy) and after.remedy[-1] not in commands and len(commands) < MAX_COMMANDS:
+    while not error and is_complete(after.remedy) and after.remedy[-1] not in commands and len(set(commands)) < MAX_COMMANDS:
         commands += after.remedy
         error = _apply(after.remedy, preview)
         try:
@@ -69,6 +69,10 @@ def tried(
         return replace(found, effect=f"a copy of the database rejects the fix: {error}")
     is_enough = after.reached and after.always is not False
     effect = "the traffic passes in a test copy of the network" if is_enough else f"not enough; in a test copy, {after.sentence}"
+    if is_enough and after.always is None:
+        effect += ", but perhaps not through every backend or route"
+    if is_enough and OTHER_ZONE in after.sentence:
+        effect += OTHER_ZONE
     # The copy has no ovn-controller, so report a fix as not verified if hosts would have to act on it.
     if after.reached and on_hosts and not (hosted := ask(True)).reached:
         effect = (

@@ -41,13 +41,16 @@ def _decision(
     interfaces: Sequence[vswitch.Interface],
     *,
     may_use_twin: bool = True,
+    needs_every_path: bool = False,
 ) -> Answer | None:
     """The answer to a question about one packet or one service. None if the question is broader."""
     traffic = traffic_of(words[2:] or ["icmp"])
     start = single_end(network, words[0]) if is_one_kind(traffic) and "packets" not in options else None
     if start is None:
         return None
-    question = Question(network, start, start, kind_of(traffic[0]), "no-hosts" not in options, interfaces)
+    question = Question(
+        network, start, start, kind_of(traffic[0]), "no-hosts" not in options, interfaces, needs_every_path=needs_every_path
+    )
     question = replace(question, pipeline="never" if not may_use_twin else "always" if "pipeline" in options else "if needed")
     if len(words) == 2 and words[1] in SERVICES and not is_name(network, words[1]):
         from pyovn.diagnostics.explain.services import about_service
@@ -77,7 +80,7 @@ def _tested(
     def ask(on_hosts: bool) -> Answer:
         network = ReadNetwork(*preview.fetches, outside=preview.outside)
         if not on_hosts:
-            return _decision(network, words, ["no-hosts"], ()) or decision
+            return _decision(network, words, ["no-hosts"], (), needs_every_path=bool(preview.rows)) or decision
         # Once the fix is in the copy, send the packet through the hosts' pipeline too.
         return _decision(network, words, ["pipeline"] if preview.rows else [], interfaces) or decision
 

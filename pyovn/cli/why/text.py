@@ -10,7 +10,7 @@ from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
 from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
 from pyovn.diagnostics.explain.result import Answer, Hop
-from pyovn.diagnostics.network.words import is_complete, notes_of
+from pyovn.diagnostics.network.words import Command, is_complete, notes_of
 
 if TYPE_CHECKING:
     from pyovn.diagnostics.policy.expectations import CheckResult
@@ -33,7 +33,11 @@ def as_json(answer: object, indent: int | None = 2) -> str:
 
 def fields_of(value: Any) -> dict[str, Any]:
     """The fields of an answer that appear in its JSON; the abbreviated `*_briefly` fields are left out."""
-    return {name: getattr(value, name) for name in value.__struct_fields__ if not name.endswith("_briefly")}
+    fields = {name: getattr(value, name) for name in value.__struct_fields__ if not name.endswith("_briefly")}
+    if isinstance(value, Answer) and value.owner:
+        # Scripts for earlier releases read the cloud's command from this key.
+        fields["owner"] = (*value.owner, *(each for each in value.remedy if isinstance(each, Command)))
+    return fields
 
 
 def answer_lines(answer: Answer) -> Iterator[str]:

@@ -9,7 +9,7 @@ from pyovn.core.value import Value
 from pyovn.diagnostics.clouds.needs import Allow, Need
 from pyovn.diagnostics.network.fetch import elements
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import CIDR, Command, any_address, cidr_note, command
+from pyovn.diagnostics.network.words import CIDR, Command, any_address, cidr_note, command, notes_of
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
@@ -55,6 +55,18 @@ class Cloud:
         """The names of the cloud's groups that contain any port."""
         return ()
 
+    def tenant(self, ids: Ids) -> dict[str, str]:
+        """The `project` or the `namespace` of any port."""
+        return {}
+
+    def leaves_plugged(self, interface_ids: Ids) -> bool:
+        """Whether the cloud leaves an interface on its bridge while the instance is shut off, or has just migrated."""
+        return False
+
+    def label(self, table: type[Table], ids: Ids) -> str:
+        """The name that a user has given to any switch, router or port."""
+        return ""
+
     def address_of(self, network: ReadNetwork, name: str) -> str:
         """The address of an object that is not a port; empty if none has this name."""
         return ""
@@ -70,6 +82,12 @@ class Cloud:
     def fix(self, network: ReadNetwork, need: Need, direct: Command) -> Fix:
         """The cloud's way to meet a need. `direct` would meet it in the northbound database."""
         return Fix()
+
+    def fix_line(self, network: ReadNetwork, direct: Command, subject: str) -> str:
+        """The replacement for a northbound change as one line for the shell, with its notes or the advice as a comment."""
+        fix = self.fix(network, direct.need, direct) if direct.need else Fix()
+        comment = "; ".join(notes_of(fix.commands) if fix.commands else (fix.advice or self.advice(subject), *direct.notes))
+        return f"{' && '.join(fix.commands)}  # {comment}".removesuffix("  # ").lstrip()
 
 
 def ids_of(network: ReadNetwork, table: type[Table], *, uuid: str = "", name: str = "") -> Ids:

@@ -2,19 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
-
 from pyovn.diagnostics.clouds.cloud import Cloud, Ids
 from pyovn.diagnostics.clouds.incus import Incus
 from pyovn.diagnostics.clouds.kubernetes import Kubernetes
 from pyovn.diagnostics.clouds.openstack import OpenStack
-from pyovn.ovsdb.row import Ref, Table, tables_of
-from pyovn.ovsdb.store import Store
-from pyovn.schemas import nb
-
-if TYPE_CHECKING:
-    from pyovn.northd.flow import Problem
+from pyovn.ovsdb.row import Table
 
 CLOUDS = (OpenStack(), Kubernetes(), Incus("Incus", "incus", "incus admin"), Incus("LXD", "lxc", "lxd"))
 
@@ -41,16 +33,16 @@ def aliases(port: str, ids: Ids) -> list[str]:
     return [name for cloud in CLOUDS for name in cloud.aliases(port, ids)]
 
 
-def with_owners_fixes(problems: Iterable[Problem], northbound: Store) -> Iterator[Problem]:
-    """Replace the northbound changes that a cloud would revert. An unmarked rule or route belongs to the cloud that has the ports."""
-    ports = northbound.rows(nb.LogicalSwitchPort).values()
-    general = next(filter(None, (owner_of(row.name, row.external_ids) for row in ports)), None)
-    for problem in problems:
-        table = tables_of(nb).get(problem.table)
-        row = northbound.rows(table).get(Ref(problem.uuid)) if table else None
-        name, ids = getattr(row, "name", "") or "", getattr(row, "external_ids", {})
-        cloud = owner_of(name, ids) or (None if name and table is not nb.ACL else general)
-        if cloud and "ovn-nbctl " in problem.remedy:
-            yield problem._replace(remedy=f"# {cloud.advice(describe(table, name, ids) if table else '')}")
-        else:
-            yield problem
+def label(table: type[Table], ids: Ids) -> str:
+    """The name that a cloud's user has given to a switch, router or port; empty if there is none."""
+    return next(filter(None, (cloud.label(table, ids) for cloud in CLOUDS)), "") if ids else ""
+
+
+def tenant(ids: Ids) -> dict[str, str]:
+    """The `project` and the `namespace` of a port."""
+    return {kind: name for cloud in CLOUDS for kind, name in cloud.tenant(ids).items()} if ids else {}
+
+
+def is_left_plugged(interface_ids: Ids) -> bool:
+    """Whether a cloud leaves an interface on its bridge while the instance does not run on the host."""
+    return any(cloud.leaves_plugged(interface_ids) for cloud in CLOUDS)

@@ -75,6 +75,9 @@ class Kubernetes(Cloud):
     def groups(self, ids: Ids) -> Iterable[str]:
         return (ids["namespace"], f"namespace/{ids['namespace']}") if "namespace" in ids else ()
 
+    def tenant(self, ids: Ids) -> dict[str, str]:
+        return {"namespace": ids.get("namespace", "")}
+
     def address_of(self, network: ReadNetwork, name: str) -> str:
         """A service's cluster IP. Unlike the addresses of its node ports, no router has it."""
         start, addresses = f"Service_{name.removeprefix('service/')}_", set[str]()

@@ -75,6 +75,15 @@ class OpenStack(Cloud):
     def groups(self, ids: Ids) -> Iterable[str]:
         return f"{ids.get('neutron:security_group_ids', '')} {ids.get(_PROJECT, '')}".split()
 
+    def tenant(self, ids: Ids) -> dict[str, str]:
+        return {"project": ids.get(_PROJECT, "")}
+
+    def leaves_plugged(self, interface_ids: Ids) -> bool:
+        return "vm-uuid" in interface_ids
+
+    def label(self, table: type[Table], ids: Ids) -> str:
+        return ids.get(f"neutron:{_KIND_BY_TABLE[table]}_name", "")
+
     def address_of(self, network: ReadNetwork, name: str) -> str:
         (rules,) = network.northbound.fetch(nb.NAT, [[]], ("_uuid", "external_ip", "external_ids"))
         return next((rule.external_ip for rule in rules if rule.external_ids.get("neutron:fip_id") == name), "")

@@ -6,14 +6,15 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, TypeVar
 
-from pyovn.diagnostics.clouds.cloud import Cloud, Fix
-from pyovn.diagnostics.clouds.known import owner_of
+from pyovn.diagnostics.clouds.cloud import Cloud
+from pyovn.diagnostics.clouds.known import display_name, owner_of
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.network.names import distinct_names, name_in_dns, names_by_address, renamed, words_in
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.network.words import Command, notes_of
+from pyovn.diagnostics.network.words import Command
 from pyovn.ovsdb.row import Table
-from pyovn.schemas import sb
+from pyovn.schemas import nb, sb
 
 T = TypeVar("T", bound=Table)
 
@@ -27,9 +28,23 @@ def with_owners_fix(node: Node, finding: Finding) -> Finding:
         names = " ".join(columns[1:])
         return [node.rows(table, names, each[0], each[2:]) if each else node.rows(table, names) for each in conditions]
 
-    fix = cloud.fix(ReadNetwork(fetch, fetch), direct.need, direct) if direct.need else Fix()
-    comment = "; ".join(notes_of(fix.commands)) if fix.commands else fix.advice or cloud.advice()
-    return finding._replace(fix=f"{' && '.join(fix.commands)}  # {comment}".removesuffix("  # ").lstrip())
+    subject = cloud.describe(nb.LogicalSwitchPort, finding.port, {}) if finding.port else ""
+    return finding._replace(fix=cloud.fix_line(ReadNetwork(fetch, fetch), direct, subject))
+
+
+def with_readable_names(node: Node, findings: Sequence[Finding]) -> list[Finding]:
+    """Replace the ids of a cloud's ports in each finding's first line. A host may have only the southbound database."""
+    names = {}
+    with suppress(CannotCheck):
+        words = sorted(words_in(each.problem for each in findings))
+        rows = node.rows(sb.PortBinding, "logical_port external_ids datapath mac", "logical_port", words) if words else []
+        ports = [row for row in rows if owner_of(row.logical_port, row.external_ids)]
+        records = node.rows(sb.DNS, "records datapaths") if ports else []
+        for port in ports:
+            in_dns = names_by_address(row for row in records if port.datapath in row.datapaths)
+            names[port.logical_port] = display_name(port.logical_port, port.external_ids, name_in_dns(in_dns, port.mac))
+    texts = renamed((each.problem for each in findings), distinct_names(names))
+    return [each._replace(problem=text) for each, text in zip(findings, texts)]
 
 
 def _cloud(node: Node, port: str) -> Cloud | None:

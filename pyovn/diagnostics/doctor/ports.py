@@ -8,11 +8,12 @@ from collections.abc import Iterator
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.catalogue.placement import changed_hostname
 from pyovn.diagnostics.checks.vm_mac import mac_mismatch
+from pyovn.diagnostics.clouds.known import is_left_plugged
 from pyovn.diagnostics.clouds.needs import Rebind
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding, Note, finding_of
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
-from pyovn.diagnostics.network.words import atom, command, nearest, set_port, vsctl
+from pyovn.diagnostics.network.words import Command, atom, command, nearest, set_port, vsctl
 from pyovn.logical.hosts import listed
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import sb, vswitch
@@ -26,7 +27,7 @@ def devices(node: Node) -> Iterator[Finding]:
         name = row.name
         if error := row.error:
             fix = vsctl("del-port", name) + "  # if its VM is gone"
-            if _is_from_nova(row) and row.type in ("", "system") and name not in node.devices:
+            if is_left_plugged(row.external_ids) and row.type in ("", "system") and name not in node.devices:
                 yield Note(f"the device {name} of {port} is missing, which is normal if its instance is shut off", error, fix, port)
             else:
                 yield Finding(f"the device {name} of {port} cannot be used", error, fix, port)
@@ -59,11 +60,6 @@ def devices(node: Node) -> Iterator[Finding]:
     yield from _wrong_macs(node)
 
 
-def _is_from_nova(interface: vswitch.Interface) -> bool:
-    """Whether OpenStack has plugged an interface. It leaves it on the bridge while the instance is shut off."""
-    return "vm-uuid" in interface.external_ids
-
-
 def _wrong_macs(node: Node) -> Iterator[Finding]:
     """Findings for VMs whose MAC address is in neither the `addresses` nor the `port_security` of their port."""
     for row in node.rows(sb.PortBinding, "logical_port type mac port_security", "logical_port", node.plugged):
@@ -72,7 +68,8 @@ def _wrong_macs(node: Node) -> Iterator[Finding]:
             continue
         mac, evidence = _mac_of_vm(node, node.plugged[port], entries)
         if found := mac_mismatch(port, entries, row.port_security, mac):
-            yield Finding(found[0], evidence, f"{found[1]}  # or give the VM {format_mac(macs_in(entries)[0])}", port)
+            other_way = f"or give the VM {format_mac(macs_in(entries)[0])}"
+            yield Finding(found[0], evidence, Command(f"{found[1]}  # {other_way}", notes=(other_way,)), port)
 
 
 def _mac_of_vm(node: Node, interface: vswitch.Interface, entries: tuple[str, ...]) -> tuple[int | None, str]:
@@ -172,9 +169,11 @@ def _unbound(node: Node, row: sb.PortBinding, interface: vswitch.Interface) -> F
     if ours.uuid in (row.chassis, *row.additional_chassis):
         return None
     if finding := _requested_elsewhere(node, row):
-        if holder and _is_from_nova(interface):
+        if holder and is_left_plugged(interface.external_ids):
             problem = f"{port} is bound to {holder}, which is normal at the end of a live migration"
-            return Note(problem, finding.evidence, vsctl("del-port", device) + "  # if its instance has left, and Nova does not unplug it")
+            return Note(
+                problem, finding.evidence, vsctl("del-port", device) + "  # if its instance has left, and the cloud does not unplug it"
+            )
         return finding
     if holder:
         return Finding(f"{port} is bound to another host", f"{holder} has it, too", vsctl("del-port", device) + "  # on the wrong host")

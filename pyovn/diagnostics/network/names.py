@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 
@@ -14,6 +15,9 @@ from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
+
+_WORD = re.compile(r'(?:iface-id |[="]*)[\w.-]+')
+"""A word. The value of a setting or in a match includes its prefix, so that it is not taken for a name."""
 
 
 def machine_names(port: str, ids: Mapping[str, str], options: Mapping[str, str]) -> list[str]:
@@ -112,11 +116,28 @@ def _dns_names(network: ReadNetwork, datapath: str) -> dict[str, str]:
 
 
 def readable_names(network: ReadNetwork, names: Iterable[str]) -> dict[str, str]:
-    """The readable names of those ports that a cloud has made. Ports with the same name also get a part of their ids."""
+    """The readable names of those ports that a cloud has made."""
     found = {}
     for port in vm_ports(network, names):
         row = network.southbound.one(sb.PortBinding, "logical_port", port.name)
         if row is not None and owner_of(port.name, row.external_ids):
             found[port.name] = display_name(port.name, row.external_ids, name_in_dns(_dns_names(network, port.datapath), port.addresses))
+    return distinct_names(found)
+
+
+def distinct_names(found: Mapping[str, str]) -> dict[str, str]:
+    """Leave out the ports without a name, and add a part of the id to a name that several ports have."""
     uses = Counter(found.values())
     return {port: name if uses[name] == 1 else f"{name} (…{port[-12:]})" for port, name in found.items() if name}
+
+
+def words_in(texts: Iterable[str]) -> set[str]:
+    """The words that `renamed` would look up."""
+    return {word for text in texts for word in _WORD.findall(text)}
+
+
+def renamed(texts: Iterable[str], names: Mapping[str, str]) -> tuple[str, ...]:
+    """Replace whole words, but no values of settings or matches."""
+    if not names:
+        return tuple(texts)
+    return tuple(_WORD.sub(lambda word: names.get(word[0], word[0]), text) for text in texts)

@@ -7,7 +7,8 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_interface
 
-from pyovn.diagnostics.clouds.known import display_name, with_owners_fixes
+from pyovn.diagnostics.clouds.known import display_name, label, tenant
+from pyovn.diagnostics.clouds.problems import with_owners_fixes, with_readable_names
 from pyovn.diagnostics.network.names import name_in_dns, names_by_address
 from pyovn.diagnostics.picture.links import JOINTS, NETWORK, links
 from pyovn.diagnostics.picture.picture import Element, Picture, ShownPort, State
@@ -24,16 +25,13 @@ OWNED = ("qos_rules", "nat", "policies", "static_routes", "forwarding_groups")
 BOUND = ("", "virtual", "external")
 """Types of ports that are bound to one host."""
 
-TITLES = {nb.LogicalSwitch: "neutron:network_name", nb.LogicalRouter: "neutron:router_name", nb.LogicalSwitchPort: "neutron:port_name"}
-"""The keys of `external_ids` under which all of OVN's tools look for display names."""
-
 Faults = Mapping[str, Sequence[Problem]]
 """Problems by the uuid of their row."""
 
 
 def picture(northbound: Store, southbound: Store | None, problems: Sequence[Problem] = ()) -> Picture:
     """The whole network; without a southbound database, there are no hosts."""
-    problems = list(with_owners_fixes(problems, northbound)) if problems else ()
+    problems = with_readable_names(list(with_owners_fixes(problems, northbound, southbound)), northbound) if problems else ()
     faults = defaultdict[str, list[Problem]](list)
     for problem in problems:
         faults[problem.uuid].append(problem)
@@ -56,7 +54,7 @@ def part(whole: Picture, *, hosts: bool) -> Picture:
 
 def title(row: nb.LogicalSwitch | nb.LogicalRouter | nb.LogicalSwitchPort, dns_name: str = "") -> str:
     """The display name of a row, or its uuid if it has none."""
-    return row.external_ids.get(TITLES[type(row)]) or display_name(row.name, row.external_ids, dns_name) or row.name or row.uuid
+    return label(type(row), row.external_ids) or display_name(row.name, row.external_ids, dns_name) or row.name or row.uuid
 
 
 def natural(text: str) -> list[tuple[int, str]]:
@@ -119,9 +117,8 @@ def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults,
         state = "up"
     else:
         state = "down" if hosts.is_known or row.up is False else "unknown"
-    owners = row.external_ids.get("neutron:project_id", ""), row.external_ids.get("namespace", "")
     shown = title(row, name_in_dns(in_dns, tuple(texts)) if in_dns else "")
-    return ShownPort(row.name, shown, switch, addresses, host, state, tuple(faults.get(row.uuid, ())), *owners)
+    return ShownPort(row.name, shown, switch, addresses, host, state, tuple(faults.get(row.uuid, ())), **tenant(row.external_ids))
 
 
 def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iterator[Element]:

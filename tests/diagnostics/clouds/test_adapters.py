@@ -5,8 +5,13 @@ from pathlib import Path
 
 import pytest
 
+from pyovn.cli.copies import scratch
+from pyovn.core.value import replace
+from pyovn.diagnostics.clouds.problems import with_readable_names
+from pyovn.northd.flow import Problem
 from pyovn.programs.subcommands import graph
 from pyovn.schemas import nb
+from tests.clouds import answers
 from tests.clouds.answers import Zone
 
 RECORDINGS = Path(__file__).with_name("recordings")
@@ -75,3 +80,38 @@ def test_command_of_the_cloud_is_tested_with_all_that_it_opens(zone, question, o
 def test_graph_shows_the_names_of_instances(zone, name, capsys):
     graph.main([f"--nb={zone.file('nb')}", f"--sb={zone.file('sb')}"])
     assert f" {name} " in capsys.readouterr().out
+
+
+def test_json_has_the_command_of_the_cloud_in_owner_too():
+    found = answer(NEUTRON, "--no-preview app1 db1 tcp/5432")
+    assert found["owner"][1:] == found["remedy"] and found["owner"][1].startswith("openstack security group rule create")
+
+
+@pytest.mark.parametrize(("zone", "name"), [(NEUTRON, "db1"), (KUBERNETES, "shop/web-n1"), (LXD, "backup")])
+def test_problems_name_instances_but_keep_the_ids_in_settings(zone, name):
+    problems = [Problem("Logical_Switch_Port", row.name, f"iface-id={row.name}") for row in zone.rows(nb.LogicalSwitchPort)]
+    shown = with_readable_names(problems, scratch(nb, answers._read(nb, zone.file("nb"))))
+    assert name in [each.row for each in shown] and [each.fact for each in shown] == [each.fact for each in problems]
+
+
+def edit_northbound(monkeypatch, table, edit):
+    """Change the recorded rows of a table, and leave the southbound database as it is."""
+    read = answers._read
+    monkeypatch.setattr(
+        answers, "_read", lambda *file: [each._replace(new=edit(each.new)) if each.table is table else each for each in read(*file)]
+    )
+
+
+def test_change_that_is_not_compiled_is_a_note_below_one_verdict(monkeypatch):
+    edit_northbound(monkeypatch, nb.ACL, lambda row: replace(row, match="ip") if row.action == "allow-related" else row)
+    verdict, *details = NEUTRON.why("app1 db1 tcp/5432").text.splitlines()
+    assert verdict.startswith("no: ") and all(line.startswith("  ") for line in details if line)
+    assert any(line.startswith("  note:    the northbound database already allows it") for line in details)
+
+
+def test_fix_opens_every_backend_of_a_service(monkeypatch):
+    vips = {"10.96.180.13:80": "10.244.0.4:8080,10.244.0.4:8081"}
+    edit_northbound(monkeypatch, nb.LoadBalancer, lambda row: replace(row, vips=vips) if "10.96.180.13:80" in row.vips else row)
+    found = answer(KUBERNETES, "client-n1 10.96.180.13 tcp/80")
+    assert all(f"allow-tcp-{port}" in " ".join(found["remedy"]) for port in (8080, 8081))
+    assert found["effect"].startswith("the traffic passes")

@@ -96,11 +96,15 @@ def test_fix_for_a_wrong_mac_address_also_changes_port_security(net):
     assert asked(net, "vm1 vm2")["reached"]
 
 
-def test_fix_that_opens_only_one_backend_is_not_enough(net):
+def test_fix_opens_all_backends_or_is_not_enough(net, monkeypatch):
     type_in(net, "lb-add service 10.96.0.11:80 10.0.2.2:80,10.0.1.3:80 -- ls-lb-add web service")
     type_in(net, """--apply-after-lb acl-add web from-lport 5 'inport == "vm1" && tcp' drop""")
-    effect = json.loads(net.sh("node1", "pyovn why --json vm1 10.96.0.11 tcp/80").out)["effect"]
-    assert effect.startswith("not enough; in a test copy, vm1 reaches 10.96.0.11, but only sometimes"), effect
+    found = asked(net, "vm1 10.96.0.11 tcp/80")
+    assert found["effect"].startswith("the traffic passes")
+    monkeypatch.setattr(remedy, "MAX_COMMANDS", 1)
+    assert asked(net, "vm1 10.96.0.11 tcp/80")["effect"].startswith("not enough")
+    type_in(net, "\n".join(f"node1# {command}" for command in found["remedy"]))
+    assert all(connects(net, "vm1", backend) for backend in ("10.0.2.2", "10.0.1.3"))
 
 
 NEUTRON_DROP = "pg-add neutron_pg_drop vm2 -- acl-add neutron_pg_drop {} 1001 ip drop"
@@ -170,6 +174,8 @@ def test_replies_from_the_internet_get_a_stateful_rule(net, ordinary_only):
     ("mistake", "tool", "fix"),
     [
         ("options:requested-chassis=node2", "doctor", "openstack port set --host node1 vm1"),
+        ("options:requested-chassis=node2", "problems", "openstack port set --host node1 vm1"),
+        ("addresses='\"02:00:00:00:09:09 10.0.1.2\"'", "doctor", "correct port vm1 in Neutron"),
         ("options:requested-chassis=node2", "why vm1 vm2", "openstack port set --host node1 vm1"),
         ("options:requested-chassis=node1.example", "why vm1 vm2", "external_ids:hostname=node1.example  # on node1"),
         ("options:requested-chassis=gone", "problems", "correct port vm1 in Neutron"),
@@ -178,8 +184,19 @@ def test_replies_from_the_internet_get_a_stateful_rule(net, ordinary_only):
 )
 def test_no_tool_suggests_a_northbound_change_for_a_port_of_a_cloud(net, ordinary_only, mistake, tool, fix):
     type_in(net, f"""set Logical_Switch_Port vm1 'external_ids:"neutron:revision_number"=1' {mistake}""")
+    device = net.must("node1", "ovs-vsctl --bare --columns=name find Interface external_ids:iface-id=vm1").strip()
+    net.must("node1", f"""ovs-vsctl set Interface {device} 'external_ids:attached-mac="02:00:00:00:01:02"'""")
     output = net.sh("node1", f"pyovn {tool}").out
     assert fix in output and "ovn-nbctl" not in output, output
+
+
+@pytest.mark.parametrize("tool", ["doctor", "problems"])
+def test_text_has_the_name_of_an_instance_and_json_its_port(net, ordinary_only, tool):
+    ids = """'external_ids:"neutron:device_id"=i7' 'external_ids:"neutron:device_owner"="compute:nova"'"""
+    type_in(net, f"set Logical_Switch_Port vm1 {ids} options:requested-chassis=node2")
+    assert "instance/i7" in net.sh("node1", f"pyovn {tool}").out
+    report = net.sh("node1", f"pyovn {tool} --json").out
+    assert "vm1" in report and "instance/i7" not in report
 
 
 def test_disabled_router_is_the_cause_for_a_sender_outside(net):

@@ -1,0 +1,74 @@
+"""Puts the entries of `pyovn problems` into the names and commands of a cloud."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+
+from pyovn.diagnostics.clouds.known import describe, display_name, label, owner_of
+from pyovn.diagnostics.clouds.needs import Rebind
+from pyovn.diagnostics.network.fetch import fetch_in
+from pyovn.diagnostics.network.names import distinct_names, name_in_dns, names_by_address, renamed, words_in
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import Command
+from pyovn.northd.flow import Problem
+from pyovn.ovsdb.row import Ref, tables_of
+from pyovn.ovsdb.store import Store
+from pyovn.schemas import nb, sb
+from pyovn.schemas.nb_settings import SwitchPortOptions
+
+_REBIND = re.compile(r"ovn-nbctl set Logical_Switch_Port (\S+) options:requested-chassis=(\S+)")
+
+
+def with_owners_fixes(problems: Iterable[Problem], northbound: Store, southbound: Store | None) -> Iterator[Problem]:
+    """Replace the northbound changes that a cloud would revert. An unmarked rule or route belongs to the cloud that has the ports.
+
+    The changes are recognized by their text, because hosts report theirs as text in the southbound database.
+    """
+    ports = northbound.rows(nb.LogicalSwitchPort).values()
+    general = next(filter(None, (owner_of(row.name, row.external_ids) for row in ports)), None)
+    for problem in problems:
+        table = tables_of(nb).get(problem.table)
+        row = northbound.rows(table).get(Ref(problem.uuid)) if table else None
+        name, ids = getattr(row, "name", "") or "", getattr(row, "external_ids", {})
+        cloud = owner_of(name, ids) or (None if name and table is not nb.ACL else general)
+        if cloud is None or "ovn-nbctl " not in problem.remedy:
+            yield problem
+        elif southbound and (need := _rebind(problem.remedy, northbound, southbound)):
+            network = ReadNetwork(fetch_in(northbound), fetch_in(southbound))
+            yield problem._replace(remedy=cloud.fix_line(network, Command(problem.remedy, need=need), ""))
+        else:
+            yield problem._replace(remedy=f"# {cloud.advice(describe(table, name, ids) if table else '')}")
+
+
+def _rebind(remedy: str, northbound: Store, southbound: Store) -> Rebind | None:
+    """The need behind a command that moves a cloud's port from one existing host to another."""
+    if found := _REBIND.match(remedy):
+        hostnames = {name: row.hostname for row in southbound.rows(sb.Chassis).values() for name in (row.name, row.hostname)}
+        for port in northbound.find(nb.LogicalSwitchPort, "name", found[1]):
+            if owner_of(port.name, port.external_ids) and {found[2], SwitchPortOptions.requested_chassis(port.options)} <= hostnames.keys():
+                return Rebind(port.name, hostnames[found[2]])
+    return None
+
+
+def _names_in(texts: Iterable[str], northbound: Store) -> dict[str, str]:
+    """The readable names of the clouds' ports, switches and routers that some texts mention."""
+    words, names = words_in(texts), dict[str, str]()
+    ports = {ref: row for ref, row in northbound.rows(nb.LogicalSwitchPort).items() if row.name in words}
+    for switch in northbound.rows(nb.LogicalSwitch).values():
+        if refs := ports.keys() & switch.ports:
+            in_dns = names_by_address(filter(None, map(northbound.rows(nb.DNS).get, switch.dns_records)))
+            for port in (ports[ref] for ref in refs):
+                addresses = (*port.addresses, port.dynamic_addresses or "")
+                names[port.name] = display_name(port.name, port.external_ids, name_in_dns(in_dns, addresses))
+        if switch.name in words:
+            names[switch.name] = label(nb.LogicalSwitch, switch.external_ids)
+    for router in northbound.rows(nb.LogicalRouter).values():
+        if router.name in words:
+            names[router.name] = label(nb.LogicalRouter, router.external_ids)
+    return distinct_names(names)
+
+
+def with_readable_names(problems: Sequence[Problem], northbound: Store) -> list[Problem]:
+    names = _names_in((each.text for each in problems), northbound)
+    return [each._replace(row=names.get(each.row, each.row), fact=renamed([each.fact], names)[0]) for each in problems]
