@@ -9,13 +9,13 @@ from typing import NamedTuple
 
 from pyovn.diagnostics.explain.question import PacketKind
 from pyovn.diagnostics.network.addresses import text_of
-from pyovn.diagnostics.network.endpoints import End, check_sender, is_one_vm, sending_port
+from pyovn.diagnostics.network.endpoints import INTERNET, End, check_sender, is_one_vm, sending_port
 from pyovn.diagnostics.network.groups import OUTSIDE, EndGroup, EndSet, ends_in
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.translations import aliases, is_inside_address, node_ports
 from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import bridged_sender, node_of
-from pyovn.diagnostics.outside.inner_networks import InnerExit, exits_toward
+from pyovn.diagnostics.outside.inner_networks import exits_toward
 from pyovn.diagnostics.outside.machines import stated_ports, ways_in
 from pyovn.diagnostics.outside.zones import ports_toward_zone
 from pyovn.diagnostics.reach.parties import Party, PartyMember, member_of
@@ -253,11 +253,10 @@ def _of_vms(network: ReadNetwork, senders: EndSet, targets: EndSet) -> Iterator[
 
 def _by_entry(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[tuple[EndSet, LogicalPort, EndSet]]:
     """The external senders that enter by the same port, with that port and the targets for which they use it."""
-    alike: dict[tuple[LogicalPort | InnerExit, ...], list[End]] = {}
+    alike: dict[tuple[object, ...], list[End]] = {}
     for sender in sorted(senders, key=lambda end: end.key):
-        alike.setdefault((*stated_ports(network, sender), *ports_toward_zone(network, sender), *exits_toward(network, sender)), []).append(
-            sender
-        )
+        places = *stated_ports(network, sender), *ports_toward_zone(network, sender), *exits_toward(network, sender)
+        alike.setdefault((sender.key == INTERNET.key, *places), []).append(sender)
     for some in alike.values():
         behind: dict[LogicalPort, list[End]] = {}
         for entries, end in (ways_in(network, some[0], end, is_translated=not terms.by_aliases) for end in targets):

@@ -8,8 +8,8 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import chain
 
-from pyovn.diagnostics.network.addresses import address_of, parse_address
-from pyovn.diagnostics.network.endpoints import End, gateways_of_one_host, guest_addresses, ips_of
+from pyovn.diagnostics.network.addresses import address_of, is_private, parse_address
+from pyovn.diagnostics.network.endpoints import INTERNET, End, gateways_of_one_host, guest_addresses, ips_of
 from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.links import distances, links
 from pyovn.diagnostics.network.memory import remembered
@@ -48,7 +48,7 @@ def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool
     """The ports by which the packets of a sender without a port may enter, and the goal with the addresses that this sender uses. These
     are its external addresses if `is_translated`, unless the sender is in another availability zone or on an inner physical network.
     """
-    stated = stated_ports(network, sender)
+    stated, is_translated = stated_ports(network, sender), is_translated and not _is_routed(network, sender, goal)
     ports = stated or ports_toward_zone(network, sender) or inner_entries(network, sender, goal)
     if ports and (home := goal.port.datapath if goal.port else next(iter(translating(network, goal.key)), "")):
         far = distances(network, home)
@@ -79,6 +79,14 @@ def stated_ports(network: ReadNetwork, end: End) -> list[LogicalPort]:
         return [node.localnet]
     machine = stated_machines(network).get(end.key)
     return ports_of_machine(network, machine) if machine else []
+
+
+def _is_routed(network: ReadNetwork, sender: End, goal: End) -> bool:
+    """Whether the user has named the goal by an address to which a stated route leads from this sender."""
+    if not network.outside.router or goal.name not in goal.addresses or (sender.key == INTERNET.key and is_private(goal.name)):
+        return False
+    prefixes = (route.prefix for router in network.outside.router for route in routing_table(router))
+    return any(prefix.mask and prefix.covers(address_of(goal.name)) for prefix in prefixes)
 
 
 def _segments_for(network: ReadNetwork, entry: LogicalPort, goal: End) -> list[LogicalPort]:

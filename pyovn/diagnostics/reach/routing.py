@@ -14,7 +14,7 @@ from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import node_of
 from pyovn.diagnostics.outside.guests import stated_routes
 from pyovn.diagnostics.outside.leases import NO_ROUTE, ON_LINK, leases
-from pyovn.diagnostics.outside.machines import stated_machines
+from pyovn.diagnostics.outside.machines import ports_of_machine, stated_machines
 from pyovn.diagnostics.outside.model import Router
 from pyovn.diagnostics.outside.routers import (
     PhysicalRoute,
@@ -88,7 +88,9 @@ def _by_stated_routes(context: WalkContext, packets: PacketSet, localnet: Logica
     network, switch = context.network, localnet.datapath
     own, machine = [address for _, address in network.routers(switch)], stated_machines(network).get(str(source))
     left = in_networks(packets.destination, [subnet for subnet in own if subnet.covers(source)], packets.boxes)[1]
-    if machine and machine.gateway in map(str, own):
+    physical = external_gateways(network, switch) if machine else []
+    if machine and machine.gateway not in ("", *map(str, physical)) and localnet in ports_of_machine(network, machine):
+        left = in_networks(packets.destination, [subnet for subnet in physical if subnet.covers(source)], left)[1]
         yield Entering(localnet, address_of(machine.gateway).ip, left)
         return
     nodes = filter(None, (node_of(network, port.name) for port, _ in network.routers(switch)))

@@ -160,3 +160,16 @@ def test_default_route_does_not_lead_back_but_may_lead_to_another_provider_netwo
 def test_check_refuses_snat_to_the_address_of_a_stated_machine(lab):
     refused = run(lab, UPLINK, "echo must a 172.16.0.99 | ovn-nbctl --check=- FACTS lr-nat-add r1 snat 172.16.0.1 10.0.1.2")
     assert refused.status == 1 and "a machine outside has the address 172.16.0.1" in refused.err
+
+
+def test_machine_uses_only_its_stated_gateway(lab):
+    change(lab, "lr-nat-del r1")
+    machine = UPLINK + ROUTES + '[[machine]]\naddress = "172.16.0.99"\nnetwork = "outside"\ngateway = "%s"'
+    assert [statuses(lab, machine % f"172.16.0.{last}", "a 172.16.0.99") for last in (1, 10, 77)] == [{0}, {0}, {1}]
+
+
+def test_routed_address_is_not_replaced_by_its_floating_ip(lab):
+    add_routes(lab)
+    change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- acl-add outside from-lport 10 ip4.dst==10.0.2.2 drop")
+    for address, status in (("10.0.2.2", 1), ("172.16.0.22", 0)):
+        assert statuses(lab, UPLINK + ROUTES, f"172.16.0.1 {address}") == {ping(lab, "outside", address)} == {status}
