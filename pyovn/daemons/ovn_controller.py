@@ -26,6 +26,7 @@ from pyovn.logical.lexer import LogicalError
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.client.copy import Interest
 from pyovn.ovsdb.client.replica import Replica
+from pyovn.ovsdb.row import tables_of
 from pyovn.packet.address import format_mac
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
@@ -132,6 +133,14 @@ def identity(db: Engine, given: TlsSettings, current: TlsSettings) -> TlsSetting
     return given if given.files else current
 
 
+def southbound_interests() -> dict[type, Interest]:
+    """Upstream's ovsdb-server gives clients with the same columns one monitor, and crashes if a condition adds `_uuid` to a monitor that
+    is in use. So every host names `_uuid` from the start, and leaves out an unused column in order to share its monitor only with hosts.
+    """
+    wanted: dict[type, Interest] = dict.fromkeys(tables_of(sb).values(), Interest())
+    return wanted | dict.fromkeys((sb.DatapathBinding, sb.PortBinding), Interest(by_uuid=True)) | {sb.RBACRole: Interest(columns=("name",))}
+
+
 def interests() -> dict[type, Interest]:
     """The tables and columns of the host's database that ovn-controller monitors."""
     tables = (
@@ -146,7 +155,7 @@ def setup(process: DaemonProcess) -> Controller:
     log.info("OVN internal version is : [%s]", INTERNAL_VERSION)
     local = process.options.operands[0] if process.options.operands else f"unix:{process.network.rundir}/db.sock"
     switchdb = process.replica(vswitch, local, tables=interests(), probe_interval_s=0)
-    southbound, switch = process.replica(sb, ""), process.switch_session()
+    southbound, switch = process.replica(sb, "", tables=southbound_interests()), process.switch_session()
     name, world = process.options.last("chassis", "") or overriding_name(process), process.world
     facts = Facts(name, process.hostname, world.now_ms(), _local_mac(world.new_uuid()))
     machine = Controller(southbound, switchdb, switch.channel, facts, world.now_ms)

@@ -25,7 +25,7 @@ from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Condition, InsertRows
 from pyovn.ovsdb.protocol.own_rows import omitted_rows
 from pyovn.ovsdb.protocol.wire import condition_to_json
-from pyovn.ovsdb.row import Table, columns_of, make, replaced, table_schema
+from pyovn.ovsdb.row import NO_UUID, Table, columns_of, make, replaced, table_schema
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,6 +34,8 @@ class Interest:
 
     columns: tuple[str, ...] | None = None
     where: tuple[Condition, ...] | None = None
+    by_uuid: bool = False
+    """Whether later conditions may test `_uuid`. The first request then does so too, so that the server never has to add that column."""
 
     def where_for(self, theirs: TableSchema) -> tuple[Condition, ...] | None:
         """The conditions to send, given the server's schema of the table. None (all rows) if a condition uses a column that the server
@@ -118,6 +120,8 @@ class Copy:
             request: dict[str, Any] = {"columns": [column for column in ours if column in theirs.columns]}
             if conditional and (where := interest.where_for(theirs)) is not None:
                 request["where"] = self.conditions(name, where)
+            if conditional and interest.by_uuid:
+                request["where"] = [*request.get("where", [True]), ["_uuid", "==", ["uuid", NO_UUID]]]
             requests[name] = [request]
         return requests
 

@@ -1,0 +1,27 @@
+"""ovn-controller's monitor on upstream's ovsdb-server, which crashes if a condition adds a column to a monitor that clients share."""
+
+from __future__ import annotations
+
+import pytest
+
+from pyovn.daemons.ovn_controller import southbound_interests
+from pyovn.ovsdb.client.copy import Copy, Interest
+from pyovn.ovsdb.row import schema_of, tables_of
+from pyovn.schemas import sb
+
+
+def requests(interests):
+    copy = Copy(sb.SCHEMA, tables_of(sb), {table.__table__: interest for table, interest in interests.items()})
+    return copy.requests(schema_of(sb), conditional=True)
+
+
+@pytest.mark.parametrize("table", ["Datapath_Binding", "Port_Binding"])
+def test_first_request_already_has_a_condition_on_the_uuid(table):
+    ((everything, on_uuid),) = (request["where"] for request in requests(southbound_interests())[table])
+    assert everything is True and on_uuid[0] == "_uuid"
+
+
+def test_columns_differ_from_those_of_a_client_that_monitors_everything():
+    both = requests(southbound_interests()), requests(dict.fromkeys(tables_of(sb).values(), Interest()))
+    own, other = ({table: request["columns"] for table, (request,) in each.items()} for each in both)
+    assert own != other
