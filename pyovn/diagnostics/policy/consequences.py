@@ -53,11 +53,13 @@ class Consequences(Value, frozen=True):
     """Descriptions of the traffic that no preview covers."""
 
 
-def consequences(preview: Preview, known: set[Problem] | None, max_steps: int | None, *, unusual: bool = True) -> Consequences:
+def consequences(
+    preview: Preview, known: set[Problem] | None, max_steps: int | None, *, unusual: bool = True, servers: tuple[str, ...] = ()
+) -> Consequences:
     """Compare the networks before and after the change. `known` are the problems before it; with None, problems are not compared."""
     networks = preview.networks()
     flows = flow_difference(networks, preview.southbound)
-    comparison = Comparison(networks, preview.southbound, flows)
+    comparison = Comparison(networks, preview.southbound, flows, servers)
     comparison.follow(max_steps, unusual=unusual)
     listed = (
         FlowChange(change, tuple(in_order(place(network.datapath(each)) for each in some[flow])), *_flow_columns(flow))

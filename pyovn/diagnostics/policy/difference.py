@@ -86,8 +86,16 @@ def flow_difference(networks: tuple[ReadNetwork, ReadNetwork], changes: list[Cha
 class Comparison:
     """Compares all traffic that a change can affect, beginning with the endpoints nearest to the change."""
 
-    def __init__(self, networks: tuple[ReadNetwork, ReadNetwork], changes: list[Change], flows: list[dict[FlowText, set[str]]]) -> None:
+    def __init__(
+        self,
+        networks: tuple[ReadNetwork, ReadNetwork],
+        changes: list[Change],
+        flows: list[dict[FlowText, set[str]]],
+        servers: tuple[str, ...] = (),
+    ) -> None:
         self._networks = networks
+        self._servers = {End(each, each, None, (each,)) for each in servers}
+        """External addresses that are compared as targets, besides those that stand for the internet."""
         self._touched = {datapath for side in flows for datapaths in side.values() for datapath in datapaths}
         self._named = {plain_address(word) for side in flows for flow in side for word in _ADDRESS.findall(flow.match)}
         """The addresses that appear in changed flows and address sets."""
@@ -172,7 +180,7 @@ class Comparison:
         first = [{end for end in some if end.key in self._named} for some in virtual]
         switches = [switch for switch in ordered if switch != OUTSIDE]
         close, far = (_portions(groups, [switch for switch in switches if (switch in near) == is_near]) for is_near in (True, False))
-        close.append([group[OUTSIDE] | some for group, some in zip(groups, first)])
+        close.append([group[OUTSIDE] | some | self._servers for group, some in zip(groups, first)])
         others = [{end.key: frozenset([end]) for end in ends - some} for ends, some in zip(virtual, first)]
         addresses = _portions(others, sorted(others[0] | others[1]))
         order = [(True, close), (False, close), (True, far), (True, addresses), (False, addresses)]
