@@ -157,8 +157,8 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
     (`is_idle`) rather than as a mistake.
     """
     row, groups = db.get(ACL, ref), db.referrers(PortGroup, "acls", ref)
-    # Skip Neutron's default drop group. Its ACLs have no `external_ids`, so the filter for CMS rows misses them.
-    if row is None or set(groups).intersection(db.find(PortGroup, "name", "neutron_pg_drop")):
+    # Skip Neutron's default drop group, and the copies of its ACLs for logging. They have no `external_ids` for the filter of CMS rows.
+    if row is None or (row.name or "").startswith("neutron-") or set(groups).intersection(db.find(PortGroup, "name", "neutron_pg_drop")):
         return
     rivals: dict[str, ACL] = {}
     for switch in _switches_of(db, ref):
