@@ -4,8 +4,11 @@ which other traffic it allows.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from io import StringIO
+from ipaddress import ip_network
 from typing import Any
 
 from pyovn.cli import nbctl
@@ -17,13 +20,17 @@ from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.notes import NOT_COMPILED
 from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer
+from pyovn.diagnostics.network.addresses import is_private
+from pyovn.diagnostics.network.endpoints import owners
 from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import Command, is_complete, notes_of
 from pyovn.diagnostics.policy.consequences import consequences
 from pyovn.diagnostics.policy.difference import TrafficChange
 from pyovn.diagnostics.policy.preview import Preview
+from pyovn.schemas import nb
 
-MAX_COMMANDS = 12
+MAX_COMMANDS, MAX_SERVERS = 12, 16
 
 
 class _PreviewClient(ReadOnlyClient):
@@ -78,7 +85,11 @@ def tried(
         effect = (
             f"not verified; the logical network of a test copy allows the traffic, but with the hosts as they are now, {hosted.sentence}"
         )
-    changes = consequences(preview, None, max_steps)
+    # NAT lets replies return for requests that have left before too, and ACLs may allow these only for some servers.
+    servers = _named_servers(preview) if any(change.table is nb.NAT for change in preview.rows) else ()
+    changes = consequences(preview, None, max_steps, servers=servers[: MAX_SERVERS if max_steps else None])
+    if max_steps and len(servers) > MAX_SERVERS:
+        changes = replace(changes, left_out=(*changes.left_out, f"only {MAX_SERVERS} of the public prefixes in ACLs were checked"))
     opens, closes, ports = list[str](), list[str](), set(original.ports_briefly)
     for each in changes.reachability:
         if not _is_asked(each, original, after) and each.change != "lost unusual":
@@ -95,6 +106,19 @@ def tried(
     return replace(
         found, effect=effect, opens=tuple(opens), closes=tuple(closes), changes=changes.reachability, depends=(*found.depends, *needs)
     )
+
+
+def _named_servers(preview: Preview) -> tuple[str, ...]:
+    """One address of each public prefix in ACLs and address sets, unless a VM has it."""
+    network, found = ReadNetwork(*preview.fetches), set[str]()
+    texts = [row.match for row in network.northbound.where(nb.ACL)]
+    texts += (" ".join(row.addresses) for row in preview.stores[0].rows(nb.AddressSet).values())
+    for word in set(re.findall(r"[\w.:/]+", " ".join(texts))):
+        with suppress(ValueError):
+            prefix = ip_network(word, strict=False)
+            if prefix.prefixlen and not (prefix.is_multicast or prefix.is_reserved or prefix.is_link_local or prefix.is_unspecified):
+                found.add(str(next(iter(prefix.hosts()))))
+    return tuple(each for each in sorted(found) if not is_private(each) and not owners(network, each))
 
 
 def _apply(remedy: Sequence[str], preview: Preview) -> str:

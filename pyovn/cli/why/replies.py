@@ -13,6 +13,7 @@ from pyovn.diagnostics.explain.answer import decide, is_one_kind, traffic_of
 from pyovn.diagnostics.explain.listing import passing, table_of
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.survey import SurveyTerms
+from pyovn.diagnostics.network.endpoints import namesakes
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.groups import is_name, single_end
 from pyovn.diagnostics.network.view import ReadNetwork
@@ -61,6 +62,10 @@ def _decision(
         return None
     question = replace(question, goal=goal)
     decision = decide(question)
+    for text, end in zip(words, (start, goal)):
+        if others := namesakes(network, text, end):
+            note = f"{text} is taken as the name of a port; for the VM with that DNS name, ask about {' or '.join(others)}"
+            decision = replace(decision, notes=(note, *decision.notes))
     if (
         not words[2:]
         and (decision.certain or decision.reached)

@@ -102,6 +102,8 @@ class Kubernetes(Cloud):
                     return _add_firewall_rule(network, need)
                 if kind in _POLICIES:
                     return Fix(advice="the cluster's administrator must narrow that rule, or put an exception before it")
+            case needs.EnableDhcp():
+                return Fix(advice="none for an ordinary pod, which gets its addresses from the CNI plugin; only KubeVirt's VMs use DHCP")
             case needs.Listen():
                 return _add_service_port(network, need)
             case needs.AddBackend():

@@ -8,6 +8,7 @@ from pyovn.core.listing import counted, some_of
 from pyovn.diagnostics.clouds import needs
 from pyovn.diagnostics.clouds.cloud import Cloud, Fix, Ids, address_match, causing, ids_of, placeholder_notes, port_groups, prefix
 from pyovn.diagnostics.network.addresses import is_within
+from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import Command, called
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -86,7 +87,14 @@ class OpenStack(Cloud):
 
     def address_of(self, network: ReadNetwork, name: str) -> str:
         (rules,) = network.northbound.fetch(nb.NAT, [[]], ("_uuid", "external_ip", "external_ids"))
-        return next((rule.external_ip for rule in rules if rule.external_ids.get("neutron:fip_id") == name), "")
+        addresses = [rule.external_ip for rule in rules if rule.external_ids.get("neutron:fip_id") == name]
+        (balancers,) = network.northbound.fetch(nb.LoadBalancer, [[]], ("_uuid", "name", "vips", "external_ids"))
+        for row in balancers:
+            if row.external_ids.get("neutron:fip_id") == name:
+                addresses += map(without_port, row.vips)
+            elif row.name == name:
+                addresses.append(row.external_ids.get("neutron:vip", ""))
+        return next(iter(addresses), "")
 
     def fix(self, network: ReadNetwork, need: needs.Need, direct: Command) -> Fix:
         match need:

@@ -38,7 +38,8 @@ def with_owners_fixes(problems: Iterable[Problem], northbound: Store, southbound
             network = ReadNetwork(fetch_in(northbound), fetch_in(southbound))
             yield problem._replace(remedy=cloud.fix_line(network, Command(problem.remedy, need=need), ""))
         else:
-            yield problem._replace(remedy=f"# {cloud.advice(describe(table, name, ids) if table else '')}")
+            is_changed = any(key and key in problem.remedy for key in (problem.row, problem.uuid))
+            yield problem._replace(remedy=f"# {cloud.advice(describe(table, name, ids) if table and is_changed else '')}")
 
 
 def _rebind(remedy: str, northbound: Store, southbound: Store) -> Rebind | None:

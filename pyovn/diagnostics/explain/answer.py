@@ -97,9 +97,9 @@ def decide(question: Question) -> Answer:
         works, fails, versions = (ipv4, ipv6, "46") if ipv4.reached else (ipv6, ipv4, "64")
         sentence = f"{works.sentence}, by IPv{versions[0]}{' only' if fails.certain else ''}"
         return replace(works, sentence=sentence, notes=(*works.notes, f"by IPv{versions[1]}: {fails.sentence}"))
-    if ipv4.certain and not ipv6.certain:
+    if (ipv4.certain and not ipv6.certain) or _closer(question, ipv4, ipv6) is ipv6:
         return replace(ipv6, notes=(*ipv6.notes, f"by IPv4: {ipv4.sentence}"))
-    return _closer(question, ipv4, ipv6)
+    return ipv4
 
 
 def _by_any_address(question: Question, goal: End) -> Answer:

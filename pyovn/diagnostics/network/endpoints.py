@@ -223,6 +223,12 @@ def ports_called(network: ReadNetwork, text: str) -> list[LogicalPort]:
     return found or _ports_in_dns(network, text.lower(), in_any_domain=False)
 
 
+def namesakes(network: ReadNetwork, text: str, end: End) -> list[str]:
+    """The other ports whose VM is called `text` in DNS, although that name has been resolved to `end`."""
+    ports = _ports_in_dns(network, text.lower(), in_any_domain=True) if end.port and text != end.key and not plain_address(text) else []
+    return [port.name for port in ports if port is not end.port]
+
+
 def _ports_in_dns(network: ReadNetwork, name: str, *, in_any_domain: bool) -> list[LogicalPort]:
     """The ports with the addresses of a name. Tenants may share addresses, so the switches that use the record are preferred."""
     found = set()

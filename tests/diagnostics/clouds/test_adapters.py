@@ -43,6 +43,8 @@ def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
         (NEUTRON, "fast1 web1 tcp/22", ["stateless security groups of fast1", "--dst-port 32768:65535"]),
         (NEUTRON, "web1@10.0.0.250 web3 tcp/22", ["openstack port set --allowed-address ip-address=10.0.0.250"]),
         (NEUTRON, "internet db1@10.0.2.220 tcp/22", ["db1 has no floating IP", "openstack floating ip set"]),
+        (NEUTRON, "internet db1 tcp/5432", ["--ethertype IPv6", "by IPv4: db1 has no floating IP"]),
+        (KUBERNETES, "web-n1 dhcp", ["none for an ordinary pod"]),
         (NEUTRON, "db1 dhcp", ["yes: db1 gets 10.0.2.220 by DHCP and 2001:db8:a02::3af by DHCPv6"]),
         (NEUTRON, "web1 dns", ["yes: web1 reaches 198.51.100.53, its DNS server"]),
         (NEUTRON, "web1 metadata", ["unknown", "metadata service on h1.cloud.test", "ask there"]),
@@ -115,3 +117,20 @@ def test_fix_opens_every_backend_of_a_service(monkeypatch):
     found = answer(KUBERNETES, "client-n1 10.96.180.13 tcp/80")
     assert all(f"allow-tcp-{port}" in " ".join(found["remedy"]) for port in (8080, 8081))
     assert found["effect"].startswith("the traffic passes")
+
+
+def test_port_with_the_name_of_another_instance_gets_a_note(monkeypatch):
+    instance = answer(NEUTRON, "web1 db1 tcp/22")["destination"]
+
+    def rename(row):
+        is_other = " 10.0.2.77 " in row.addresses[0]
+        return replace(row, external_ids={**row.external_ids, "neutron:port_name": "db1"}) if is_other else row
+
+    assert "DNS name" not in NEUTRON.why("web1 db1 tcp/22").text
+    edit_northbound(monkeypatch, nb.LogicalSwitchPort, rename)
+    assert f"for the VM with that DNS name, ask about {instance}" in NEUTRON.why("--no-preview web1 db1 tcp/22").text
+
+
+def test_nat_fix_lists_the_servers_that_only_an_acl_names():
+    found = answer(Zone(RECORDINGS / "lxd/databases/without_nat", "central"), "app 198.51.100.1 tcp/22")
+    assert any("→ 198.51.100.1  tcp/53,443" in line for line in found["opens"])

@@ -202,3 +202,14 @@ def test_text_has_the_name_of_an_instance_and_json_its_port(net, ordinary_only, 
 def test_disabled_router_is_the_cause_for_a_sender_outside(net):
     type_in(net, "set Logical_Router r1 enabled=false")
     assert asked(net, "--no-preview internet vm2")["sentence"] == "router r1 is disabled"
+
+
+def test_host_that_refuses_a_port_is_named_on_other_hosts_too(net, ordinary_only):
+    type_in(net, """set Logical_Switch_Port vm2 'external_ids:"neutron:revision_number"=1' options:requested-chassis=node1""")
+    assert asked(net, "vm1 vm2")["remedy"] == ["openstack port set --host node2 vm2"]
+
+
+def test_port_that_only_reserves_a_vip_is_not_blamed_for_a_missing_listener(net):
+    type_in(net, "lsp-add db vip -- lsp-set-addresses vip '02:00:00:00:02:09 10.0.2.9'")
+    type_in(net, """lb-add service 10.0.2.9:80 10.0.2.2:80 -- ls-lb-add db service -- acl-add db to-lport 5 'outport == "vip"' drop""")
+    assert asked(net, "--no-preview vm1 10.0.2.9 tcp/99")["sentence"].endswith("for tcp/80, not for tcp/99")

@@ -17,11 +17,12 @@ from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.balancers import balancers_of, vips_of, without_port
-from pyovn.diagnostics.network.endpoints import free_address, owners, plain_address
+from pyovn.diagnostics.network.endpoints import free_address, ips_of, owners, plain_address
 from pyovn.diagnostics.network.stages import REFUSING
 from pyovn.diagnostics.network.translations import translating
 from pyovn.diagnostics.network.view import MACHINES, PHYSICAL
 from pyovn.diagnostics.network.words import atom, called, nbctl, place
+from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.diagnostics.trace.network import Datapath
 from pyovn.logical.templates import template_names
 from pyovn.northd.pipeline import Stage
@@ -116,6 +117,7 @@ def _vips(question: Question, row: nb.LoadBalancer) -> dict[str, str]:
 
 def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
     """Causes for a packet that was sent to a VIP but not load balanced."""
+    yield from _at_reserved_address(question, leg)
     if question.goal.port is not None or leg.is_understood or used(question, leg) is not None:
         return
     if leg.seen_destination != leg.destination if leg.resolved else leg.next_hop != leg.destination:
@@ -137,14 +139,31 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
             yield cause
     elif rows and not back.possible and not (leg.arrived and leg.departed and leg.departed.kind in MACHINES):
         # A VM that gets the packet may serve other ports of the address, as a node of ovn-kubernetes does behind its management port.
-        row = max(rows, key=lambda row: _protocol(row) == traffic.protocol)
-        name = question.balancer_name(row)
-        decided = Row("Load_Balancer", name, "vips", row.uuid)
-        if traffic.protocol == "icmp":
-            yield Cause(f"{address} is an address of {balancer_title(question, row)}, which does not answer ping", decided)
-        else:
-            fact = f"{balancer_title(question, row)} has {address} for {' and '.join(sorted(_services(question, row)))}, not for {traffic}"
-            yield Cause(fact, decided, (_more(question, leg, row),) if traffic.port else ())
+        yield from _unserved(question, leg, rows)
+
+
+def _at_reserved_address(question: Question, leg: Leg) -> Iterator[Cause]:
+    """The cause if traffic that a VIP does not serve is lost at a port without a VM, which only reserves the address."""
+    port = question.network.port_at(leg.tables[-1].packet[OUTPORT]) if leg.tables and leg.resolved and not leg.arrived else None
+    if port is None or port.kind not in MACHINES or port.chassis or leg.seen_destination not in ips_of(port) or not question.on_hosts:
+        return
+    attached = question.northbound.among(nb.LoadBalancer, "_uuid", sorted(balancers_of(question.network, port.datapath)))
+    rows = [row for row in attached if _vips(question, row) and leg.seen_destination in map(without_port, row.vips)]
+    if rows and not any(_services(question, row) & {"all", str(question.traffic)} for row in rows):
+        yield from _unserved(question, leg, rows)
+
+
+def _unserved(question: Question, leg: Leg, rows: list[nb.LoadBalancer]) -> Iterator[Cause]:
+    """The cause if these load balancers have the address only for other traffic."""
+    traffic, address = question.traffic, question.goal.addresses[0]
+    row = max(rows, key=lambda row: _protocol(row) == traffic.protocol)
+    name = question.balancer_name(row)
+    decided = Row("Load_Balancer", name, "vips", row.uuid)
+    if traffic.protocol == "icmp":
+        yield Cause(f"{address} is an address of {balancer_title(question, row)}, which does not answer ping", decided)
+    else:
+        fact = f"{balancer_title(question, row)} has {address} for {' and '.join(sorted(_services(question, row)))}, not for {traffic}"
+        yield Cause(fact, decided, (_more(question, leg, row),) if traffic.port else ())
 
 
 def _protocol(row: nb.LoadBalancer) -> str:

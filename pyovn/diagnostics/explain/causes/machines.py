@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from pyovn.diagnostics.catalogue.placement import changed_hostname, is_registered
+from pyovn.diagnostics.catalogue.reports import decode
 from pyovn.diagnostics.checks.duplicates import duplicates_on
 from pyovn.diagnostics.checks.vm_mac import mac_mismatch
 from pyovn.diagnostics.clouds.needs import EnablePort, PlugLocalPort, Rebind
@@ -120,8 +121,20 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
         yield without_last_host(question, port, _of(row, "up"))
     elif wanted and _is_plugged_on_another_host(question, port, wanted.split(",")):
         yield Cause(f"{called(port)} may only be on host {wanted}, but its interface is on this host", _of(row, "options"), (remedy,))
+    elif wanted and not is_plugged_here(question, port) and (host := _refusing_host(question, port)):
+        remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED, need=Rebind(port.name, host))
+        yield Cause(f"{called(port)} may only be on host {wanted}, but its interface is on {host}", _of(row, "options"), (remedy,))
     else:
         yield _unplugged(question, port, row)
+
+
+def _refusing_host(question: Question, port: LogicalPort) -> str:
+    """The only host that reports that it has the port's interface, but is not requested; otherwise empty."""
+    hosts = []
+    for row in question.southbound.where(sb.ChassisPrivate):
+        if any(each.subject == f"port:{port.name}" and f"{REQUESTED}=" in each.remedy for each in decode(row.external_ids)):
+            hosts += question.southbound.where(sb.Chassis, "name", row.name)
+    return hosts[0].hostname or hosts[0].name if len(hosts) == 1 else ""
 
 
 def _renamed_host(question: Question, port: LogicalPort, wanted: str) -> Cause | None:

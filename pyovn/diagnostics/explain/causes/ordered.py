@@ -28,6 +28,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.endpoints import INTERNET
 from pyovn.diagnostics.network.hosts import behind
+from pyovn.diagnostics.network.translations import is_inside_address
 from pyovn.diagnostics.network.words import nbctl
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.northd.pipeline import Stage
@@ -112,7 +113,8 @@ def no_common_path(question: Question) -> Iterator[Cause]:
         if goal.port:
             yield from behind_disabled_router(question, goal.port)
         outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "
-        yield Cause(f"{outside}no physical network leads to {goal.name}: no connected switch has a port of type localnet")
+        reason = ": no connected switch has a port of type localnet" if goal.port or is_inside_address(question.network, goal) else ""
+        yield Cause(f"{outside}no physical network leads to {goal.name}{reason}")
     elif not start.addresses or not goal.addresses:
         yield Cause(f"{(goal if start.addresses else start).name} has no IP address")
     elif not question.families:

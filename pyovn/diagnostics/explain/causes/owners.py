@@ -51,7 +51,10 @@ def _owner_of_row(question: Question, row: Row | None) -> tuple[Cloud | None, st
         stored = question.northbound.where(table, "_uuid", row.uuid, columns="name") if row.uuid else []
         name = elements(stored[0], "name")[0] if stored else row.name
     ids = ids_of(question.network, table, uuid=row.uuid, name=name)
-    return owner_of(name, ids), describe(table, name, ids)
+    subject = describe(table, name, ids)
+    groups = question.northbound.where(nb.PortGroup, "acls", row.uuid, columns="name") if subject and table is nb.ACL else []
+    holder = describe(nb.PortGroup, groups[0].name, {}) if groups else ""
+    return owner_of(name, ids), f"{subject} of {holder}" if holder else subject
 
 
 def cloud_on_path(question: Question) -> Cloud | None:
