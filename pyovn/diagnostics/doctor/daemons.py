@@ -110,7 +110,8 @@ def _daemon_faults(node: Node) -> Iterator[Finding]:
         yield Finding("ovn-controller cannot register this host as a chassis", reason, "ovn-ctl join  # with the corrected settings")
     else:
         yield from _refused_rows(node, "ovn-controller")
-        yield from () if node.locks_out_controller else _late_hosts(node, [HostIds.system_id(node.settings)])
+        if not node.locks_out_controller:
+            yield from _late_hosts(node, [HostIds.system_id(node.settings)])
 
 
 def _tls_fault(files: Mapping[str, str], failure: str) -> tuple[str, str] | None:
@@ -338,7 +339,8 @@ def _relay_files(node: Node) -> dict[str, str]:
 def certificates(node: Node) -> Iterator[Finding]:
     """Check that each certificate file has a certificate that does not expire soon, and that no mandatory revocation list is missing."""
     for path, options in _options_by_certificate(node).items():
-        yield from _missing_revocations(node, path) if "ca-cert" in options else ()
+        if "ca-cert" in options:
+            yield from _missing_revocations(node, path)
         try:
             end_s = node.system.certificate_end(path)
         except CannotCheck:

@@ -40,7 +40,8 @@ def southbound_listeners(node: Node) -> Iterator[Finding]:
         targets += [each.target for each in listeners_of(node, RELAY) if not each.failure] if node.has_relay else []
     if others and (targets or _is_behind_proxy(node, others)):
         # A closed listener may be meant for another server, so it counts only if the hosts seem to need it.
-        yield from _closed("southbound database", closed) if closed and are_all_behind(node, others) else ()
+        if closed and are_all_behind(node, others):
+            yield from _closed("southbound database", closed)
         return
     evidence = f"other hosts are registered: {some_of(others)}" if others else _evidence_of_hosts(node, local)
     if not evidence and not local and node.bindings("type", [""]):
@@ -104,8 +105,9 @@ def _evidence_of_hosts(node: Node, local: set[str]) -> str:
 def _configured_names(node: Node) -> Iterator[str]:
     yield from (row.chassis_name for row in node.rows(nb.GatewayChassis, "chassis_name"))
     yield from (row.chassis_name for row in node.rows(nb.HAChassis, "chassis_name"))
-    for row in (row for row in node.bindings("chassis", [["set", []]]) if row.type != "remote"):
-        yield from (*PortOptions.requested_chassis(row.options).split(","), PortOptions.l3gateway_chassis(row.options))
+    for row in node.bindings("chassis", [["set", []]]):
+        if row.type != "remote":
+            yield from (*PortOptions.requested_chassis(row.options).split(","), PortOptions.l3gateway_chassis(row.options))
 
 
 def _certified_names(node: Node) -> set[str]:

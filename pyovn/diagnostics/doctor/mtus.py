@@ -53,11 +53,12 @@ def mtus(node: Node) -> Iterator[Finding]:
 def _ports_by_uplinks(node: Node) -> dict[tuple[str, Way], list[sb.PortBinding]]:
     """The host's ports on physical networks, by their provider bridge and the uplinks that carry their VLAN."""
     bridges, uplinks, found = mapped_bridges(node), cache(partial(_uplinks, node)), dict[tuple[str, Way], list[sb.PortBinding]]()
-    for row in node.bound_ports if bridges and node.plugged else ():
-        for localnet in node.localnets.get(row.datapath, ()):
-            bridge = bridges.get(network_of(localnet), "")
-            if bridge in node.bridges and (way := uplinks(bridge, bridge_vlan(node, bridge, localnet))).hops:
-                found.setdefault((bridge, way), []).append(row)
+    if bridges and node.plugged:
+        for row in node.bound_ports:
+            for localnet in node.localnets.get(row.datapath, ()):
+                bridge = bridges.get(network_of(localnet), "")
+                if bridge in node.bridges and (way := uplinks(bridge, bridge_vlan(node, bridge, localnet))).hops:
+                    found.setdefault((bridge, way), []).append(row)
     return found
 
 

@@ -68,7 +68,8 @@ def uplinks(node: Node, *, with_underlay: bool = True) -> Iterator[Finding]:
     for untagged frames, because the host may route them. Also check the link that the tunnels use.
     """
     yield from _missing_uplinks(node)
-    yield from down_underlay(node, skipped=mapped_bridges(node).values()) if with_underlay else ()
+    if with_underlay:
+        yield from down_underlay(node, skipped=mapped_bridges(node).values())
     yield from _dropped_vlans(node)
 
 
@@ -79,13 +80,14 @@ def _dropped_vlans(node: Node) -> Iterator[Finding]:
         return
 
     def dropped(localnets: list[sb.PortBinding]) -> Iterator[tuple[str, int]]:
-        for localnet in (row for row in localnets if network_of(row) in mapped):
-            bridge = mapped[network_of(localnet)]
-            vlan = bridge_vlan(node, bridge, localnet)
-            if all(wire_vlan(node.port_of[row.name], vlan) is None for row in uplinks_of(node, bridge)) and (
-                vlan or not _has_address(node, bridge)
-            ):
-                yield bridge, vlan
+        for localnet in localnets:
+            if network_of(localnet) in mapped:
+                bridge = mapped[network_of(localnet)]
+                vlan = bridge_vlan(node, bridge, localnet)
+                if all(wire_vlan(node.port_of[row.name], vlan) is None for row in uplinks_of(node, bridge)) and (
+                    vlan or not _has_address(node, bridge)
+                ):
+                    yield bridge, vlan
 
     found = dict[tuple[str, int], str]()
     for localnets, reason in _needed_localnets(node, lambda rows: any(dropped(rows))):
@@ -166,8 +168,9 @@ def down_underlay(node: Node, *, skipped: Collection[str] = ()) -> Iterator[Find
 def underlay_addresses(node: Node) -> Iterator[tuple[str, str]]:
     """Each device that has a tunnel endpoint, with that address, if there are tunnels."""
     endpoints = set(map(parse_address, HostIds.ovn_encap_ip(node.settings).replace(" ", "").split(",")))
-    for name, device in node.devices.items() if tunnels(node) else ():
-        yield from ((name, info["local"]) for info in device["addr_info"] if parse_address(info["local"]) in endpoints)
+    if tunnels(node):
+        for name, device in node.devices.items():
+            yield from ((name, info["local"]) for info in device["addr_info"] if parse_address(info["local"]) in endpoints)
 
 
 def flows(node: Node, *, with_counts: bool = True) -> Iterator[Finding]:
@@ -262,9 +265,11 @@ def _needed_localnets(node: Node, is_cut_off: Callable[[list[sb.PortBinding]], b
     for name, switch in vms.items():
         if any(network_of(row) in elsewhere for row in cut_off.get(switch, ())):
             yield node.localnets[switch], f"the switch of {name} is on that network"
-    for row in (row for row in node.router_ports.values() if row.datapath in cut_off) if vms and cut_off else ():
-        for name in (name for text in row.nat_addresses for name in RESIDENT.findall(text) if name in vms):
-            yield node.localnets[row.datapath], f"{name} has a distributed floating IP there"
+    if vms and cut_off:
+        for row in node.router_ports.values():
+            if row.datapath in cut_off:
+                for name in (name for text in row.nat_addresses for name in RESIDENT.findall(text) if name in vms):
+                    yield node.localnets[row.datapath], f"{name} has a distributed floating IP there"
     yield from ((cut_off[switch], reason) for switch, reason in bridged_redirects(node, cut_off))
     # A host that does not map a switch's network sends the packets that it routes there through tunnels.
     yield from ((cut_off[switch], reason) for switch, reason in routed_switches(node, cut_off.keys() & _mapped_switches(node)))
@@ -276,14 +281,16 @@ def mac_bindings(node: Node) -> Iterator[Finding]:
     ports = node.ports_on(switches)
     owners: dict[tuple[str, str], set[int]] = {}
     # Leave out virtual ports and unbound ones, because another VM may hold their addresses with its own MAC address.
-    for row in (row for row in ports if row.type != "virtual" and (row.type or row.chassis)):
-        for address in addresses_in(tuple(RESIDENT.sub("", text) for text in (*row.nat_addresses, *row.mac))):
-            owners.setdefault((row.datapath, str(address)), set()).add(address.mac)
+    for row in ports:
+        if row.type != "virtual" and (row.type or row.chassis):
+            for address in addresses_in(tuple(RESIDENT.sub("", text) for text in (*row.nat_addresses, *row.mac))):
+                owners.setdefault((row.datapath, str(address)), set()).add(address.mac)
     switch_of = {PortOptions.peer(row.options): row.datapath for row in ports}
-    for learned in node.rows(sb.MACBinding, "logical_port ip mac") if owners else ():
-        macs = owners.get((switch_of.get(learned.logical_port, ""), str(parse_address(learned.ip))))
-        if macs and parse_mac(learned.mac) not in macs:
-            yield stale(learned, f"the southbound database gives that address to {format_mac(min(macs))}")
+    if owners:
+        for learned in node.rows(sb.MACBinding, "logical_port ip mac"):
+            macs = owners.get((switch_of.get(learned.logical_port, ""), str(parse_address(learned.ip))))
+            if macs and parse_mac(learned.mac) not in macs:
+                yield stale(learned, f"the southbound database gives that address to {format_mac(min(macs))}")
 
 
 def stale(binding: sb.MACBinding, evidence: str) -> Finding:

@@ -38,25 +38,29 @@ def devices(node: Node) -> Iterator[Finding]:
                 f"the device {name} of {port} is down", "it has no carrier", "ip link set DEVICE up  # in the VM or container", port
             )
     usable: dict[str, list[str]] = {}
-    for row in (row for row in node.bridges.get(node.integration_bridge, ()) if not row.error):
-        usable.setdefault(InterfaceIds.iface_id(row.external_ids), []).append(row.name)
-    for port, names in ((port, names) for port, names in usable.items() if port and len(names) > 1):
-        fix = "ovs-vsctl del-port DEVICE  # the one that the VM does not use"
-        yield Finding(f"{some_of(sorted(names))} have the iface-id {port}", "only one of them gets the port's packets", fix, port)
-    for bridge, row in ((bridge, row) for bridge, rows in node.bridges.items() for row in rows if bridge != node.integration_bridge):
-        if (port := InterfaceIds.iface_id(row.external_ids)) and port not in node.plugged:
-            plug = (
-                "add-port",
-                node.integration_bridge,
-                row.name,
-                "--",
-                "set",
-                "Interface",
-                row.name,
-                f"external_ids:iface-id={atom(port)}",
-            )
-            fix = vsctl("del-port", row.name, "--", *plug)
-            yield Finding(f"the device {row.name} of {port} is not on {node.integration_bridge}", f"it is on {bridge}", fix, port)
+    for row in node.bridges.get(node.integration_bridge, ()):
+        if not row.error:
+            usable.setdefault(InterfaceIds.iface_id(row.external_ids), []).append(row.name)
+    for port, names in usable.items():
+        if port and len(names) > 1:
+            fix = "ovs-vsctl del-port DEVICE  # the one that the VM does not use"
+            yield Finding(f"{some_of(sorted(names))} have the iface-id {port}", "only one of them gets the port's packets", fix, port)
+    for bridge, rows in node.bridges.items():
+        for row in rows:
+            if bridge != node.integration_bridge:
+                if (port := InterfaceIds.iface_id(row.external_ids)) and port not in node.plugged:
+                    plug = (
+                        "add-port",
+                        node.integration_bridge,
+                        row.name,
+                        "--",
+                        "set",
+                        "Interface",
+                        row.name,
+                        f"external_ids:iface-id={atom(port)}",
+                    )
+                    fix = vsctl("del-port", row.name, "--", *plug)
+                    yield Finding(f"the device {row.name} of {port} is not on {node.integration_bridge}", f"it is on {bridge}", fix, port)
     yield from _wrong_macs(node)
 
 
@@ -117,9 +121,10 @@ def bindings(node: Node) -> Iterator[Finding]:
 def _misplaced_subports(node: Node) -> Iterator[Finding]:
     """Findings for unbound nested ports that request another host than the one that has their parent."""
     parents = {row.logical_port for row in node.bound_ports if not row.additional_chassis}
-    for row in node.unbound_ports if parents else ():
-        if (parent := row.parent_port) in parents and (finding := _requested_elsewhere(node, row)):
-            yield finding._replace(problem=f"{finding.problem}, which has its parent {parent}", port=row.logical_port)
+    if parents:
+        for row in node.unbound_ports:
+            if (parent := row.parent_port) in parents and (finding := _requested_elsewhere(node, row)):
+                yield finding._replace(problem=f"{finding.problem}, which has its parent {parent}", port=row.logical_port)
 
 
 def _requested_elsewhere(node: Node, row: sb.PortBinding) -> Finding | None:
@@ -138,11 +143,12 @@ def _unnamed_devices(node: Node) -> Iterator[Finding]:
     """
     interfaces = (row for row in node.bridges.get(node.integration_bridge, ()) if not InterfaceIds.iface_id(row.external_ids))
     macs = {mac: row.name for row in interfaces if (mac := InterfaceIds.attached_mac(row.external_ids).lower())}
-    for row in node.unbound_ports if macs else ():
-        for mac in macs.keys() & {text.partition(" ")[0].lower() for text in row.mac}:
-            port = row.logical_port
-            evidence = f"its attached-mac is that of {port}, which no host has bound"
-            yield Finding(f"the device {macs[mac]} has no iface-id", evidence, _set_id(macs[mac], "iface-id", port), port)
+    if macs:
+        for row in node.unbound_ports:
+            for mac in macs.keys() & {text.partition(" ")[0].lower() for text in row.mac}:
+                port = row.logical_port
+                evidence = f"its attached-mac is that of {port}, which no host has bound"
+                yield Finding(f"the device {macs[mac]} has no iface-id", evidence, _set_id(macs[mac], "iface-id", port), port)
 
 
 def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Finding:

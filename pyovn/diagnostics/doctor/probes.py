@@ -93,11 +93,12 @@ def _pings(node: Node, wanted: list[vswitch.Interface]) -> Iterator[tuple[str, s
         sides = {PortOptions.peer(row.options): row for row in ports if row.type == "patch"}
         router = next((row for row in node.bindings("logical_port", sides) if _ipv4(row)), None)
         hosts = {ip for row in ports for ip in ips.get(row.chassis, ())}
-        for datapath in node.rows(sb.DatapathBinding, "tunnel_key", "_uuid", [["uuid", switch]]) if router else ():
-            assert router is not None
-            keys = datapath.tunnel_key, vm.tunnel_key, sides[router.logical_port].tunnel_key
-            frame = _echo_request(_ipv4(vm)[0], _ipv4(router)[0])
-            yield from ((tunnel.name, _packet_out(tunnel, frame, keys)) for tunnel in wanted if remote_of(tunnel) in hosts)
+        if router:
+            for datapath in node.rows(sb.DatapathBinding, "tunnel_key", "_uuid", [["uuid", switch]]):
+                assert router is not None
+                keys = datapath.tunnel_key, vm.tunnel_key, sides[router.logical_port].tunnel_key
+                frame = _echo_request(_ipv4(vm)[0], _ipv4(router)[0])
+                yield from ((tunnel.name, _packet_out(tunnel, frame, keys)) for tunnel in wanted if remote_of(tunnel) in hosts)
 
 
 def _ipv4(binding: sb.PortBinding) -> list[PortAddress]:
@@ -131,10 +132,11 @@ def path_mtus(node: Node) -> Iterator[Finding]:
     silent = _lost_pings(node, dict.fromkeys(suspects, SMALL_PING), unsent)
     # Repeat the large ping, because the first one may only have been late, for example while the peer's MAC address was resolved.
     narrow = _lost_pings(node, {peer: sizes[peer] for peer in suspects if peer not in silent and peer not in unsent}, unsent)
-    for peer in () if vm.doubt else narrow:
-        problem = f"the path to {peer} drops packets of {sizes[peer]} bytes, which the tunnel needs"
-        fix = f"ip link set DEVICE mtu {sizes[peer]}  # on every hop"
-        yield Finding(problem, "a small ping is answered, and one of that size is not", fix)
+    if not vm.doubt:
+        for peer in narrow:
+            problem = f"the path to {peer} drops packets of {sizes[peer]} bytes, which the tunnel needs"
+            fix = f"ip link set DEVICE mtu {sizes[peer]}  # on every hop"
+            yield Finding(problem, "a small ping is answered, and one of that size is not", fix)
     absent = {peer: _absent_neighbor(node, peers[peer]) for peer in silent}
     yield from filter(None, absent.values())
     if unsent:
@@ -210,10 +212,11 @@ def _uplink(node: Node, localnets: list[sb.PortBinding]) -> tuple[str, int]:
     """The device and VLAN by which frames from these localnet ports leave this host."""
     for localnet in localnets:
         bridge = mapped_bridges(node).get(network_of(localnet), "")
-        for row in uplinks_of(node, bridge) if bridge in node.bridges else ():
-            vlan = wire_vlan(node.port_of[row.name], bridge_vlan(node, bridge, localnet))
-            if row.name in node.devices and row.link_state != "down" and vlan is not None:
-                return row.name, vlan
+        if bridge in node.bridges:
+            for row in uplinks_of(node, bridge):
+                vlan = wire_vlan(node.port_of[row.name], bridge_vlan(node, bridge, localnet))
+                if row.name in node.devices and row.link_state != "down" and vlan is not None:
+                    return row.name, vlan
     networks = sorted(set(map(network_of, localnets)))
     own = [network for network in networks if network in mapped_bridges(node)]
     raise CannotCheck(f"the physical network {' or '.join(own or networks)} has no working uplink device")

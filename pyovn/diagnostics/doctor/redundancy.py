@@ -105,12 +105,13 @@ def replication(node: Node) -> Iterator[Finding]:
             node.system.ask(RELAY, "version")
         except CannotCheck as error:
             yield Finding("the relay does not answer", str(error), "ovn-ctl restart_sb_relay_ovsdb  # with its options")
-    for database, server in node.expected_servers.items() if node.is_backup else ():
-        try:
-            node.system.ask(server, "version")
-        except CannotCheck as error:
-            fix = f"ovn-ctl restart_{_SHORT[database]}_ovsdb  # with its options"
-            yield Finding(f"the backup server of {database} does not answer", str(error), fix)
+    if node.is_backup:
+        for database, server in node.expected_servers.items():
+            try:
+                node.system.ask(server, "version")
+            except CannotCheck as error:
+                fix = f"ovn-ctl restart_{_SHORT[database]}_ovsdb  # with its options"
+                yield Finding(f"the backup server of {database} does not answer", str(error), fix)
     advice = "if the address is wrong; else check that server and the network"
     for copy in node.settled(lambda: [each for each in copies(node) if each.failure], lambda failed: not failed):
         if copy.daemon == RELAY:

@@ -33,11 +33,12 @@ def bridged_redirects(node: Node, switches: Collection[str]) -> Iterator[tuple[s
     if not switches or not any(map(_is_bridged, node.redirect_ports)):
         return
     for links in _routers(node, switches):
-        for link in (link for link in links if link.side.datapath in switches):
-            is_away = link.redirect and _is_bridged(link.redirect) and _is_elsewhere(node, link.redirect)
-            if is_away and (vm := next((vm for vm in _senders(node, links) if _uses_gateway(vm, link)), None)):
-                route = f"from {vm.logical_port} through {link.port.logical_port}"
-                yield link.side.datapath, f"it routes {route}, which has redirect-type=bridged"
+        for link in links:
+            if link.side.datapath in switches:
+                is_away = link.redirect and _is_bridged(link.redirect) and _is_elsewhere(node, link.redirect)
+                if is_away and (vm := next((vm for vm in _senders(node, links) if _uses_gateway(vm, link)), None)):
+                    route = f"from {vm.logical_port} through {link.port.logical_port}"
+                    yield link.side.datapath, f"it routes {route}, which has redirect-type=bridged"
 
 
 def centralized_ports(node: Node, switches: Collection[str]) -> Iterator[tuple[str, str]]:
@@ -45,10 +46,11 @@ def centralized_ports(node: Node, switches: Collection[str]) -> Iterator[tuple[s
     for links in _routers(node, switches):
         is_away = any(link.redirect and _is_elsewhere(node, link.redirect) for link in links)
         senders = _senders(node, links) if is_away else []
-        for link in (link for link in links if senders and link.side.datapath in switches and _is_centralized(node, link)):
-            if _reasons(node, link, links, [], senders):
-                route = f"from {senders[0].logical_port} through {link.port.logical_port}"
-                yield link.side.datapath, f"it routes {route}, which has reside-on-redirect-chassis"
+        for link in links:
+            if senders and link.side.datapath in switches and _is_centralized(node, link):
+                if _reasons(node, link, links, [], senders):
+                    route = f"from {senders[0].logical_port} through {link.port.logical_port}"
+                    yield link.side.datapath, f"it routes {route}, which has reside-on-redirect-chassis"
 
 
 def redirected_vms(node: Node) -> Iterator[tuple[sb.PortBinding, Link, Link]]:
@@ -56,9 +58,10 @@ def redirected_vms(node: Node) -> Iterator[tuple[sb.PortBinding, Link, Link]]:
     for links in _routers(node, {row.datapath for row in node.bound_ports} & node.localnets.keys()):
         gateways = [link for link in links if link.redirect and _is_elsewhere(node, link.redirect) and not _is_bridged(link.redirect)]
         entries = [link for link in links if link.side.datapath in node.localnets and not link.redirect]
-        for vm in _senders(node, entries) if gateways else ():
-            own = (link for link in entries if link.side.datapath == vm.datapath)
-            yield from ((vm, entry, gateway) for entry in own for gateway in gateways if _uses_gateway(vm, gateway))
+        if gateways:
+            for vm in _senders(node, entries):
+                own = (link for link in entries if link.side.datapath == vm.datapath)
+                yield from ((vm, entry, gateway) for entry in own for gateway in gateways if _uses_gateway(vm, gateway))
 
 
 def routed_switches(node: Node, switches: Collection[str]) -> Iterator[tuple[str, str]]:
@@ -66,9 +69,10 @@ def routed_switches(node: Node, switches: Collection[str]) -> Iterator[tuple[str
     for links in _routers(node, switches):
         gateways = [link for link in links if link.redirect and link.redirect.chassis == node.chassis.uuid]
         senders = _senders(node, links)
-        for link in links if gateways or senders else ():
-            if link.side.datapath in switches and not link.redirect:
-                yield from ((link.side.datapath, reason) for reason in _reasons(node, link, links, gateways, senders)[:1])
+        if gateways or senders:
+            for link in links:
+                if link.side.datapath in switches and not link.redirect:
+                    yield from ((link.side.datapath, reason) for reason in _reasons(node, link, links, gateways, senders)[:1])
 
 
 def _reasons(node: Node, link: Link, links: list[Link], gateways: list[Link], senders: list[sb.PortBinding]) -> list[str]:

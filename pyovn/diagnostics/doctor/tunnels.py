@@ -42,10 +42,11 @@ def identity(node: Node) -> Iterator[Finding]:
     """Check that the host is registered under its `system-id`, and that no other chassis has its tunnel endpoint."""
     name = HostIds.system_id(node.settings)
     # If the endpoint is not this host's address, the other chassis is its rightful owner.
-    for row in rivals(node) if rivals(node) and not any(wrong_endpoints(node)) else ():
-        problem = f"chassis {row.name} has this host's tunnel endpoint; has the host's system-id changed?"
-        restore = vsctl("set", "Open_vSwitch", ".", f"external_ids:system-id={atom(row.name)}")
-        yield Finding(problem, f"system-id is {name or 'not set'}", f"{restore}  # or {command('ovn-sbctl', 'chassis-del', row.name)}")
+    if rivals(node) and not any(wrong_endpoints(node)):
+        for row in rivals(node):
+            problem = f"chassis {row.name} has this host's tunnel endpoint; has the host's system-id changed?"
+            restore = vsctl("set", "Open_vSwitch", ".", f"external_ids:system-id={atom(row.name)}")
+            yield Finding(problem, f"system-id is {name or 'not set'}", f"{restore}  # or {command('ovn-sbctl', 'chassis-del', row.name)}")
     if not rivals(node) and node.is_unregistered:
         # Raise `CannotCheck` unless ovn-controller answers. A stopped one has removed the row, and another check reports that daemon.
         node.system.ask("ovn-controller", "connection-status")
@@ -125,9 +126,10 @@ def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Finding]:
         members = (each.chassis for each in groups.get(placed.ha_chassis_group, ()))
         roles: dict[str | None, str] = dict.fromkeys(members, "a standby gateway")
         roles[placed.chassis] = "the gateway"
-        for host in (each for each in unannounced if each.uuid in roles):
-            problem = f"{host.name}, {roles[host.uuid]} of {port}, is not announced to the other availability zones"
-            yield Finding(problem, "its chassis lacks other_config:is-interconn", f"{_INTERCONNECT}  # on {host.name}")
+        for host in unannounced:
+            if host.uuid in roles:
+                problem = f"{host.name}, {roles[host.uuid]} of {port}, is not announced to the other availability zones"
+                yield Finding(problem, "its chassis lacks other_config:is-interconn", f"{_INTERCONNECT}  # on {host.name}")
 
 
 def _group_members(node: Node, ports: list[sb.PortBinding]) -> dict[str | None, list[sb.HAChassis]]:
@@ -215,7 +217,8 @@ def wrong_endpoints(node: Node) -> Iterator[Finding]:
     fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-ip={atom(own[0]) if len(own) == 1 else 'IP'}")
     for address in sorted(node.configured.ips) or [""]:
         if is_loopback(address):
-            yield from [Finding(f"the tunnel endpoint {address} is a loopback address", "other hosts exist", fix)] if tunnels(node) else ()
+            if tunnels(node):
+                yield Finding(f"the tunnel endpoint {address} is a loopback address", "other hosts exist", fix)
         elif address not in own:
             problem = f"the tunnel endpoint {address} is not an address of this host" if address else "no tunnel endpoint is set"
             yield Finding(problem, f"its addresses are {some_of(own)}", fix)

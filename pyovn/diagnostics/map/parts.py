@@ -93,9 +93,10 @@ class Parts:
         those routers share with others, and adjacent physical networks.
         """
         shown = {place.id: place for place in members}
-        for switch in (place for place in members if place.kind == "switch"):
-            routers = [each for each in self._near[switch.id] if each.kind == "router"]
-            shown = {each.id: each for each in routers if len(routers) <= MAX_NEIGHBORS} | shown
+        for switch in members:
+            if switch.kind == "switch":
+                routers = [each for each in self._near[switch.id] if each.kind == "router"]
+                shown = {each.id: each for each in routers if len(routers) <= MAX_NEIGHBORS} | shown
         for router in [place for place in shown.values() if place.kind == "router"]:
             shared = [each for each in self._near[router.id] if each.id not in self._private]
             shown = {each.id: _summary(each) for each in shared if len(shared) <= MAX_NEIGHBORS} | shown

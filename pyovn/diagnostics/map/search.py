@@ -47,9 +47,10 @@ class Index:
 
 
 def _entries(parts: Parts) -> Iterator[_Entry]:
-    for group in (group for by in OWNERS for group in parts.groups(by).values()):
-        title = f"{group.kind} {group.title}"
-        yield _Entry(title, title, "", [], {"by": group.kind, "group": group.title}, owners=(title,))
+    for by in OWNERS:
+        for group in parts.groups(by).values():
+            title = f"{group.kind} {group.title}"
+            yield _Entry(title, title, "", [], {"by": group.kind, "group": group.title}, owners=(title,))
     sets, holders = dict[str, RuleSet](), defaultdict[str, list[str]](list)
     for place in parts.places.values():
         title = f"{place.kind} {place.title}"

@@ -23,11 +23,13 @@ def links(store: Store) -> list[Link]:
     switches: dict[str, str] = {port: row.uuid for row in store.rows(nb.LogicalSwitch).values() for port in row.ports}
     routers: dict[str, str] = {port: row.uuid for row in store.rows(nb.LogicalRouter).values() for port in row.ports}
     for port in store.rows(nb.LogicalSwitchPort).values():
-        for there, name in _of_switch(store, port, switches, routers) if port.uuid in switches else ():
-            by_ends[there, switches[port.uuid]].append(name)
+        if port.uuid in switches:
+            for there, name in _of_switch(store, port, switches, routers):
+                by_ends[there, switches[port.uuid]].append(name)
     for side in store.rows(nb.LogicalRouterPort).values():
-        for there, name in _of_router(store, side, routers) if side.uuid in routers else ():
-            by_ends[there, routers[side.uuid]].append(name)
+        if side.uuid in routers:
+            for there, name in _of_router(store, side, routers):
+                by_ends[there, routers[side.uuid]].append(name)
     return [Link(ends, tuple(names)) for ends, names in by_ends.items()]
 
 
@@ -49,6 +51,7 @@ def _of_switch(
 
 def _of_router(store: Store, port: nb.LogicalRouterPort, routers: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     """The router that a router's port is connected to directly."""
-    for peer in store.find(nb.LogicalRouterPort, "name", port.peer) if port.peer else ():
-        if peer.uuid in routers and port.name < peer.name:
-            yield routers[peer.uuid], f"{port.name} – {peer.name}"
+    if port.peer:
+        for peer in store.find(nb.LogicalRouterPort, "name", port.peer):
+            if peer.uuid in routers and port.name < peer.name:
+                yield routers[peer.uuid], f"{port.name} – {peer.name}"

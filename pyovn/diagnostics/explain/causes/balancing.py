@@ -65,12 +65,13 @@ def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.Lo
     """The cause if one of these load balancers has a VIP for the packet's L4 port, but the host lacks one of its template variables."""
     network, traffic, chassis = question.network, question.traffic, question.network.chassis(step.host)
     attached = balancers_of(network, step.datapath.uuid)
-    for row in (each for each in rows if each.uuid in attached and _protocol(each) == traffic.protocol):
-        for vip in (each for each in row.vips if each.endswith(f":{traffic.port}")):
-            used_names = template_names(f"{vip} {row.vips[vip]}")
-            if chassis and (missing := used_names.difference(*network.template_variables(step.host, step.datapath.uuid))):
-                fact = f"{balancer_title(question, row)} has the VIP {vip}, but {chassis.name} has no template variable {min(missing)}"
-                return Cause(fact, Row("Chassis_Template_Var", chassis.name, "variables"))
+    for row in rows:
+        if row.uuid in attached and _protocol(row) == traffic.protocol:
+            for vip in (each for each in row.vips if each.endswith(f":{traffic.port}")):
+                used_names = template_names(f"{vip} {row.vips[vip]}")
+                if chassis and (missing := used_names.difference(*network.template_variables(step.host, step.datapath.uuid))):
+                    fact = f"{balancer_title(question, row)} has the VIP {vip}, but {chassis.name} has no template variable {min(missing)}"
+                    return Cause(fact, Row("Chassis_Template_Var", chassis.name, "variables"))
     return None
 
 

@@ -31,11 +31,12 @@ def centralized_floating_ips(question: Question) -> Iterator[Cause]:
     seen = {table.packet[at] for table in tables for at in _ADDRESSES}
     for router in dict.fromkeys(port.datapath for port in ports if port and has_gateway(port)):
         used = (each for each in distributed_addresses(network, router) if each.inner.ip in seen or each.outer.ip in seen)
-        for floating, port in ((each, port) for each in used for port in _ports_elsewhere(network, router, each)):
-            fact = f"{port.name} has reside-on-redirect-chassis, so the distributed floating IP {floating.outer}"
-            decided = Row("NAT", f"dnat_and_snat {floating.outer}", "external_mac", floating.uuid)
-            remedy = nbctl("clear", "NAT", floating.uuid, "external_mac")
-            yield Cause(f"{fact} works only for a VM on the gateway chassis", decided, (remedy,))
+        for floating in used:
+            for port in _ports_elsewhere(network, router, floating):
+                fact = f"{port.name} has reside-on-redirect-chassis, so the distributed floating IP {floating.outer}"
+                decided = Row("NAT", f"dnat_and_snat {floating.outer}", "external_mac", floating.uuid)
+                remedy = nbctl("clear", "NAT", floating.uuid, "external_mac")
+                yield Cause(f"{fact} works only for a VM on the gateway chassis", decided, (remedy,))
 
 
 def _ports_elsewhere(network: ReadNetwork, router: str, floating: FloatingIp) -> list[LogicalPort]:

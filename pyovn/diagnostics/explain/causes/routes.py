@@ -137,8 +137,8 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
         if back.possible:
             fact += f", and the databases do not show whether a router there has a route to {address}"
             return Cause(fact, certain=False, missing=missing)
-        hint = f"`pyovn why internet {address} {question.traffic}`"
-        return Cause(f"{fact}, and would not arrive even if a router there had a route to {address}; {hint} shows the way in")
+        hint = "" if question.start.key == INTERNET.key else f"; `pyovn why internet {address} {question.traffic}` shows the way in"
+        return Cause(f"{fact}, and would not arrive even if a router there had a route to {address}{hint}")
     if missing and leg.seen_destination not in ips_of(port) and may_use(port, address_of(leg.seen_destination)):
         return Cause(f"{what} goes to {where}, whose VM may have {leg.seen_destination}", certain=False, missing=missing)
     if not routed and leg.next_hop != leg.destination and leg.seen_destination not in ips_of(port):
