@@ -65,8 +65,8 @@ def central(tmp_path_factory):
 
 def test_why_prints_the_same_via_northd_via_the_database_servers_and_from_files(central):
     remotes = [f"unix:{central.folder}/ovn{name}_db.sock" for name in ("nb", "sb")]
-    status, text = json.loads(central.ask(json.dumps([remotes, ["vm1", "internet"], ["no-hosts"], []])))
-    assert status == 0 and "passes:  all\n" in text
+    status, text, is_final = json.loads(central.ask(json.dumps([remotes, ["vm1", "internet"], ["no-hosts"], []])))
+    assert status == 0 and is_final and "passes:  all\n" in text
     for options in ("--no-hosts", "--no-hosts --direct", "--nb=ovnnb_db.db", "--no-hosts --nb=ovnnb_db.db --sb=ovnsb_db.db"):
         done = central.sh(f"pyovn why {options} vm1 internet")
         assert (done.returncode, done.stdout, done.stderr) == (0, text, ""), options
