@@ -15,14 +15,14 @@ from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.ranges import exactly
 from pyovn.diagnostics.network.translations import balanced, distributed_addresses
-from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, ReadNetwork, bridge_mappings
+from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork, bridge_mappings
 from pyovn.diagnostics.outside.guests import proxied_by
 from pyovn.diagnostics.reach.exchange import Journey
-from pyovn.diagnostics.reach.mac_hosts import has_own_mac, host_of_mac, host_of_router_port
+from pyovn.diagnostics.reach.mac_hosts import has_own_mac, host_of_router_port
 from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import Box, intersect, tidy
 from pyovn.diagnostics.reach.steps import is_gateway_port, marked_ports
-from pyovn.diagnostics.reach.values import INPORT, OUTPORT, cases, within
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT, within
 from pyovn.diagnostics.reach.walk import DNAT_RANGE, ROUTING, Step
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
@@ -40,7 +40,7 @@ BALANCED_ON_ENTRY = "a switch's load balancer for packets from a physical networ
 _ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distributed load balancer"}
 _PORT_TYPES = {"external": EXTERNAL, "l2gateway": L2_GATEWAY, "vtep": VTEP}
 TRANSIT, FUNCTION = "another availability zone's port of a transit router", "the port of a network function"
-LEARNING = "the segment on which localnet_learn_fdb has last seen a machine"
+LEARNING = "the segment on which localnet_learn_fdb has last seen a MAC address"
 QINQ, MIGRATION, EVPN = "a port with 802.1ad tags", "the port of a migrating VM", "EVPN"
 
 NOT_IN_TWIN = (TRANSIT, FUNCTION, QINQ, MIGRATION, EVPN, LEARNING)
@@ -127,6 +127,8 @@ def _of_datapath(network: ReadNetwork, uuid: str) -> list[str]:
         routers = network.northbound.where(nb.LogicalRouter, "_uuid", datapath.northbound, columns="options")
         return [COMMIT_ALL for router in routers if RouterOptions.ct_commit_all(router.options)]
     features = [PASSTHRU for port in network.localnets(uuid) if SwitchConfig.vlan_passthru(port.options)]
+    if len(network.localnets(uuid)) > 1:
+        features += [LEARNING for port in network.localnets(uuid) if SwitchPortOptions.localnet_learn_fdb(port.options)]
     return [*features, EVPN] if row and SwitchConfig.dynamic_routing_vni in row.external_ids else features
 
 
@@ -162,10 +164,7 @@ def _on_physical_network(network: ReadNetwork, journey: Journey, step: Step) -> 
     if journey.is_request and step.fields[_VIP_REGISTER] and network.localnet_at(step.fields[INPORT]):
         yield BALANCED_ON_ENTRY, step.boxes
     outport = network.port_at(step.fields[OUTPORT])
-    if outport and len(network.localnets(switch)) > 1 and SwitchPortOptions.localnet_learn_fdb(outport.options):
-        for mac, boxes in cases(step.fields[slot.ETH_DST], step.boxes):
-            if host_of_mac(network, switch, mac) == ANY_HOST:
-                yield LEARNING, boxes
+
     if outport and (router_port := network.peer(outport)):
         proxied = subnets(map(parse_address, proxied_by(network, outport)), ipv6=sent.ipv6)
         yield ARP_PROXY, within(step.destination, proxied.ranges(), step.boxes)[0]

@@ -98,3 +98,9 @@ def test_verdict_accounts_for_per_host_conntrack_in_acls_of_a_router_port():
 def test_every_verdict_is_known_and_right_if_the_outside_is_described(seed):
     results, wrong, _ = ask(seed, 70, is_described=True)
     assert not wrong and not results["unknown"]
+
+
+@pytest.mark.long
+def test_verdict_is_unknown_if_a_switch_learns_mac_addresses_on_several_segments():
+    results, wrong, _ = ask(8440, 6, lambda source, target, kind: (source, target) == ("m1-41", "m9-20"), is_described=True)
+    assert not wrong and set(results) == {"unknown"}
