@@ -14,6 +14,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
+from pyovn.cli.packages import reach_packages
 from pyovn.cli.services.daemon import Daemon
 from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, FLOWS_INSTALLED, FLOWS_STATUS, NOT_ON_STANDBY, STANDBY
 from pyovn.programs.services import service
@@ -42,6 +43,7 @@ class Handover(NamedTuple):
 
 def plan(db_sock: str) -> Handover | None:
     """The handover, if this host is a gateway and each of its HA chassis groups has a healthy standby. Call it while the switch runs."""
+    reach_packages()
     from pyovn.programs.services.gateways import CannotCheck, Gateways
 
     try:
@@ -72,6 +74,7 @@ def begin(switch: Daemon, handover: Handover | None) -> Handover | None:
 
 def confirm(switch: Daemon, handover: Handover, db_sock: str) -> None:
     """End the standby unless other gateways really claim the ports. BFD does not show whether their ovn-controller works."""
+    reach_packages()
     from pyovn.programs.services.gateways import CannotCheck, Gateways
 
     with suppress(CannotCheck):
