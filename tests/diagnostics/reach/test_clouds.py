@@ -104,3 +104,10 @@ def test_every_verdict_is_known_and_right_if_the_outside_is_described(seed):
 def test_verdict_is_unknown_if_a_switch_learns_mac_addresses_on_several_segments():
     results, wrong, _ = ask(8440, 6, lambda source, target, kind: (source, target) == ("m1-41", "m9-20"), is_described=True)
     assert not wrong and set(results) == {"unknown"}
+
+
+@pytest.mark.long
+@pytest.mark.xfail(strict=True, reason="the first connection's reply leaves untranslated, which only --pipeline shows; later ones work")
+def test_verdict_for_a_node_port_behind_routes_with_symmetric_replies():
+    _, wrong, _ = ask(8693, 1, lambda *question: question == ("internet", "203.0.113.12", KINDS[1]), is_described=True)
+    assert not wrong
