@@ -66,8 +66,7 @@ TABLES = {
         "{column}|0|{row}",
         DAEMONS,
         {
-            "CPU for a first miss, µs": "A miss in the first burst (µs of CPU)",
-            MISS: "A miss in a later burst (µs of CPU)",
+            MISS: "A miss in a burst (µs of CPU)",
             "CPU for a single miss, µs": "A miss that comes alone (µs of CPU)",
         },
     ),
@@ -135,6 +134,8 @@ def values(table: Table, rounds: list[Any], row: str, column: str) -> list[float
                 value = value[int(key) if key.isdigit() else key]
         except LookupError:
             sys.exit(f"headline: {table.command} did not measure '{row}' for {column}")
+        if value < 0:
+            sys.exit(f"headline: the noise of {table.command} exceeds '{row}' for {column}")
         found.append(value)
     return found
 
