@@ -11,6 +11,7 @@ from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.stages import ACL_EVAL, stage_named
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import place
+from pyovn.diagnostics.outside.segments import contested_learners
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import intersect
 from pyovn.diagnostics.reach.steps import Doubt, marked_ports
@@ -38,6 +39,19 @@ _NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
 def undefined_outcomes(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     for find in (contested_addresses, _ties, _contested_ports, _not_interconnected):
         yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
+
+
+def undefined_losses(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+    """Like `undefined_outcomes`, where the engine has followed the best case. Only a *yes* is then in doubt."""
+    for tie in journey.ties:
+        if {tie.flow.actions, tie.rival.actions} == {"ct_next;", "ct_dnat;"}:
+            fact = f"a route with ecmp_symmetric_reply and a load balancer of {place(tie.datapath)} match with the same priority"
+            yield f"{fact}, so only a connection's first packet may be translated", tie.boxes
+    for step in journey.steps:
+        if not step.datapath.is_router:
+            for port in contested_learners(network, step.datapath.uuid):
+                fact = f"{port.name} has localnet_learn_fdb, and only some hosts use its segment"
+                yield f"{fact}; the others drop the frames for the MAC addresses that it learns", step.boxes
 
 
 def _contested_ports(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:

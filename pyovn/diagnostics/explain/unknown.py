@@ -92,7 +92,7 @@ def _settled(part: Reachability, passage: Passage, box: Box, answer: Answer, unk
 
 def _unknown(network: ReadNetwork, part: Reachability, reasons: list[tuple[Passage, Reason]]) -> Undecided:
     by_sentence: dict[str, tuple[list[Box], Answer]] = {}
-    for passage, (sentence, boxes, _, _) in reasons:
+    for passage, (sentence, boxes, *_) in reasons:
         if sentence not in by_sentence:
             answer = _explained(network, part, passage, min(boxes))
             notes = tuple(note for note in answer.notes if note != sentence)
@@ -101,7 +101,7 @@ def _unknown(network: ReadNetwork, part: Reachability, reasons: list[tuple[Passa
     return [(tidy(boxes), answer) for boxes, answer in by_sentence.values()]
 
 
-def _reasons(network: ReadNetwork, passage: Passage) -> list[Reason]:
+def _reasons(network: ReadNetwork, passage: Passage) -> Iterator[Reason]:
     reasons: list[Reason] = []
     for journey in passage.journeys:
         reasons += (Reason(duplicate.sentence, boxes) for duplicate, boxes in duplicates_on(network, journey))
@@ -109,8 +109,11 @@ def _reasons(network: ReadNetwork, passage: Passage) -> list[Reason]:
         reasons += (Reason("", boxes, is_for_twin=True) for boxes in for_local_services(network, journey))
     for arrival in passage.arrivals:
         for sentence, boxes in snat_without_gateway(network, passage.context.sender.ip, arrival):
-            reasons.append(Reason(sentence, intersect(as_traffic(boxes), passage.answered)))
-    return [reason._replace(boxes=boxes) for reason in reasons if (boxes := to_others(as_traffic(reason.boxes)))]
+            reasons.append(Reason(sentence, boxes, only_loses=True))
+    for reason in reasons:
+        boxes = as_traffic(reason.boxes)
+        if boxes := to_others(intersect(boxes, passage.answered) if reason.only_loses else boxes):
+            yield reason._replace(boxes=boxes)
 
 
 def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:

@@ -11,9 +11,10 @@ from typing import TypeAlias
 from pyovn.diagnostics.network.hosts import is_mapped
 from pyovn.diagnostics.network.links import links
 from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork
+from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import sb
+from pyovn.schemas.nb_settings import SwitchPortOptions
 
 Segment: TypeAlias = tuple[str, int]
 
@@ -43,6 +44,18 @@ def segments_of(network: ReadNetwork, switch: str, host: int) -> list[LogicalPor
     """The localnet ports of a switch that a host may use."""
     localnets = network.localnets(switch)
     return [port for port in localnets if len(localnets) > 1 and is_mapped(network, host, port)] or localnets
+
+
+@remembered
+def contested_learners(network: ReadNetwork, switch: str) -> list[LogicalPort]:
+    """The localnet ports that learn MAC addresses for all hosts, although some hosts use another segment."""
+    localnets = network.localnets(switch)
+    learners = [port for port in localnets if SwitchPortOptions.localnet_learn_fdb(port.options)]
+    if not learners or len(localnets) == 1:
+        return []
+    hosts = [network.host_number(row.uuid) for row in network.southbound.where(sb.Chassis)] or [ANY_HOST]
+    used = {port for port in localnets for host in hosts if is_mapped(network, host, port)}
+    return [port for port in learners if port in used and len(used) > 1]
 
 
 def segment_at(network: ReadNetwork, number: object) -> LogicalPort | None:

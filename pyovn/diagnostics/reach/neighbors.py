@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, mac_in
 from pyovn.diagnostics.network.translations import distributed_addresses
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, PHYSICAL
+from pyovn.diagnostics.outside.segments import contested_learners
 from pyovn.diagnostics.reach.assignments import symbolic
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.space import Box, Divided, divide, intersect, subtract, tidy
@@ -257,6 +258,9 @@ def _asker(context: WalkContext, waiting: PacketSet, side: LogicalPort, source: 
 def get_fdb(walk: SetWalk, packets: PacketSet, action: neighbors.GetFdb) -> Sequence[PacketSet] | None:
     """`PORT = get_fdb(MAC);`: look up the port on which the MAC address was learned."""
     learned, target = {} if action.keyword == "get_remote_fdb" else walk.network.fdb(packets.datapath.uuid), subfield_of(action.target)
+    # Any frame can move the entries of these ports. The best case is that there is no entry, so that the frames are flooded.
+    for port in contested_learners(walk.network, packets.datapath.uuid):
+        learned = {mac: number for mac, number in learned.items() if number != walk.network.port_number(port.name)}
     parts, (known, others) = [], looked_up(read(packets.fields, subfield_of(action.mac)), learned, packets.boxes)
     for mac, boxes in [*known, (-1, tidy(others))] if others else known:
         parts.append(packets.copy(boxes))

@@ -43,6 +43,8 @@ MAX_HOPS = 40
 RESIDENT = re.compile(r'(?<!!)is_chassis_resident\("([^"]+)"\)')
 ROUTING = "ip.ttl--"
 """An action that the flows of routes have."""
+SYMMETRIC_REPLY = "ecmp_reply_eth = eth.src"
+"""The action that stores the next hop for a connection's replies."""
 DNAT_RANGE = re.compile(r"ct_dnat\w*\([^)]*,")
 """Matches DNAT to a range of ports."""
 _ZONE_POLICY = re.compile(r"_acl|_qos")
@@ -76,7 +78,8 @@ class Step(NamedTuple):
 @lru_cache(maxsize=KEPT)
 def is_forwarding(actions: str) -> bool:
     """Whether a flow outputs or routes packets, or chooses among logical or L4 destination ports."""
-    return any(action in actions for action in ("output;", ROUTING, "fwd_group(", "ct_lb_mark_local(")) or bool(DNAT_RANGE.search(actions))
+    forwarding = "output;", ROUTING, SYMMETRIC_REPLY, "fwd_group(", "ct_lb_mark_local("
+    return any(action in actions for action in forwarding) or bool(DNAT_RANGE.search(actions))
 
 
 _WITH_PORTS = exactly(PROTOCOLS.values()).ranges()

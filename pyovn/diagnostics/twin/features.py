@@ -23,7 +23,7 @@ from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import Box, intersect, tidy
 from pyovn.diagnostics.reach.steps import is_gateway_port, marked_ports
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT, within
-from pyovn.diagnostics.reach.walk import DNAT_RANGE, ROUTING, Step
+from pyovn.diagnostics.reach.walk import DNAT_RANGE, ROUTING, SYMMETRIC_REPLY, Step
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 from pyovn.schemas import nb, sb
@@ -37,18 +37,19 @@ FLOATING_IP, PORT_RANGE, GATEWAY_ROUTER = "a distributed floating IP", "an exter
 OWN_MAC, ROUTER_MAC = "a host with ovn-chassis-mac-mappings", "a host without ovn-chassis-mac-mappings"
 BETWEEN_HOSTS, VIP_ON_VLAN = "a physical network between two hosts", "a VIP on a tenant's physical network"
 BALANCED_ON_ENTRY = "a switch's load balancer for packets from a physical network"
+SYMMETRIC_DNAT = "DNAT with ecmp_symmetric_reply"
 _ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distributed load balancer"}
 _PORT_TYPES = {"external": EXTERNAL, "l2gateway": L2_GATEWAY, "vtep": VTEP}
 TRANSIT, FUNCTION = "another availability zone's port of a transit router", "the port of a network function"
-LEARNING = "the segment on which localnet_learn_fdb has last seen a MAC address"
 QINQ, MIGRATION, EVPN = "a port with 802.1ad tags", "the port of a migrating VM", "EVPN"
 
-NOT_IN_TWIN = (TRANSIT, FUNCTION, QINQ, MIGRATION, EVPN, LEARNING)
+NOT_IN_TWIN = (TRANSIT, FUNCTION, QINQ, MIGRATION, EVPN)
 """The features that the twin lacks too, because they need software or state outside the hosts' flows."""
 _ALONE = (*NOT_IN_TWIN, *_PORT_TYPES.values(), *_ACTIONS.values(), LEARNED_ROUTE, ARP_PROXY, PASSTHRU, PORT_RANGE, VIP_ON_VLAN)
 UNMODELLED = (
     *((feature,) for feature in _ALONE),
     (COMMIT_ALL, FLOATING_IP),
+    (SYMMETRIC_DNAT, GATEWAY_ROUTER),
     (BRIDGED, FLOATING_IP),
     (BRIDGED, ROUTER_MAC),
     (CENTRALIZED, ROUTER_MAC),
@@ -127,8 +128,6 @@ def _of_datapath(network: ReadNetwork, uuid: str) -> list[str]:
         routers = network.northbound.where(nb.LogicalRouter, "_uuid", datapath.northbound, columns="options")
         return [COMMIT_ALL for router in routers if RouterOptions.ct_commit_all(router.options)]
     features = [PASSTHRU for port in network.localnets(uuid) if SwitchConfig.vlan_passthru(port.options)]
-    if len(network.localnets(uuid)) > 1:
-        features += [LEARNING for port in network.localnets(uuid) if SwitchPortOptions.localnet_learn_fdb(port.options)]
     return [*features, EVPN] if row and SwitchConfig.dynamic_routing_vni in row.external_ids else features
 
 
@@ -142,6 +141,8 @@ def _in_router(network: ReadNetwork, journey: Journey, step: Step) -> Iterator[F
         return
     if DNAT_RANGE.search(step.actions):
         yield PORT_RANGE, step.boxes
+    if SYMMETRIC_REPLY in step.actions and step.destination != sent.destination:
+        yield SYMMETRIC_DNAT, step.boxes
     inport = network.port_at(step.fields[INPORT])
     if inport and is_gateway_port(inport):
         yield (

@@ -101,13 +101,19 @@ def test_every_verdict_is_known_and_right_if_the_outside_is_described(seed):
 
 
 @pytest.mark.long
-def test_verdict_is_unknown_if_a_switch_learns_mac_addresses_on_several_segments():
-    results, wrong, _ = ask(8440, 6, lambda source, target, kind: (source, target) == ("m1-41", "m9-20"), is_described=True)
-    assert not wrong and set(results) == {"unknown"}
+def test_only_a_yes_is_in_doubt_if_a_switch_learns_mac_addresses_on_several_segments():
+    results, wrong, _ = ask(8440, 60, lambda source, target, kind: source.startswith("m9-"), is_described=True)
+    assert not wrong and set(results) == {"unknown", "no"}
 
 
 @pytest.mark.long
-@pytest.mark.xfail(strict=True, reason="the first connection's reply leaves untranslated, which only --pipeline shows; later ones work")
-def test_verdict_for_a_node_port_behind_routes_with_symmetric_replies():
-    _, wrong, _ = ask(8693, 1, lambda *question: question == ("internet", "203.0.113.12", KINDS[1]), is_described=True)
-    assert not wrong
+def test_learning_on_several_segments_causes_no_doubt_unless_hosts_disagree():
+    results, wrong, _ = ask(8648, 40, is_described=True)
+    assert not wrong and set(results) == {"yes", "no"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("seed", "node"), [(8677, "203.0.113.11"), (8693, "203.0.113.12")])
+def test_node_port_behind_routes_with_symmetric_replies_gets_no_yes(seed, node):
+    results, _, _ = ask(seed, 1, lambda *question: question == ("internet", node, KINDS[1]), is_described=True)
+    assert results in ({"unknown": 1}, {"no": 1})
