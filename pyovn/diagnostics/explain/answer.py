@@ -165,8 +165,7 @@ def _verified(attempts: list[Question], result: Answer) -> Answer:
     question = attempts[0]
     journeys = [journey for attempt in attempts for journey in attempt.journeys]
     reasons = [reason for journey in journeys for reason in reasons_to_doubt(question.network, journey)]
-    if not result.reached and all(reason.only_loses for reason in reasons):
-        reasons = []
+    reasons = [reason for reason in reasons if result.reached or not reason.only_loses]
     doubted = _doubted(result, reasons) if reasons else result
     twin_decides = bool(reasons) and result.certain and all(reason.is_for_twin for reason in reasons)
     if not twin_decides and question.pipeline != "always":

@@ -38,6 +38,16 @@ def test_rules_of_one_priority_do_not_affect_packets_on_which_they_agree(net):
     assert statuses(net, "vm1 vm2 tcp/22") == {NO}
 
 
+def test_symmetric_replies_beside_a_load_balancer_leave_only_a_no_certain(net):
+    type_in(net, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1")
+    type_in(net, "lb-add web 172.16.0.9:80 10.0.2.2:80 -- lr-lb-add r1 web")
+    assert statuses(net, "internet 172.16.0.9 tcp/80") == {YES}
+    type_in(net, "--ecmp-symmetric-reply lr-route-add r1 1.0.0.0/8 172.16.0.254")
+    assert statuses(net, "internet 172.16.0.9 tcp/80") == {UNKNOWN}
+    type_in(net, "acl-add db to-lport 5 tcp drop")
+    assert statuses(net, "internet 172.16.0.9 tcp/80") == {NO}
+
+
 def test_check_refuses_a_second_nat_rule_for_a_floating_ip(net):
     type_in(net, FLOATING)
     net.must("node1", "echo must internet 172.16.0.9 tcp/80 > floating.reach")
