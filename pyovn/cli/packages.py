@@ -9,7 +9,7 @@ import sys
 
 def reach_packages() -> None:
     """Make third-party packages importable, if Python was started with -S."""
-    if sys.flags.no_site:
+    if "site" not in sys.modules:
         import site
 
         site.main()

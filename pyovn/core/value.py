@@ -6,7 +6,7 @@
 
 Daemons create hundreds of thousands of instances, so there `Value` is msgspec's `Struct` and the enumerations come from `enum`.
 Importing those two modules takes longer than running a command-line tool. The tools' launcher therefore starts Python without `site`,
-and this module then exports the equivalent classes of `plain_value`.
+and this module then exports the equivalent classes of `plain_value`, unless the tool has loaded `site` for longer work.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from __future__ import annotations
 import sys
 
 TYPE_CHECKING = False
-if TYPE_CHECKING or not sys.flags.no_site:
+if TYPE_CHECKING or "site" in sys.modules:
     from enum import Enum, IntEnum, IntFlag
 
     from msgspec import Struct as Value

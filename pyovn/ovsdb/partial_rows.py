@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import repeat
 from typing import Any, NoReturn, TypeVar
 
-from pyovn.ovsdb.row import Table, defaults_of, make
+from pyovn.ovsdb.row import Table, column_default, make
 
 T = TypeVar("T", bound=Table)
 
@@ -25,11 +25,11 @@ def typed_rows(table: type[T], rows: Sequence[Mapping[str, Any]]) -> list[T]:
     if not rows:
         return []
     columns: list[Iterable[object]] = []
-    for name, default in defaults_of(table).items():
+    for name in table.__columns__:
         if name not in rows[0]:
             columns.append(repeat(_NotFetched()))
             continue
-        values = [row[name] for row in rows]
+        values, default = [row[name] for row in rows], column_default(table, name)
         if isinstance(default, tuple):
             values = [tuple(value) if type(value) is list else (value,) for value in values]
         elif default is None or values[0] == []:

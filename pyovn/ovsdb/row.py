@@ -262,6 +262,12 @@ def defaults_of(table: type[Table]) -> dict[str, Any]:
     return {name: default_of(column.type) for name, column in table_schema(table).columns.items()}
 
 
+@cache
+def column_default(table: type[Table], name: str) -> Any:
+    """The default value of a declared table's column. Unlike `defaults_of`, this parses only one annotation."""
+    return default_of(_declared(table.__module__, table.__annotations__[name])[0])
+
+
 def default_of(type_: Type) -> Any:
     """The default value of a type: empty if the type allows that, else built from default atoms."""
     if type_.is_map:

@@ -7,16 +7,16 @@ from typing import TYPE_CHECKING, TypeVar
 
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
-from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
 from pyovn.diagnostics.explain.result import Answer, Hop
 from pyovn.diagnostics.network.names import readable_names, renamed
 from pyovn.diagnostics.network.view import ReadNetwork
 
 if TYPE_CHECKING:
+    from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
     from pyovn.diagnostics.policy.difference import TrafficChange
     from pyovn.diagnostics.policy.expectations import CheckResult
 
-Listing = TypeVar("Listing", TrafficTable, "CheckResult")
+Listing = TypeVar("Listing", "TrafficTable", "CheckResult")
 MAX_CHANGES = 6
 _SECTIONS = ("passes", "only_ipv4", "only_ipv6", "sometimes", "one_way", "unknown", "nothing", "against")
 
@@ -63,7 +63,7 @@ def readable_changes(network: ReadNetwork, changes: tuple[TrafficChange, ...]) -
 def readable_table(network: ReadNetwork, table: Listing) -> Listing:
     """The same for a table of `pyovn why`, or a result of `pyovn check`."""
     sections: dict[str, tuple[TrafficLine, ...]] = {field: getattr(table, field) for field in _SECTIONS if hasattr(table, field)}
-    lists = {"on_no_host": table.on_no_host} if isinstance(table, TrafficTable) else {}
+    lists = {"on_no_host": table.on_no_host} if hasattr(table, "on_no_host") else {}
     ports = set(lists.get("on_no_host", ()))
     for lines in sections.values():
         ports |= _shown_ports(lines)

@@ -10,9 +10,7 @@ from pyovn.cli.why.readable import readable_answer, readable_table
 from pyovn.cli.why.text import answer_lines, as_json, as_text, table_lines
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.answer import decide, is_one_kind, traffic_of
-from pyovn.diagnostics.explain.listing import passing, table_of
 from pyovn.diagnostics.explain.question import Question, kind_of
-from pyovn.diagnostics.explain.survey import SurveyTerms
 from pyovn.diagnostics.network.endpoints import namesakes
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.groups import is_name, single_end
@@ -72,6 +70,8 @@ def _decision(
         and decision.destination == goal.name
         and (decision.way or not decision.pipeline)
     ):
+        from pyovn.diagnostics.explain.listing import passing
+
         decision = replace(decision, passes=passing(question))
     return decision
 
@@ -130,6 +130,9 @@ def about_pair(
 
 def about_groups(network: ReadNetwork, words: Sequence[str], options: Collection[str]) -> tuple[int, str]:
     """Answer a question about groups with a table of the pairs that can reach each other. Returns (exit status, output)."""
+    from pyovn.diagnostics.explain.listing import table_of
+    from pyovn.diagnostics.explain.survey import SurveyTerms
+
     if "pipeline" in options:
         raise Unclear("--pipeline needs two single endpoints and one kind of packet")
     table = table_of(network, words[0], words[1], SurveyTerms(traffic_of(words[2:]), "no-hosts" not in options, by_aliases=True))

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any
 
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
-from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
 from pyovn.diagnostics.explain.result import Answer, Hop
 from pyovn.diagnostics.network.words import Command, is_complete, notes_of
 
 if TYPE_CHECKING:
+    from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
     from pyovn.diagnostics.policy.expectations import CheckResult
 
 MAX_NAMES, MAX_LINES, WIDEST_COLUMN = 4, 12, 48

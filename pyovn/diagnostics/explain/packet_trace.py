@@ -181,7 +181,7 @@ def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] =
     notes = {row.uuid: row for rows in fetched for row in rows}
     tables = []
     for datapath, flow, fields in steps:
-        row = notes.get(flow.uuid, sb.LogicalFlow())
+        row = notes.get(flow.uuid) or sb.LogicalFlow()
         seen = [number_in(value, packet) for value in fields] if packet else cast("PacketFields", fields)
         stage, hint = FlowIds.stage_name(row.external_ids), FlowIds.stage_hint(row.external_ids)
         if flow.match:

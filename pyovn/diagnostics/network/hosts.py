@@ -17,7 +17,8 @@ _TUNNELS_DOWN = ChassisReports.ovn_tunnels_down
 
 def _private(network: ReadNetwork, chassis: sb.Chassis | Host) -> sb.ChassisPrivate:
     """The `Chassis_Private` row of a chassis, without `nb_cfg`, which changes often."""
-    return next(iter(network.southbound.where(sb.ChassisPrivate, "name", chassis.name, columns="external_ids")), sb.ChassisPrivate())
+    rows = network.southbound.where(sb.ChassisPrivate, "name", chassis.name, columns="external_ids")
+    return rows[0] if rows else sb.ChassisPrivate()
 
 
 @remembered

@@ -9,7 +9,7 @@ from typing import Any
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, parse_address
 from pyovn.diagnostics.network.fetch import Fetch, present
 from pyovn.diagnostics.network.memory import ResultCache, RowListCache, remembered
-from pyovn.diagnostics.network.rows import NORTHBOUND, SOUTHBOUND, FetchedRows
+from pyovn.diagnostics.network.rows import MANY, NORTHBOUND, SOUTHBOUND, FetchedRows
 from pyovn.diagnostics.outside.model import DEFAULTS, Outside
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, named_datapath, port_of
 from pyovn.logical.hosts import parse_bridge_mappings
@@ -155,6 +155,10 @@ class ReadNetwork:
     def peers(self, datapath: str) -> list[LogicalPort]:
         """The ports of other datapaths that are linked to this one."""
         sides = [port for port in self.ports(datapath) if PortOptions.peer in port.options]
+        if len(sides) > MANY:
+            # So many look-ups would fetch the whole table, most of whose rows are VMs.
+            for rows in self.southbound.prefetch(sb.PortBinding, "type", PAIRED).found.values():
+                self.southbound.note(sb.PortBinding, "logical_port", rows.values())
         self.southbound.prefetch(sb.PortBinding, "logical_port", [PortOptions.peer(port.options) for port in sides])
         return list(filter(None, map(self.peer, sides)))
 

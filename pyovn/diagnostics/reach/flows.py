@@ -104,6 +104,8 @@ class LogicalTable:
     ) -> list[sb.LogicalFlow]:
         """The flows that some of these packets may match, by precedence. `name_of` returns the name of a port number."""
         listed, _, by_group = self.possible_flows(fields)
+        if not self._indexes and not by_group:
+            return listed
         keyed = [flow for index in self._indexes for flow in index.candidates(fields, boxes, name_of)]
         for at, flows in by_group.items():
             keyed += (flow for name in groups_of(at, flows) for flow in flows[name])

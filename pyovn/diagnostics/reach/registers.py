@@ -27,6 +27,7 @@ Term: TypeAlias = tuple[int, int, int]
 
 _SIMPLE = re.compile(r"!?(?:reg|flags|ct\.|ct_mark|vlan\.present)[\w.\[\]]*(?: == \d+)?")
 _HEADER = re.compile(r"(ip[46]?|arp|tcp|udp|sctp|icmp[46]?)(?:\.(?:src|dst|type|tpa|spa) == [^|&*]*)?")
+_ND_OR_MLD = re.compile(r"(?:nd|mld)\w*(?: \|\| (?:nd|mld)\w*)*")
 _ALIKE = ~(ETH_IPV4 ^ ETH_IPV6) & 0xFFFF
 _FRAMES = {
     "ip4": (slot.ETH_TYPE, ETH_IPV4, 0xFFFF), "ip6": (slot.ETH_TYPE, ETH_IPV6, 0xFFFF), "arp": (slot.ETH_TYPE, ETH_ARP, 0xFFFF),
@@ -65,6 +66,8 @@ def guard_of(match: str) -> Guard:
 def _of_part(part: str) -> Guard:
     if header := _HEADER.fullmatch(part):
         return Guard((_FRAMES.get(header[1], _FRAMES["ip"]),), part in ("ip4", "ip6", "arp"))
+    if _ND_OR_MLD.fullmatch(part):
+        return Guard((_FRAMES["ip6"],), False)
     try:
         found = annotate(parse(part)) if _SIMPLE.fullmatch(part) else None
     except LogicalError:

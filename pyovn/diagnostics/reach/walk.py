@@ -147,6 +147,7 @@ class SetWalk:
         """The packets at each flow that `is_forwarding`, in the order of their paths."""
         self.ties: list[Tie] = []
         """The packets for which it is undefined which of two flows applies."""
+        self._tables = tables_in(self.network)
         self._waiting: dict[tuple[int, int, str], list[PacketSet]] = {}
         self._remote_ports: dict[str, tuple[Range, ...]] = {}
         self._order: list[tuple[int, int, str]] = []
@@ -178,7 +179,7 @@ class SetWalk:
 
     def _skip_register_tables(self, packets: PacketSet) -> PacketSet:
         """Advance packets past the tables that only test and set registers, and past this zone's ACLs and QoS rules for remote ports."""
-        table_at, visits, uuid, word = tables_in(self.network).table, self.context.visits, packets.datapath.uuid, _WORDS[packets.pipeline]
+        table_at, visits, uuid, word = self._tables.table, self.context.visits, packets.datapath.uuid, _WORDS[packets.pipeline]
         remote = self._remote_ports.get(uuid)
         if remote is None:
             remote = self._remote_ports[uuid] = _remote_port_numbers(self.network, uuid)
@@ -191,7 +192,7 @@ class SetWalk:
                 packets.table += 1
                 continue
             foreign, local = within(fields[_OWN_PORT[packets.pipeline]], remote, packets.boxes) if remote else _NEITHER
-            if foreign and _ZONE_POLICY.search(tables_in(self.network).stage_name(table)):
+            if foreign and _ZONE_POLICY.search(self._tables.stage_name(table)):
                 if not local:
                     packets.table += 1
                     continue
@@ -208,7 +209,7 @@ class SetWalk:
 
     def _visit(self, packets: PacketSet) -> None:
         """Divide packets among the flows of their table."""
-        table = tables_in(self.network).table((packets.datapath.uuid, (_WORDS[packets.pipeline], packets.table)))
+        table = self._tables.table((packets.datapath.uuid, (_WORDS[packets.pipeline], packets.table)))
         name_of, groups = self.network.port_number.names.__getitem__, partial(groups_of, self.network, packets)
         flows = table.candidates(packets.fields, packets.boxes, name_of, groups)
         if left := self._try_all(flows, packets):
