@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from pyovn import forward
-from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable
 from pyovn.cli.ctl.grammar import MAX_TIMEOUT_S
 from pyovn.cli.options import CLIENT_LOGGING, CLIENT_TLS, COMMON, DAEMON, Option, Options, parse_options
@@ -12,10 +11,8 @@ from pyovn.core.number import whole_number
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
-    from typing import Any
 
-    from pyovn.cli.client import Client, Connect, OpenSwitch, Switch, Writer
-    from pyovn.diagnostics.trace.network import Select
+    from pyovn.cli.client import Connect, OpenSwitch, Switch, Writer
     from pyovn.diagnostics.trace.request import Request
     from pyovn.logical.actions.learned import Endpoint
 
@@ -118,20 +115,6 @@ def make_request(line: Options, words: Options) -> Request:
     return Request(words.operands[-1], datapath, forms, assumptions, "no-friendly-names" not in line)
 
 
-def select_through(client: Client, database: str = DATABASE) -> Select:
-    """A function that reads rows with `select` operations, so that the server sends only the rows that the trace needs."""
-    from pyovn.ovsdb.data.plain import plain
-
-    def select(table: str, where: Sequence[list[Any]], columns: Sequence[str]) -> list[dict[str, Any]]:
-        operation = ops.select(table, where, columns)
-        result = client.call("transact", [database, operation])[0]
-        if "error" in result:
-            raise ServerError(result)
-        return [{column: plain(value) for column, value in row.items()} for row in result["rows"]]
-
-    return select
-
-
 def default_remote(env: Mapping[str, str], which: str = "sb") -> str:
     """The southbound database on this machine, or with "nb" the northbound one."""
     return env.get(f"OVN_{which.upper()}_DB") or f"unix:{env.get('OVN_RUNDIR') or '/var/run/ovn'}/ovn{which}_db.sock"
@@ -164,6 +147,7 @@ def answer(
     """The output for a request."""
     from dataclasses import replace
 
+    from pyovn.cli.why.servers import fetch_through
     from pyovn.diagnostics.trace.network import Network
     from pyovn.diagnostics.trace.request import answer as trace
 
@@ -187,7 +171,7 @@ def answer(
             remote = line.last("rows", default_remote(env, "nb"))
             with closing(connect(Target(remote, "OVN_Northbound", leader_only=False, tls=tls_of(line)))) as northbound:
                 request = replace(request, rows=RowsBehind(northbound, client).lines)
-        return trace(Network(select_through(client)), replace(request, rules=rules_through(switch) if switch else None), warn)
+        return trace(Network(fetch_through(client, DATABASE)), replace(request, rules=rules_through(switch) if switch else None), warn)
     finally:
         client.close()
         if switch is not None:

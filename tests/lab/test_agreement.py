@@ -14,7 +14,8 @@ from typing import TypeAlias
 
 import pytest
 
-from pyovn.cli.trace import select_through
+from pyovn.cli.trace import DATABASE
+from pyovn.cli.why.servers import fetch_through
 from pyovn.diagnostics.trace import network as traced
 from pyovn.diagnostics.trace.request import fate
 from pyovn.lab import Network
@@ -67,7 +68,7 @@ def told(network: Network, machine: Machine, frame: bytes, plugged: set[str]) ->
     central = network.nodes[NODES[0]].central
     assert central is not None
     client = central.databases.connect("trace")
-    trace = fate(traced.Network(select_through(client)), machine.name, parse_flow(frame), lambda text: None)
+    trace = fate(traced.Network(fetch_through(client, DATABASE)), machine.name, parse_flow(frame), lambda text: None)
     client.close()
     # A packet without a destination MAC is not output: ovn-controller buffers it.
     left = Counter((port, seen(flow)) for port, flow in trace.departures if port in plugged and flow[slot.ETH_DST])

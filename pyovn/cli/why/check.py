@@ -10,7 +10,7 @@ from pyovn.cli.why.invocation import NO, NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, W
 from pyovn.cli.why.readable import readable_table
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_lines
-from pyovn.diagnostics.network import rows
+from pyovn.diagnostics.network import view
 from pyovn.diagnostics.network.fetch import typed
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.model import DEFAULTS, Outside
@@ -88,8 +88,8 @@ class WatchedNetwork(ReadNetwork):
         super().__init__(typed(northbound.fetch), typed(southbound.fetch), watching=True, outside=outside)
         self._servers = northbound, southbound
         self.chores = [northbound.listen, southbound.listen]
-        northbound.watch(rows.NORTHBOUND)
-        southbound.watch(rows.SOUTHBOUND)
+        northbound.watch(view.NORTHBOUND)
+        southbound.watch(view.SOUTHBOUND)
 
     def follow(self, seconds: float) -> bool:
         """Apply the changes that have arrived or arrive within this time; returns whether there were any."""

@@ -216,7 +216,7 @@ def all_controllers(node: Node) -> Iterator[Finding]:
 
 
 def _progress(node: Node, names: list[str]) -> dict[str, int]:
-    return {row.name: row.nb_cfg for row in node.rows(sb.ChassisPrivate, "name nb_cfg") if row.name in names}
+    return {row.name: row.nb_cfg for row in node.current_rows(sb.ChassisPrivate, "name nb_cfg") if row.name in names}
 
 
 def are_all_behind(node: Node, names: list[str]) -> bool:

@@ -105,7 +105,7 @@ def _evidence_of_hosts(node: Node, local: set[str]) -> str:
 def _configured_names(node: Node) -> Iterator[str]:
     yield from (row.chassis_name for row in node.rows(nb.GatewayChassis, "chassis_name"))
     yield from (row.chassis_name for row in node.rows(nb.HAChassis, "chassis_name"))
-    for row in node.bindings("chassis", [["set", []]]):
+    for row in node.bindings("chassis", [None]):
         if row.type != "remote":
             yield from (*PortOptions.requested_chassis(row.options).split(","), PortOptions.l3gateway_chassis(row.options))
 

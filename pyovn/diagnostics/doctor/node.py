@@ -13,6 +13,7 @@ from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
 from pyovn.diagnostics.catalogue.hosts import Host, hosts_of
 from pyovn.diagnostics.doctor.system import THIS_HOST, CannotCheck, Device, IpObject, System
 from pyovn.diagnostics.network.fetch import Fetch, typed
+from pyovn.diagnostics.network.rows import FetchedRows
 from pyovn.logical.hosts import listed
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, parse_cluster_status
 from pyovn.ovsdb.row import Table
@@ -47,8 +48,8 @@ _BINDING = "logical_port type datapath tunnel_key chassis additional_chassis ha_
 _INTERFACE = "name type ofport error admin_state link_state mtu mtu_request options external_ids bfd_status"
 
 
-def _conditions(column: str, values: Iterable[Any]) -> list[list[Any]]:
-    return [[column, "==", value] for value in values] if column else [[]]
+def _select(rows: FetchedRows, table: type[T], columns: str, column: str, values: Iterable[Any]) -> list[T]:
+    return rows.among(table, column, list(values) if column else [""], columns=columns)
 
 
 def _time_of(line: str) -> float:
@@ -84,8 +85,7 @@ class Node:
         self._connections: dict[tuple[str, str], Fetch | CannotCheck] = {}
         self._sequence_numbers: dict[str, tuple[int, float]] = {}
         self._outputs: dict[tuple[str, ...], str | CannotCheck] = {}
-        self._ports_on: dict[str, list[sb.PortBinding]] = {}
-        self._flows: dict[tuple[str, str], dict[str, list[sb.LogicalFlow]]] = {}
+        self._rows = FetchedRows(self.fetch, {})
         self.port_of: dict[str, vswitch.Port] = {}
         """The Port row of each interface of `bridges`, by the interface's name."""
         self._other_ends: dict[str, Device | CannotCheck | None] = {}
@@ -212,8 +212,9 @@ class Node:
         return self.system.exists(self.control_socket(RELAY))
 
     def relay_rows(self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()) -> list[T]:
-        """Like `rows`, from the local relay."""
-        return self._rows_at(f"unix:{self._ovn_rundir}/{RELAY}.sock", table, columns, _conditions(column, values))
+        """Like `current_rows`, from the local relay."""
+        fetch = partial(self.fetch, remote=f"unix:{self._ovn_rundir}/{RELAY}.sock")
+        return _select(FetchedRows(fetch, {}), table, columns, column, values)
 
     def is_relay_connected(self) -> bool:
         return any(row.connected for row in self.relay_rows(server_schema.Database, "connected", "name", [SOUTHBOUND]))
@@ -290,25 +291,31 @@ class Node:
 
     def rows(self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()) -> list[T]:
         """All rows of a table, or those that have one of the values in `column`."""
-        return self._rows_at(self.remote(_DATABASES[table.__module__]), table, columns, _conditions(column, values))
+        return _select(self._rows, table, columns, column, values)
+
+    def current_rows(self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()) -> list[T]:
+        """Like `rows`, but read again on each call."""
+        return _select(FetchedRows(self.fetch, {}), table, columns, column, values)
 
     def with_uuids(self, table: type[T], columns: str, uuids: Iterable[str | None]) -> list[T]:
-        return self.rows(table, columns, "_uuid", [["uuid", uuid] for uuid in sorted(set(filter(None, uuids)))])
+        return self.rows(table, columns, "_uuid", sorted(set(filter(None, uuids))))
 
     def first_requests(self) -> list[Callable[[], object]]:
         """One request to each socket that a daemon of this machine can have, and to each database that an option names."""
         daemons = ("ovsdb-server", "ovs-vswitchd", "ovs-monitor-ipsec", "ovn-controller", "ovn-northd", *SERVERS.values(), RELAY)
         requests: list[Callable[[], object]] = [partial(self.system.ask, daemon, "version") for daemon in daemons]
-        requests += [partial(self.rows, vswitch.OpenvSwitch, ""), partial(self.rows, nb.NBGlobal, "")]
+        requests += [partial(self.current_rows, vswitch.OpenvSwitch, ""), partial(self.current_rows, nb.NBGlobal, "")]
         requests.append(partial(self.try_southbound, self._options.get("sb") or self._default_southbound))
         return [*requests, self.is_relay_connected]
 
     def try_southbound(self, remote: str) -> None:
         """Raise `CannotCheck` if the southbound database does not answer at `remote`."""
-        self._rows_at(remote, sb.SBGlobal, "", [[]])
+        self.fetch(sb.SBGlobal, [[]], ["_uuid"], remote)
 
-    def _rows_at(self, remote: str, table: type[T], columns: str, conditions: list[list[Any]]) -> list[T]:
+    def fetch(self, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str], remote: str = "") -> list[list[T]]:
+        """A `Fetch` for the tables of all databases. A server that has failed is not asked again."""
         database = _DATABASES[table.__module__]
+        remote = remote or self.remote(database)
         if (key := (remote, database)) not in self._connections:
             try:
                 self._connections[key] = typed(self.system.database(database, remote, self.client_tls_files() if "ssl:" in remote else {}))
@@ -317,14 +324,14 @@ class Node:
         if isinstance(fetch := self._connections[key], CannotCheck):
             raise fetch
         try:
-            return [row for some in fetch(table, conditions, ("_uuid", *columns.split())) for row in some]
+            return fetch(table, conditions, columns)
         except CannotCheck as error:
             self._connections[key] = error
             raise
 
     def counter(self, database: str, column: str) -> int:
         """The current value of a sequence number, such as `cur_cfg`."""
-        return sum(getattr(row, column) for row in self.rows(ROOTS[database], column))
+        return sum(getattr(row, column) for row in self.current_rows(ROOTS[database], column))
 
     def sequence_number(self, database: str) -> tuple[int, float]:
         """The database's `nb_cfg` or `next_cfg`, which its daemons must catch up with, and the time at which it was read."""
@@ -469,22 +476,13 @@ class Node:
 
     def ports_on(self, datapaths: Iterable[str]) -> list[sb.PortBinding]:
         """The port bindings of the switches or routers with these datapath UUIDs."""
-        wanted = sorted(set(datapaths))
-        new: dict[str, list[sb.PortBinding]] = {uuid: [] for uuid in wanted if uuid not in self._ports_on}
-        for row in self.bindings("datapath", (["uuid", uuid] for uuid in new)):
-            new[row.datapath].append(row)
-        self._ports_on |= new
-        return [row for uuid in wanted for row in self._ports_on[uuid]]
+        return self.bindings("datapath", sorted(set(datapaths)))
 
     def flows(self, stage: str, columns: str, datapaths: Collection[str]) -> list[sb.LogicalFlow]:
         """Logical flows that include those of a stage which belong to only one of these datapaths."""
-        conditions: dict[str, list[Any]] = {uuid: ["logical_datapath", "==", ["uuid", uuid]] for uuid in datapaths}
-        known = self._flows.setdefault((stage, columns), {})
-        if len(datapaths) > FEW_DATAPATHS or stage in known:
-            conditions = {stage: ["external_ids", "includes", ["map", [["stage-name", stage]]]]}
-        for key in conditions.keys() - known.keys():
-            known[key] = self._rows_at(self.remote(SOUTHBOUND), sb.LogicalFlow, columns, [conditions[key]])
-        return [row for key in conditions for row in known[key]]
+        if len(datapaths) > FEW_DATAPATHS:
+            return self.rows(sb.LogicalFlow, columns, "external_ids", [("stage-name", stage)])
+        return self.rows(sb.LogicalFlow, columns, "logical_datapath", sorted(datapaths))
 
     @cached_property
     def always_tunnels(self) -> bool:
@@ -493,7 +491,7 @@ class Node:
     @cached_property
     def bound_ports(self) -> list[sb.PortBinding]:
         """The port bindings of this host."""
-        return self.bindings("chassis", [["uuid", self.chassis.uuid]])
+        return self.bindings("chassis", [self.chassis.uuid])
 
     @cached_property
     def localnets(self) -> dict[str, list[sb.PortBinding]]:
@@ -506,17 +504,13 @@ class Node:
     @cached_property
     def unbound_ports(self) -> list[sb.PortBinding]:
         """The VM ports that no host has bound."""
-        rows = self.rows(sb.PortBinding, "logical_port type parent_port options mac", "chassis", [["set", []]])
+        rows = self.rows(sb.PortBinding, "logical_port type parent_port options mac", "chassis", [None])
         return [row for row in rows if not row.type]
-
-    @cached_property
-    def redirect_ports(self) -> list[sb.PortBinding]:
-        return self.bindings("type", ["chassisredirect"])
 
     @cached_property
     def router_ports(self) -> dict[str, sb.PortBinding]:
         """The ports of distributed routers, their peers and their chassisredirect ports, keyed and sorted by name."""
-        return dict(sorted((row.logical_port, row) for row in (*self.bindings("type", ["patch"]), *self.redirect_ports)))
+        return dict(sorted((row.logical_port, row) for row in self.bindings("type", ["patch", "chassisredirect"])))
 
     @cached_property
     def gateway_ports(self) -> list[tuple[sb.PortBinding, list[sb.PortBinding]]]:
@@ -526,9 +520,9 @@ class Node:
     @cached_property
     def standby_ports(self) -> list[tuple[sb.PortBinding, list[sb.PortBinding]]]:
         """Like `gateway_ports`, for the ports whose HA chassis group has this host."""
-        own = {row.uuid for row in self.rows(sb.HAChassis, "chassis", "chassis", [["uuid", self.chassis.uuid]])}
+        own = {row.uuid for row in self.rows(sb.HAChassis, "chassis", "chassis", [self.chassis.uuid])}
         groups = self.rows(sb.HAChassisGroup, "ha_chassis") if own else []
-        asked = (["uuid", row.uuid] for row in groups if not own.isdisjoint(row.ha_chassis))
+        asked = (row.uuid for row in groups if not own.isdisjoint(row.ha_chassis))
         return self._on_physical_networks(self.bindings("ha_chassis_group", asked))
 
     def _on_physical_networks(self, bindings: list[sb.PortBinding]) -> list[tuple[sb.PortBinding, list[sb.PortBinding]]]:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from typing import Any, TypeVar
 
 from pyovn.diagnostics.clouds.cloud import Cloud
 from pyovn.diagnostics.clouds.known import display_name, owner_of
@@ -13,23 +12,15 @@ from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.network.names import distinct_names, name_in_dns, names_by_address, renamed, words_in
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import Command
-from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
-
-T = TypeVar("T", bound=Table)
 
 
 def with_owners_fix(node: Node, finding: Finding) -> Finding:
     direct = finding.fix
     if not isinstance(direct, Command) or (cloud := _cloud(node, finding.port)) is None:
         return finding
-
-    def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
-        names = " ".join(columns[1:])
-        return [node.rows(table, names, each[0], each[2:]) if each else node.rows(table, names) for each in conditions]
-
     subject = cloud.describe(nb.LogicalSwitchPort, finding.port, {}) if finding.port else ""
-    return finding._replace(fix=cloud.fix_line(ReadNetwork(fetch, fetch), direct, subject))
+    return finding._replace(fix=cloud.fix_line(ReadNetwork(node.fetch, node.fetch), direct, subject))
 
 
 def with_readable_names(node: Node, findings: Sequence[Finding]) -> list[Finding]:
@@ -37,7 +28,7 @@ def with_readable_names(node: Node, findings: Sequence[Finding]) -> list[Finding
     names = {}
     with suppress(CannotCheck):
         words = sorted(words_in(each.problem for each in findings))
-        rows = node.rows(sb.PortBinding, "logical_port external_ids datapath mac", "logical_port", words) if words else []
+        rows = node.rows(sb.PortBinding, "logical_port external_ids datapath mac", "logical_port", words)
         ports = [row for row in rows if owner_of(row.logical_port, row.external_ids)]
         records = node.rows(sb.DNS, "records datapaths") if ports else []
         for port in ports:

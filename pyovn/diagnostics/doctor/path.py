@@ -75,10 +75,9 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
 def _subports(node: Node, parents: Collection[str]) -> dict[str, list[str]]:
     """The nested ports and virtual ports of each VM."""
     found: dict[str, list[str]] = {}
-    if parents:
-        for column in ("parent_port", "virtual_parent"):
-            for row in node.rows(sb.PortBinding, f"logical_port {column}", column, parents):
-                found.setdefault(getattr(row, column), []).append(row.logical_port)
+    for column in ("parent_port", "virtual_parent"):
+        for row in node.rows(sb.PortBinding, f"logical_port {column}", column, parents):
+            found.setdefault(getattr(row, column), []).append(row.logical_port)
     return found
 
 

@@ -94,8 +94,7 @@ def _pings(node: Node, wanted: list[vswitch.Interface]) -> Iterator[tuple[str, s
         router = next((row for row in node.bindings("logical_port", sides) if _ipv4(row)), None)
         hosts = {ip for row in ports for ip in ips.get(row.chassis, ())}
         if router:
-            for datapath in node.rows(sb.DatapathBinding, "tunnel_key", "_uuid", [["uuid", switch]]):
-                assert router is not None
+            for datapath in node.rows(sb.DatapathBinding, "tunnel_key", "_uuid", [switch]):
                 keys = datapath.tunnel_key, vm.tunnel_key, sides[router.logical_port].tunnel_key
                 frame = _echo_request(_ipv4(vm)[0], _ipv4(router)[0])
                 yield from ((tunnel.name, _packet_out(tunnel, frame, keys)) for tunnel in wanted if remote_of(tunnel) in hosts)
@@ -185,7 +184,7 @@ def next_hops(node: Node) -> Iterator[Finding]:
     """
     answers: dict[tuple[str, int, str], str] = {}
     for port, localnets in node.gateway_ports[:MAX_ROUTERS]:
-        flows = node.rows(sb.LogicalFlow, "actions", "logical_datapath", [["uuid", port.datapath]])
+        flows = node.rows(sb.LogicalFlow, "actions", "logical_datapath", [port.datapath])
         hops = {found[1] for flow in flows if (found := _NEXT_HOP.search(flow.actions)) and found[2] == port.logical_port}
         bindings = {
             row.ip: row

@@ -30,7 +30,7 @@ class Link(NamedTuple):
 
 def bridged_redirects(node: Node, switches: Collection[str]) -> Iterator[tuple[str, str]]:
     """Those of the `switches` over which local VMs send to a gateway on another host (`redirect-type=bridged`), with the reason."""
-    if not switches or not any(map(_is_bridged, node.redirect_ports)):
+    if not switches or not any(map(_is_bridged, node.bindings("type", ["chassisredirect"]))):
         return
     for links in _routers(node, switches):
         for link in links:

@@ -12,9 +12,9 @@ from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.network.addresses import is_private, parse_address
 from pyovn.diagnostics.network.endpoints import INTERNET, End, guest_addresses, owners
 from pyovn.diagnostics.network.fetch import elements
-from pyovn.diagnostics.network.rows import NORTHBOUND, FetchedRows
+from pyovn.diagnostics.network.rows import FetchedRows
 from pyovn.diagnostics.network.translations import translating
-from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.view import NORTHBOUND, ReadNetwork
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowest
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NAMES, as_echo, with_ports

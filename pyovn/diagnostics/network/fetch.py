@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import chain, islice
-from typing import Any, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, TypeVar
 
 from pyovn.diagnostics.network.memory import RowListCache
-from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.data.plain import plain
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.ovsdb.row import Table
-from pyovn.ovsdb.store import Store
+
+if TYPE_CHECKING:
+    from pyovn.ovsdb.change import Change
+    from pyovn.ovsdb.store import Store
 
 T = TypeVar("T", bound=Table)
 V = TypeVar("V")

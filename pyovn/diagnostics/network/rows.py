@@ -1,68 +1,21 @@
-"""A cache of database rows. Rows are fetched on first use, and then updated from reported changes."""
+"""The cache of database rows for `why`, `doctor` and `ovn-trace`. Rows are fetched on first use, and updated from reported changes."""
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Any, TypeAlias, TypeVar
 
+from pyovn import forward
 from pyovn.diagnostics.network.fetch import Fetch, elements
 from pyovn.diagnostics.network.memory import ResultCache
-from pyovn.ovsdb.row import Table
-from pyovn.schemas import nb, sb
+from pyovn.ovsdb.row import Table, table_schema
+from pyovn.schemas import sb
 
 T = TypeVar("T", bound=Table)
 RowChange: TypeAlias = tuple[type[Table], Any, Any]
 """A table, and one of its rows before and after a change."""
 
-NORTHBOUND: dict[type[Table], str] = {
-    nb.ACL: "name priority direction match action tier options external_ids",
-    nb.BFD: "dst_ip status",
-    nb.DHCPOptions: "cidr options",
-    nb.DHCPRelay: "servers",
-    nb.DNS: "records",
-    nb.ForwardingGroup: "child_port",
-    nb.GatewayChassis: "name chassis_name priority",
-    nb.HAChassis: "chassis_name priority",
-    nb.HAChassisGroup: "name ha_chassis",
-    nb.LoadBalancer: "name vips protocol options",
-    nb.LoadBalancerGroup: "load_balancer",
-    nb.LogicalRouter: "name enabled nat static_routes policies ports options load_balancer load_balancer_group",
-    nb.LogicalRouterPolicy: "priority match action nexthop nexthops chain",
-    nb.LogicalRouterPort: "name enabled mac networks peer options gateway_chassis ha_chassis_group ipv6_ra_configs",
-    nb.LogicalRouterStaticRoute: "ip_prefix nexthop output_port policy route_table bfd",
-    nb.LogicalSwitch: "name ports acls load_balancer load_balancer_group other_config dns_records",
-    nb.LogicalSwitchPort: "name type addresses dynamic_addresses enabled up options external_ids parent_name tag dhcpv4_options",
-    nb.Mirror: "type sink",
-    nb.NAT: "type external_ip logical_ip logical_port external_mac match allowed_ext_ips exempted_ext_ips gateway_port",
-    nb.NBGlobal: "nb_cfg sb_cfg options",
-    nb.NetworkFunction: "inport outport",
-    nb.PortGroup: "name ports acls",
-}
-"""For each northbound table, the columns that are fetched besides `_uuid`."""
-SOUTHBOUND: dict[type[Table], str] = {
-    sb.AddressSet: "name addresses",
-    sb.Chassis: "name hostname encaps other_config transport_zones",
-    sb.ChassisPrivate: "name nb_cfg external_ids",
-    sb.ChassisTemplateVar: "chassis variables",
-    sb.DatapathBinding: "tunnel_key external_ids",
-    sb.Encap: "type ip",
-    sb.FDB: "dp_key mac port_key",
-    sb.LearnedRoute: "ip_prefix nexthop",
-    sb.LogicalDPGroup: "datapaths",
-    sb.LogicalFlow: "logical_datapath logical_dp_group pipeline table_id priority match actions tags",
-    sb.MACBinding: "logical_port ip mac",
-    sb.MulticastGroup: "datapath name ports",
-    sb.PortBinding: (
-        "logical_port type tunnel_key datapath options external_ids port_security chassis additional_chassis mac tag virtual_parent "
-        "parent_port"
-    ),
-    sb.PortGroup: "name ports",
-    sb.StaticMACBinding: "logical_port ip mac override_dynamic_mac",
-}
-
-_REFERENCES = ("_uuid", "datapath", "datapaths", "acls", "ports", "nat")
-"""The reference columns by which rows are looked up. Their values must be sent as `["uuid", VALUE]`."""
-_SETS = ("addresses", "datapaths", "acls", "ports", "nat")
 MANY = 400
 """The whole table is fetched instead if one request has more look-ups than this, or more than `FEW` requests have cached this many."""
 FEW, SHORT_TABLES = 25, (sb.Chassis, sb.ChassisPrivate, sb.DatapathBinding, sb.Encap, sb.LogicalDPGroup)
@@ -81,13 +34,10 @@ class _Lookups:
         self.requests = 0
 
     def values(self, row: Table | None) -> set[Any]:
-        """The keys under which a row is cached: one for each element of the column."""
-        return set() if row is None else set(elements(row, self.column)) if self.column else {""}
-
-    def condition(self, value: Any) -> list[Any]:
-        """The OVSDB condition that selects the rows for a key."""
-        operand = ["uuid", value] if self.column in _REFERENCES else value
-        return [self.column, "includes" if self.column in _SETS else "==", operand] if self.column else []
+        """The keys under which a row is cached: one for each element of the column, or None if it is empty."""
+        if row is None:
+            return set()
+        return set(elements(row, self.column) or [None]) if self.column else {""}
 
     def change(self, old: Table | None, new: Table | None) -> Iterator[Any]:
         """Apply the change of a row, and yield the keys whose results have changed."""
@@ -102,17 +52,30 @@ class _Lookups:
             yield value
 
 
+def _conditions(table: type[Table], column: str, values: list[Any]) -> list[list[Any]]:
+    """The OVSDB condition that selects the rows for each value. For a map, the values are pairs."""
+    if not column:
+        return [[]]
+    if column == "_uuid":
+        return [[column, "==", ["uuid", value]] for value in values]
+    kind = table_schema(table).columns[column].type
+    if kind.is_map:
+        return [[column, "includes", ["map", [list(pair)]]] for pair in values]
+    function, is_empty = "==" if kind.max == 1 else "includes", [column, "==", ["set", []]]
+    return [is_empty if value is None else [column, function, ["uuid", value] if kind.key.ref_table else value] for value in values]
+
+
 class FetchedRows:
     """The cached rows of one database. The methods' `columns` argument selects fewer columns, to avoid fetching large ones."""
 
-    def __init__(self, fetch: Fetch, tables: dict[type[Table], str], memory: ResultCache) -> None:
+    def __init__(self, fetch: Fetch, tables: dict[type[Table], str], memory: ResultCache | None = None) -> None:
         self.fetch = fetch
         self._tables = tables
-        self._memory = memory
-        self._lookups: dict[type[Table], dict[tuple[str, str | None], _Lookups]] = {table: {} for table in tables}
+        self._memory = memory or ResultCache()
+        self._lookups: dict[type[Table], dict[tuple[str, str | None], _Lookups]] = defaultdict(dict)
 
     def where(self, table: type[T], column: str = "", value: Any = "", *, columns: str | None = None) -> list[T]:
-        """The rows whose `column` equals or includes `value`. Without a column, all rows."""
+        """The rows whose `column` equals or includes `value`, or is empty if that is None. Without a column, all rows."""
         lookups = self._lookups[table].get((column, columns))
         if lookups is None or value not in lookups.found:
             lookups = self.prefetch(table, column, (value,), columns=columns)
@@ -142,7 +105,7 @@ class FetchedRows:
             lookups.is_complete = True
             self._file(lookups, whole.found[""].values())
             return lookups
-        for value, rows in zip(missing, self.fetch(table, list(map(lookups.condition, missing)), lookups.columns)):
+        for value, rows in zip(missing, self.fetch(table, _conditions(table, column, missing), lookups.columns)):
             lookups.found[value] = {row.uuid: row for row in rows}
         return lookups
 
@@ -159,7 +122,7 @@ class FetchedRows:
 
     def _file(self, lookups: _Lookups, rows: Iterable[T]) -> None:
         for row in rows:
-            for value in elements(row, lookups.column):
+            for value in elements(row, lookups.column) or [None]:
                 lookups.found.setdefault(value, {})[row.uuid] = row
 
     def _by(self, table: type[T], column: str, columns: str | None) -> _Lookups:
@@ -189,3 +152,6 @@ class FetchedRows:
         for table, old, new in changes:
             stale += [(lookups, value) for lookups in self._lookups[table].values() for value in lookups.change(old, new)]
         self._memory.forget(stale)
+
+
+forward(__name__, NORTHBOUND="pyovn.diagnostics.network.view:NORTHBOUND", SOUTHBOUND="pyovn.diagnostics.network.view:SOUTHBOUND")

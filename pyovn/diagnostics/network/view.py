@@ -9,14 +9,61 @@ from typing import Any
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, parse_address
 from pyovn.diagnostics.network.fetch import Fetch, present
 from pyovn.diagnostics.network.memory import ResultCache, RowListCache, remembered
-from pyovn.diagnostics.network.rows import MANY, NORTHBOUND, SOUTHBOUND, FetchedRows
+from pyovn.diagnostics.network.rows import MANY, FetchedRows
 from pyovn.diagnostics.outside.model import DEFAULTS, Outside
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, named_datapath, port_of
 from pyovn.logical.hosts import parse_bridge_mappings
+from pyovn.ovsdb.row import Table
 from pyovn.packet.address import parse_mac
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
+
+NORTHBOUND: dict[type[Table], str] = {
+    nb.ACL: "name priority direction match action tier options external_ids",
+    nb.BFD: "dst_ip status",
+    nb.DHCPOptions: "cidr options",
+    nb.DHCPRelay: "servers",
+    nb.DNS: "records",
+    nb.ForwardingGroup: "child_port",
+    nb.GatewayChassis: "name chassis_name priority",
+    nb.HAChassis: "chassis_name priority",
+    nb.HAChassisGroup: "name ha_chassis",
+    nb.LoadBalancer: "name vips protocol options",
+    nb.LoadBalancerGroup: "load_balancer",
+    nb.LogicalRouter: "name enabled nat static_routes policies ports options load_balancer load_balancer_group",
+    nb.LogicalRouterPolicy: "priority match action nexthop nexthops chain",
+    nb.LogicalRouterPort: "name enabled mac networks peer options gateway_chassis ha_chassis_group ipv6_ra_configs",
+    nb.LogicalRouterStaticRoute: "ip_prefix nexthop output_port policy route_table bfd",
+    nb.LogicalSwitch: "name ports acls load_balancer load_balancer_group other_config dns_records",
+    nb.LogicalSwitchPort: "name type addresses dynamic_addresses enabled up options external_ids parent_name tag dhcpv4_options",
+    nb.Mirror: "type sink",
+    nb.NAT: "type external_ip logical_ip logical_port external_mac match allowed_ext_ips exempted_ext_ips gateway_port",
+    nb.NBGlobal: "nb_cfg sb_cfg options",
+    nb.NetworkFunction: "inport outport",
+    nb.PortGroup: "name ports acls",
+}
+"""For each northbound table, the columns that are fetched besides `_uuid`."""
+SOUTHBOUND: dict[type[Table], str] = {
+    sb.AddressSet: "name addresses",
+    sb.Chassis: "name hostname encaps other_config transport_zones",
+    sb.ChassisPrivate: "name nb_cfg external_ids",
+    sb.ChassisTemplateVar: "chassis variables",
+    sb.DatapathBinding: "tunnel_key external_ids",
+    sb.Encap: "type ip",
+    sb.FDB: "dp_key mac port_key",
+    sb.LearnedRoute: "ip_prefix nexthop",
+    sb.LogicalDPGroup: "datapaths",
+    sb.LogicalFlow: "logical_datapath logical_dp_group pipeline table_id priority match actions tags",
+    sb.MACBinding: "logical_port ip mac",
+    sb.MulticastGroup: "datapath name ports",
+    sb.PortBinding: (
+        "logical_port type tunnel_key datapath options external_ids port_security chassis additional_chassis mac tag virtual_parent "
+        "parent_port"
+    ),
+    sb.PortGroup: "name ports",
+    sb.StaticMACBinding: "logical_port ip mac override_dynamic_mac",
+}
 
 PAIRED = ("patch", "l3gateway")
 """The port types that lead to another datapath."""

@@ -24,10 +24,9 @@ from pyovn.logical.parser import Scope
 from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
 from pyovn.packet.flow import PacketFields
+from pyovn.schemas import sb
 
 INPORT, OUTPORT, FLAGS = slot.REG0 + 14, slot.REG0 + 15, slot.REG0 + 10
-MULTICAST_FROM = 32768
-"""The first tunnel key of multicast groups."""
 MAX_DEPTH = 4096 // 16
 """The maximum depth of nested table lookups, after which the trace reports a loop."""
 
@@ -178,10 +177,8 @@ def _parse(step: Step, flow: LogicalFlow) -> Parsed:
 
 def _dhcp_options(network: Network) -> tuple[dict[str, Option], dict[str, Option]]:
     """The DHCPv4 and DHCPv6 options by name. As in `ovn-controller`, the database's rows add to the built-in list, or change it."""
-    dhcpv4, dhcpv6 = (
-        {row.name: Option(row.name, row.code, row.type) for row in rows if row.type in kinds}
-        for rows, kinds in zip(network.dhcp_options, (DHCPV4_ENCODERS, DHCPV6_ENCODERS))
-    )
+    dhcpv4 = {row.name: Option(row.name, row.code, row.type) for row in network.rows.where(sb.DHCPOptions) if row.type in DHCPV4_ENCODERS}
+    dhcpv6 = {row.name: Option(row.name, row.code, row.type) for row in network.rows.where(sb.DHCPv6Options) if row.type in DHCPV6_ENCODERS}
     return DHCPV4_OPTIONS | dhcpv4, DHCPV6_OPTIONS | dhcpv6
 
 

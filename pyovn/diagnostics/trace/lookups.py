@@ -15,6 +15,7 @@ from pyovn.openflow.fields import FIELDS, read, read_bits, write_bits
 from pyovn.openflow.text.match_text import format_flow
 from pyovn.packet import slot
 from pyovn.packet.address import format_ipv4, format_ipv6, format_mac, parse_mac
+from pyovn.schemas import sb
 
 
 def _address(step: Step, ref: FieldRef) -> str:
@@ -27,7 +28,14 @@ def _neighbor(step: Step, port: FieldRef, address: FieldRef) -> str | None:
     found = step.trace.network.ports(step.datapath).get(read_bits(step.flow, subfield_of(port)))
     if found is None:
         return None
-    return step.trace.network.macs(found).get((found.name, _address(step, address)))
+    rows, ip = step.trace.network.rows, _address(step, address)
+    bindings = rows.where(sb.StaticMACBinding, "logical_port", found.name) + rows.where(sb.MACBinding, "logical_port", found.name)
+    return next((row.mac for row in bindings if row.ip == ip), None)
+
+
+def _learned_port(step: Step, mac: str) -> int | None:
+    """The key of the port where a MAC address was learned."""
+    return next((row.port_key for row in step.trace.network.rows.where(sb.FDB, "mac", mac) if row.dp_key == step.datapath.key), None)
 
 
 @simulates(neighbors.GetMac)
@@ -63,7 +71,7 @@ def get_fdb(step: Step, action: neighbors.GetFdb) -> None:
         step.add_node(Kind.ACTION, "/* The remote FDB table is different per each chassis. */")
         return
     mac = format_mac(read_bits(step.flow, subfield_of(action.mac)))
-    key = step.trace.network.fdb(step.datapath, mac)
+    key = _learned_port(step, mac)
     if key:
         step.add_node(Kind.ACTION, f"/* MAC lookup for {mac} found in FDB. */")
     write_bits(step.flow, subfield_of(action.target), key or 0)
@@ -73,7 +81,7 @@ def get_fdb(step: Step, action: neighbors.GetFdb) -> None:
 def lookup_fdb(step: Step, action: neighbors.LookupFdb) -> None:
     """`R = lookup_fdb(PORT, MAC);`: test whether the MAC address was learned on the port."""
     mac = format_mac(read_bits(step.flow, subfield_of(action.mac)))
-    key = step.trace.network.fdb(step.datapath, mac)
+    key = _learned_port(step, mac)
     known = key is not None and key == read_bits(step.flow, subfield_of(action.port))
     found = f"/* MAC lookup for {mac} found in FDB. */" if known else "/* lookup mac failed in mac learning table. */"
     step.add_node(Kind.ACTION, found)

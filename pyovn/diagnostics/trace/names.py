@@ -19,7 +19,6 @@ class Names:
     def __init__(self, network: Network, wanted: bool = True) -> None:
         self._network = network
         self._wanted = wanted
-        self._known: dict[str, str] = {}
 
     def friendly(self, text: str) -> str:
         """`text` with each quoted port name replaced by its friendly name, and each quoted UUID shortened."""
@@ -30,8 +29,6 @@ class Names:
         return datapath.friendly or datapath.name if self._wanted else datapath.northbound
 
     def _name(self, name: str) -> str:
-        if name not in self._known:
-            known = self._network.port(name) if name else None
-            friendly = known.friendly if known else ""
-            self._known[name] = friendly or (name[:SHORT] if is_uuid(name) else name)
-        return self._known[name]
+        if name and (port := self._network.port(name)) and port.friendly:
+            return port.friendly
+        return name[:SHORT] if is_uuid(name) else name

@@ -10,10 +10,8 @@ from pyovn.diagnostics.trace.engine import Step, run, simulates
 from pyovn.diagnostics.trace.tree import Kind
 from pyovn.logical.actions.nested import Nested
 from pyovn.packet import slot
-from pyovn.packet.flow import PacketFields
+from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ICMP, ICMPV6, SCTP, TCP, PacketFields
 
-ETH_ARP, ETH_IPV4, ETH_IPV6 = 0x0806, 0x0800, 0x86DD
-ICMP, TCP, ICMPV6, SCTP = 1, 6, 58, 132
 SOLICITED_NODE = 0xFF0200000000000000000001FF000000
 RST_ACK = 0x14
 ASKING = ("arp", "nd_ns")

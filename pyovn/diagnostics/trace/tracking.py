@@ -10,12 +10,11 @@ from pyovn.logical.actions.reader import format_ref, subfield_of
 from pyovn.openflow.fields import FIELDS, write, write_bits
 from pyovn.packet import slot
 from pyovn.packet.address import parse_ipv4, parse_ipv6
-from pyovn.packet.flow import PacketFields
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, PacketFields
 
 CT_FLAGS = {"new": 0x01, "est": 0x02, "rel": 0x04, "rpl": 0x08, "inv": 0x10, "trk": 0x20, "snat": 0x40, "dnat": 0x80}
 """The bits of ct_state by name."""
 DEFAULT_NOTE = " /* default (use --ct to customize) */"
-ETH_IPV4, ETH_IPV6 = 0x0800, 0x86DD
 
 
 _ORIGINAL = {

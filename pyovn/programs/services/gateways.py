@@ -33,9 +33,9 @@ class Gateways:
         node = self._node
         names = {row.uuid: row.name for row in node.all_chassis}
         tunnels = {chassis: self._live_tunnels[name] for chassis, name in names.items() if name in self._live_tunnels}
-        members = {row.uuid: row for row in node.rows(sb.HAChassis, "chassis priority")}
+        members = {row.uuid: row for row in node.current_rows(sb.HAChassis, "chassis priority")}
         found = set()
-        for group in node.rows(sb.HAChassisGroup, "ha_chassis ref_chassis"):
+        for group in node.current_rows(sb.HAChassisGroup, "ha_chassis ref_chassis"):
             rows = [members[uuid] for uuid in group.ha_chassis if uuid in members]
             priorities = {row.chassis: row.priority for row in rows}
             # A group with one member does not depend on BFD.
@@ -54,13 +54,13 @@ class Gateways:
         # Ask the switch, because `bfd_status` is empty for a moment after a restart of the database server.
         working = re.findall(r"---- (\S+) ----\s+Forwarding: true", self._node.system.ask("ovs-vswitchd", "bfd/show"))
         # ovn-controller gives a tunnel's port and interface the same name.
-        ports = self._node.rows(vswitch.Port, "name external_ids", "name", working) if working else []
+        ports = self._node.current_rows(vswitch.Port, "name external_ids", "name", working) if working else []
         ids = {port.name: PortIds.ovn_chassis_id(port.external_ids) for port in ports}
         return {tunnel_id.rpartition("@")[0]: name for name, tunnel_id in ids.items() if tunnel_id}
 
     def own_ports(self) -> list[str]:
         """The ports that are bound here, and that another gateway can claim."""
-        groups = self._node.rows(sb.HAChassisGroup, "ha_chassis")
+        groups = self._node.current_rows(sb.HAChassisGroup, "ha_chassis")
         shared = {group.uuid for group in groups if len(group.ha_chassis) > 1}
         bound_here = [port for port in self._ports() if port.chassis == self._node.chassis.uuid]
         return [port.logical_port for port in bound_here if port.ha_chassis_group in shared]
@@ -72,7 +72,7 @@ class Gateways:
         return all(owners) and self._node.chassis.uuid not in owners
 
     def _ports(self) -> list[sb.PortBinding]:
-        return self._node.rows(sb.PortBinding, "logical_port chassis ha_chassis_group", "type", GATEWAY_TYPES)
+        return self._node.current_rows(sb.PortBinding, "logical_port chassis ha_chassis_group", "type", GATEWAY_TYPES)
 
     def ask_controller(self, command: str) -> str:
         return self._node.system.ask("ovn-controller", command)

@@ -60,7 +60,7 @@ class Central:
         return lambda table, conditions, columns: [self._rows(table, each, columns) for each in conditions]
 
     def _rows(self, table, condition, columns):
-        rows = self.state.get(table, [])
+        rows = [{"_uuid": f"row{at}"} | row for at, row in enumerate(self.state.get(table, []))]
         if condition:
             column, _, value = condition
             rows = [row for row in rows if value in (row[column], ["uuid", row[column]])]

@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass, field
 from random import Random
 
-from pyovn.diagnostics.trace.network import Select
+from pyovn.diagnostics.network.fetch import PlainFetch
 
 _MAC = re.compile(r"\b(?:[0-9a-f]{2}:){5}[0-9a-f]{2}\b")
 _IPV4 = re.compile(r"(?<![\d./])(?:\d{1,3}\.){3}\d{1,3}(?![\d./])")
@@ -30,17 +30,17 @@ class Words:
     """The addresses of each port."""
 
 
-def words_of(select: Select) -> Words:
+def words_of(fetch: PlainFetch) -> Words:
     """Collect the ports and addresses of a southbound database."""
     words = Words()
-    names = {row["_uuid"]: row["external_ids"]["name"] for row in select("Datapath_Binding", [], ("_uuid", "external_ids"))}
+    names = {row["_uuid"]: row["external_ids"]["name"] for row in fetch("Datapath_Binding", [[]], ("_uuid", "external_ids"))[0]}
     text = ""
-    for row in select("Port_Binding", [], ("logical_port", "datapath", "mac", "type", "nat_addresses")):
+    for row in fetch("Port_Binding", [[]], ("logical_port", "datapath", "mac", "type", "nat_addresses"))[0]:
         words.own[row["logical_port"]] = _strings(row, "mac")
         text += " ".join([*_strings(row, "mac"), *_strings(row, "nat_addresses"), ""])
         if row["type"] not in ("patch", "chassisredirect", "l3gateway"):
             words.ports.append((names[row["datapath"]], row["logical_port"]))
-    for row in select("Logical_Flow", [], ("match", "actions")):
+    for row in fetch("Logical_Flow", [[]], ("match", "actions"))[0]:
         text += f"{row['match']} {row['actions']} "
     words.macs, words.ipv4, words.ipv6 = (sorted(set(kind.findall(text))) for kind in (_MAC, _IPV4, _IPV6))
     words.numbers = sorted(set(_PORT.findall(text)))

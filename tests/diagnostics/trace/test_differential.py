@@ -13,7 +13,8 @@ from random import Random
 import pytest
 
 from pyovn.cli.client import Target
-from pyovn.cli.trace import run, select_through
+from pyovn.cli.trace import DATABASE, run
+from pyovn.cli.why.servers import ServedDatabase
 from pyovn.diagnostics.trace.output import OMITTED
 from pyovn.programs.client.ctl import connect, open_switch
 from tests.controller import networks as of_hosts
@@ -73,7 +74,7 @@ def _place(line: str) -> str:
 def differences(node: Central, seed: int, packets: int) -> list[str]:
     """A report for each random command line whose outputs differ, with both outputs."""
     client = connect(Target(node.remote("sb"), "OVN_Southbound"))
-    random, words = Random(seed), words_of(select_through(client))
+    random, words = Random(seed), words_of(ServedDatabase(client, DATABASE).fetch)
     client.close()
     found = []
     for _ in range(packets if words.ports else 0):

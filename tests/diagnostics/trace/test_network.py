@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.cli.trace import select_through
+from pyovn.cli.trace import DATABASE
+from pyovn.cli.why.servers import fetch_through
 from pyovn.diagnostics.trace.names import Names
 from pyovn.diagnostics.trace.network import Network, UnknownName
 from pyovn.logical.tables import Pipeline
@@ -19,7 +20,7 @@ def test_ovsdb_json_sets_and_maps_are_converted_to_lists_and_dicts() -> None:
 
 
 def test_datapath_is_found_by_name_southbound_uuid_or_northbound_uuid() -> None:
-    network = Network(select_through(Recorded()))
+    network = Network(fetch_through(Recorded(), DATABASE))
     found = network.find_datapath("ls1")
     assert network.find_datapath(found.uuid) is found
     assert network.find_datapath(found.northbound) is found
@@ -29,7 +30,7 @@ def test_datapath_is_found_by_name_southbound_uuid_or_northbound_uuid() -> None:
 
 def test_trace_fetches_each_southbound_table_only_once() -> None:
     database = Recorded()
-    network = Network(select_through(database))
+    network = Network(fetch_through(database, DATABASE))
     datapath = network.find_datapath("ls1")
     for _ in range(2):
         assert network.port_key(datapath, "vm1")
@@ -42,13 +43,13 @@ def test_trace_fetches_each_southbound_table_only_once() -> None:
 
 
 def test_flows_are_sorted_by_descending_priority() -> None:
-    network = Network(select_through(Recorded()))
+    network = Network(fetch_through(Recorded(), DATABASE))
     priorities = [flow.priority for flow in network.flows(network.find_datapath("lr0"), Pipeline.INGRESS, 3)]
     assert priorities == sorted(priorities, reverse=True) and len(priorities) > 5
 
 
 def test_friendly_names_replace_uuids_and_long_port_names_in_the_trace() -> None:
-    network = Network(select_through(Recorded()))
+    network = Network(fetch_through(Recorded(), DATABASE))
     assert Names(network).friendly('outport = "longname";') == 'outport = "shorty";'
     assert Names(network).friendly('outport = "6f7b1f7a-1111-4222-8333-94445555aaaa";') == 'outport = "6f7b1f";'
     assert Names(network, wanted=False).friendly('outport = "longname";') == 'outport = "longname";'

@@ -9,7 +9,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Answer, Row
 from pyovn.diagnostics.network.endpoints import INTERNET
 from pyovn.diagnostics.network.fetch import elements
-from pyovn.diagnostics.network.rows import NORTHBOUND
+from pyovn.diagnostics.network.view import NORTHBOUND
 from pyovn.diagnostics.network.words import Command, notes_of
 from pyovn.schemas import nb, sb
 
