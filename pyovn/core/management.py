@@ -24,6 +24,8 @@ after a persistent failure.
 """
 CHASSIS_UNREGISTERED = f"{CHASSIS_FAILED}not registered: "
 FLOW_COUNTS = "debug/flow-counts"
+COMPARE_FLOWS, FLOW_DIFFERENCES, COMPARISON_S = "debug/compare-flows", "debug/flow-differences", 60
+"""The commands that begin a comparison of ovn-controller's flows with the switch's and print its result, and its time limit."""
 FLOWS_STATUS, FLOWS_INSTALLED = "flows-status", "installed"
 """The command that reports whether the switch has all flows that ovn-controller wants, and the reply if it has."""
 STANDBY, NOT_ON_STANDBY = "bfd/standby", "not on standby"

@@ -20,6 +20,7 @@ from pyovn.core.machine import NEVER
 from pyovn.core.management import CommandError
 from pyovn.core.tls_settings import TlsSettings
 from pyovn.daemons.expiry import ExpiryWatch
+from pyovn.daemons.flow_comparison import FlowComparer
 from pyovn.daemons.process import DaemonProcess, SwitchSession
 from pyovn.daemons.standby import offer_cluster_reset, offer_left_out
 from pyovn.logical.lexer import LogicalError
@@ -50,7 +51,7 @@ class Agent:
         self._process = process
         self._southbound = southbound
         self._switch = switch
-        self._bridge_remote = ""
+        self.bridge_remote = ""
         """The OpenFlow remote of the integration bridge."""
         self._given = process.network.tls.settings
         """The TLS options of the command line."""
@@ -62,7 +63,7 @@ class Agent:
         self.expiry = ExpiryWatch(process)
 
     def turn(self, now: float) -> bool:
-        before = self.machine.activity_count, self._southbound.reconnect.remotes, self._bridge_remote
+        before = self.machine.activity_count, self._southbound.reconnect.remotes, self.bridge_remote
         if now >= self._monitor_at:
             self._monitor_at = now + LOOK_AGAIN_S
             self.machine.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(self._process.is_running("ovs-monitor-ipsec")))
@@ -76,7 +77,7 @@ class Agent:
         self._follow_identity(now)
         if self.machine.left:
             self._process.exit()
-        after = self.machine.activity_count, self._southbound.reconnect.remotes, self._bridge_remote
+        after = self.machine.activity_count, self._southbound.reconnect.remotes, self.bridge_remote
         links = self._process.replica_links
         if self.machine.is_resting and before != after and before[1:] == after[1:] and min(link.due() for link in links) > now:
             # Send the acknowledgments of `nb_cfg` now, which saves an iteration of the loop.
@@ -115,12 +116,12 @@ class Agent:
         db = self.machine.db
         ref = integration_bridge(db)
         bridge = db.get(vswitch.Bridge, ref) if ref else None
-        before, self._bridge_remote = self._bridge_remote, ""
+        before, self.bridge_remote = self.bridge_remote, ""
         if bridge is not None and bridge.datapath_id and not is_on(db, HostIds.ovs_ctl_restores_flows):
-            self._bridge_remote = setting(db, HostIds.ovn_bridge_remote) or f"unix:{self._process.network.rundir}/{bridge_name(db)}.mgmt"
-        if self._bridge_remote not in ("", before):
-            logging.getLogger("ofctrl").info('connecting to switch: "%s"', self._bridge_remote)
-        self._switch.set_remotes((self._bridge_remote,) if self._bridge_remote else ())
+            self.bridge_remote = setting(db, HostIds.ovn_bridge_remote) or f"unix:{self._process.network.rundir}/{bridge_name(db)}.mgmt"
+        if self.bridge_remote not in ("", before):
+            logging.getLogger("ofctrl").info('connecting to switch: "%s"', self.bridge_remote)
+        self._switch.set_remotes((self.bridge_remote,) if self.bridge_remote else ())
 
 
 def identity(db: Engine, given: TlsSettings, current: TlsSettings) -> TlsSettings:
@@ -167,6 +168,7 @@ def setup(process: DaemonProcess) -> Controller:
     offer_left_out(process.commands, lambda: (*machine.sb.left_out, *machine.ovs.left_out))
     process.commands.register("inject-pkt", lambda words: _inject(machine, words[0]), min_args=1, max_args=1, usage="MICROFLOW")
     offer_observe(process, machine)
+    FlowComparer(process, machine.switch, lambda: agent.bridge_remote).register()
     return machine
 
 

@@ -94,7 +94,7 @@ def test_interrupted_restart_is_one_fault():
 def test_doctor_finds_deleted_flows_and_its_fix_restores_them():
     lab = lab_with("node2# ovs-ofctl del-flows br-int table=65")
     (fault,) = faults(lab, "node2")
-    assert fault["evidence"].startswith("table 65 has 0 flows") and not pings(lab, "10.0.1.3")
+    assert "lacks" in fault["problem"] and "table=65" in fault["evidence"] and not pings(lab, "10.0.1.3")
     type_in(lab, f"node2# {fault['fix']}")
     assert pings(lab, "10.0.1.3") and faults(lab, "node2") == []
 

@@ -26,7 +26,7 @@ from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 SWITCH, NORTHBOUND, SOUTHBOUND = "Open_vSwitch", "OVN_Northbound", "OVN_Southbound"
 SERVERS, RELAY = {NORTHBOUND: "ovnnb_db", SOUTHBOUND: "ovnsb_db"}, "ovnsb_relay_db"
 """The names of the database servers' files in OVN's run directory."""
-RECOVERY_S, RECOVERY_STEP_S = 10, 0.5
+RECOVERY_S = 10
 """How long an election, or a restart of a server and the reconnection to it, may take before it is reported."""
 RECENT_S, RECENT_LINES = 60, 200
 FEW_DATAPATHS = 8
@@ -236,13 +236,15 @@ class Node:
 
         return self.settled(self.clusters, lambda found: all(map(is_complete, found.values())))
 
-    def settled(self, read: Callable[[], _State], is_healthy: Callable[[_State], bool], seconds: float = RECOVERY_S) -> _State:
+    def settled(
+        self, read: Callable[[], _State], is_healthy: Callable[[_State], bool], seconds: float = RECOVERY_S, step_s: float = 0.5
+    ) -> _State:
         """Read a state until it is healthy, for at most `seconds`; returns the last one."""
         state = read()
-        for _ in range(round(seconds / RECOVERY_STEP_S)):
+        for _ in range(round(seconds / step_s)):
             if is_healthy(state):
                 break
-            self.system.sleep(RECOVERY_STEP_S)
+            self.system.sleep(step_s)
             state = read()
         return state
 

@@ -59,7 +59,7 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
     from pyovn.diagnostics.doctor.physical import down_underlay, flows, uplinks
 
     checks = {name: check.test for name, check in report.CHECKS.items()}
-    checks |= {"flows": partial(flows, with_counts=False), "uplinks": partial(uplinks, with_underlay=False), "underlay": down_underlay}
+    checks |= {"flows": partial(flows, with_comparison=False), "uplinks": partial(uplinks, with_underlay=False), "underlay": down_underlay}
     faults, subports = list[LocalFault](), dict[str, list[str]]()
     with suppress(CannotCheck):
         host = _host_name(node)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import re
+import json
 from collections.abc import Callable, Collection, Iterator
 
-from pyovn.core.listing import some_of
-from pyovn.core.management import FLOW_COUNTS
+from pyovn.core.listing import counted, some_of
+from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES
 from pyovn.diagnostics.catalogue.hosts import mapping_fix, missing_bridge, unmapped
-from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, Node
 from pyovn.diagnostics.doctor.routing import bridged_redirects, centralized_ports, routed_switches
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note, finding_of
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer, Note, finding_of
 from pyovn.diagnostics.doctor.tunnels import tunnels
 from pyovn.diagnostics.network.addresses import addresses_in, parse_address
 from pyovn.diagnostics.network.words import command, nearest, vsctl
@@ -173,9 +173,9 @@ def underlay_addresses(node: Node) -> Iterator[tuple[str, str]]:
             yield from ((name, info["local"]) for info in device["addr_info"] if parse_address(info["local"]) in endpoints)
 
 
-def flows(node: Node, *, with_counts: bool = True) -> Iterator[Finding]:
+def flows(node: Node, *, with_comparison: bool = True) -> Iterator[Finding]:
     """Check that the integration bridge and the provider bridges have OpenFlow flows. With pyovn's `ovn-controller`, also check that
-    no table has fewer flows than that daemon needs.
+    the integration bridge has exactly the flows of that daemon.
     """
     _ = node.switch_version
     for bridge in sorted({node.integration_bridge, *mapped_bridges(node).values()} & node.bridges.keys()):
@@ -185,8 +185,8 @@ def flows(node: Node, *, with_counts: bool = True) -> Iterator[Finding]:
             add_flow = command(*node.ofctl(bridge), "add-flow", bridge, "priority=0,actions=NORMAL") + "  # unless a controller manages it"
             fix = add_flow if is_provider else "ovn-ctl restart_controller"
             yield Finding(f"the bridge {bridge} has no flows, so it drops all packets", "its table 0 is empty", fix)
-        elif with_counts and not is_provider:
-            yield from _missing_flows(node, bridge)
+        elif with_comparison and not is_provider:
+            yield from _different_flows(node, bridge)
         elif "flow_count=1" in output.split() and is_provider:
             for port in _sharing_mac(node, bridge):
                 problem = f"the bridge {bridge} lacks the flows that divide packets between the host and {port}"
@@ -194,22 +194,27 @@ def flows(node: Node, *, with_counts: bool = True) -> Iterator[Finding]:
                 yield Finding(problem, evidence, "kubectl -n NAMESPACE delete pod OVNKUBE_NODE_POD  # or restart what manages the bridge")
 
 
-def _missing_flows(node: Node, bridge: str) -> Iterator[Finding]:
+def _different_flows(node: Node, bridge: str) -> Iterator[Finding]:
     try:
-        needed = node.system.ask("ovn-controller", FLOW_COUNTS)
+        node.system.ask("ovn-controller", COMPARE_FLOWS)
+    except NoAnswer:
+        raise
     except CannotCheck:
         # Upstream's ovn-controller lacks the command.
         return
-    tables = node.system.run(*node.ofctl(bridge), "dump-tables", bridge)
-    active = {int(table): int(count) for table, count in re.findall(r"table (\d+)\b.*:\n +active=(\d+)", tables)}
-    for line in needed.splitlines():
-        table, count = map(int, line.split())
-        # ovs-ofctl prints `ditto` for a table that equals the one before it.
-        present = active[max(number for number in active if number <= table)]
-        if present < count:
-            fix = "ovn-appctl -t ovn-controller recompute  # if the switch refuses the flows, the daemon's log has the reason"
-            yield Finding(f"{bridge} lacks flows of ovn-controller", f"table {table} has {present} flows, and needs {count}", fix)
-            return
+    reply = node.settled(lambda: node.system.ask("ovn-controller", FLOW_DIFFERENCES).strip(), bool, COMPARISON_S, step_s=0.05)
+    result = json.loads(reply) if reply else {"error": "ovn-controller has not finished comparing the flows"}
+    if "error" in result:
+        raise CannotCheck(result["error"])
+    fix = "ovn-appctl -t ovn-controller recompute  # if the switch refuses the flows, the daemon's log has the reason"
+    if some := result.get("missing"):
+        yield Finding(f"{bridge} lacks {counted(some['count'], 'flow')} of ovn-controller", f"the first is `{some['expected']}`", fix)
+    if some := result.get("modified"):
+        evidence = f"the first is `{some['found']}`, and should be `{some['expected']}`"
+        yield Finding(f"{bridge} has {counted(some['count'], 'modified flow')}", evidence, fix)
+    if some := result.get("added"):
+        fix = command("ovs-ofctl", "-O", CONTROLLER_PROTOCOL, "--strict", "del-flows", bridge, some["match"]) + "  # unless it is wanted"
+        yield Note(f"{bridge} has {counted(some['count'], 'flow')} of another program", f"the first is `{some['found']}`", fix)
 
 
 def _sharing_mac(node: Node, bridge: str) -> Iterator[str]:

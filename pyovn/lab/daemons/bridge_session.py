@@ -39,7 +39,7 @@ class BridgeSession:
     def turn(self, now: float) -> bool:
         if not self._near.connected and self._vswitchd.has_bridge(self._bridge):
             far = LocalChannel()
-            self._vswitchd.attach_agent(self._bridge, far, WakingChannel(far, self._loop.ring, self._copy))
+            self._vswitchd.attach_agent(self._bridge, far, WakingChannel(far, self._loop.ring, self._copy), self._loop)
             self._near.join(far)
         return False
 

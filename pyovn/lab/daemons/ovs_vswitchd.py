@@ -53,8 +53,8 @@ class Vswitchd(LabDaemon[Switch]):
         ovn-controller and that bridge.
         """
         self._wake_agent = wake_agent
-        self._agents: dict[str, tuple[LocalChannel, Session]] = {}
-        """The latest session of ovn-controller with each bridge."""
+        self._agents: dict[LocalChannel, tuple[str, object, Session]] = {}
+        """The sessions of ovn-controller, each with its bridge and process."""
         self._opened: dict[str, Guest] = {}
         self._made: dict[str, Guest] = {}
         """The devices of internal ports, by interface name. A device stays here after it is renamed or moved to another namespace."""
@@ -75,26 +75,27 @@ class Vswitchd(LabDaemon[Switch]):
 
     def _close_sessions(self) -> None:
         self._opened.clear()
-        for bridge in tuple(self._agents):
-            self._end_session(bridge)
+        for bridge, _, _ in tuple(self._agents.values()):
+            self._end_sessions(bridge)
 
     def has_bridge(self, name: str) -> bool:
         """Whether a bridge accepts OpenFlow sessions."""
         return self.running and name in self.switch.applied.bridges and self.switch.applied.bridges[name].is_offered
 
-    def attach_agent(self, bridge: str, end: LocalChannel, channel: Channel) -> None:
-        """Serve a new OpenFlow session of ovn-controller, and close the previous one. `end` is ovs-vswitchd's end of the session, and
-        `channel` wraps it.
+    def attach_agent(self, bridge: str, end: LocalChannel, channel: Channel, process: object) -> None:
+        """Serve a new OpenFlow session of ovn-controller, and close those of its earlier processes. `end` is ovs-vswitchd's end of the
+        session, and `channel` wraps it.
         """
-        self._end_session(bridge)
-        self._agents[bridge] = end, self.switch.attach(bridge, channel)
+        self._end_sessions(bridge, spared=process)
+        self._agents[end] = bridge, process, self.switch.attach(bridge, channel)
         self.ring()
 
-    def _end_session(self, bridge: str) -> None:
-        if bridge in self._agents:
-            end, session = self._agents.pop(bridge)
-            end.close()
-            self.switch.detach(session)
+    def _end_sessions(self, bridge: str, spared: object = None) -> None:
+        for end, (name, process, session) in tuple(self._agents.items()):
+            if name == bridge and not (process is spared and end.connected):
+                del self._agents[end]
+                end.close()
+                self.switch.detach(session)
         self._wake_agent()
 
     def receive(self, port: str | None, data: Any) -> None:
@@ -134,7 +135,7 @@ class Vswitchd(LabDaemon[Switch]):
             elif isinstance(effect, OpenBridge):
                 self._wake_agent()
             elif isinstance(effect, CloseBridge):
-                self._end_session(effect.bridge)
+                self._end_sessions(effect.bridge)
 
     def _transmit(self, interface: str, frame: bytes) -> None:
         for tap in self.taps:

@@ -84,6 +84,8 @@ _NORTHD = {
 _CONTROLLER = {
     "exit [--restart]": "End the daemon, and remove its chassis. With `--restart`, the chassis, tunnels and flows stay.",
     "connection-status": "Print whether the southbound database is connected.",
+    "debug/compare-flows": "Begin to compare the flows of the integration bridge with the expected ones, in the background.",
+    "debug/flow-differences": "Print the result of debug/compare-flows as JSON, or nothing while it runs.",
     "debug/flow-counts": "Print each OpenFlow table with the number of flows that it needs, or nothing while flows are being installed.",
     "flows-status": "Print `installed` if the switch has confirmed all flows, or else `waiting`.",
     "chassis-status": "Print `ready` if the host is a usable chassis, or else the reason why it is not.",

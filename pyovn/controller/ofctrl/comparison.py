@@ -1,0 +1,89 @@
+"""Compares the bridge's flows with the desired ones on request, for `pyovn doctor`.
+
+The flows are read through a second OpenFlow session, so updates and packet-ins do not wait behind them. Flows that ovn-controller
+changes meanwhile are left out.
+"""
+
+from __future__ import annotations
+
+from pyovn.controller.ofctrl.desired import Content, content_of
+from pyovn.controller.ofctrl.installed import Switch
+from pyovn.controller.rule import RuleKey
+from pyovn.logical.tables import Table
+from pyovn.openflow.channel import Channel
+from pyovn.openflow.messages.flow_stats import FlowStats, FlowStatsReply, FlowStatsRequest, format_flow_stats
+from pyovn.openflow.text.match_text import format_match
+
+LEARNED = (Table.CHECK_LB_HAIRPIN_REPLY, Table.ECMP_NEXT_HOP_MAC, Table.ECMP_NEXT_HOP, Table.CHECK_LB_AFFINITY, Table.GET_REMOTE_FDB)
+"""The tables to which the switch adds flows by `learn` actions."""
+MAX_TEXT = 1000
+"""The number of characters of a flow that are reported."""
+
+
+class Comparison:
+    """One comparison. `result` is None until it ends. It then has an `error`, or an entry for each kind of difference that was found."""
+
+    def __init__(self, switch: Switch, channel: Channel) -> None:
+        self.result: dict[str, object] | None = None
+        self._switch, self._channel = switch, channel
+        self._update, self._skipped = switch.mark(), channel.skipped
+        self._epoch: int | None = None
+        """The session in which the flows have been requested."""
+        self._missing = set(switch.desired.rules)
+        self._unexpected: dict[RuleKey, FlowStats] = {}
+        switch.touched = set()
+
+    def advance(self) -> bool:
+        """Request the flows once the earlier updates are confirmed, or compare those that have arrived. Returns whether it has sent."""
+        switch, channel = self._switch, self._channel
+        if not switch.connected or switch.touched is None:
+            self.end({"error": "ovn-controller has not installed its flows"})
+        elif self._epoch is None:
+            if channel.connected and switch.confirmed >= self._update:
+                self._epoch = channel.epoch
+                channel.send(FlowStatsRequest())
+                return True
+        elif not channel.connected or (channel.epoch, channel.skipped) != (self._epoch, self._skipped):
+            self.end({"error": "ovn-controller cannot read all flows from the switch"})
+        else:
+            for _, message in channel.take():
+                if isinstance(message, FlowStatsReply):
+                    self._compare(message)
+        return False
+
+    def end(self, result: dict[str, object]) -> None:
+        self.result, self._switch.touched = result, None
+        self._missing, self._unexpected = set(), {}
+
+    def _compare(self, reply: FlowStatsReply) -> None:
+        for flow in reply.flows:
+            key = RuleKey(flow.table, flow.priority, flow.match)
+            self._missing.discard(key)
+            wanted = content_of(self._switch.desired, key)
+            is_equal = wanted == Content(flow.actions, flow.cookie) and not (flow.idle_timeout or flow.hard_timeout)
+            if not is_equal and (wanted or flow.table not in LEARNED):
+                self._unexpected[key] = flow
+        if not reply.more:
+            self.end(self._differences())
+
+    def _differences(self) -> dict[str, object]:
+        desired = self._switch.desired
+        changing = {*(self._switch.touched or ()), *(desired.changed or ())}
+        unexpected = self._unexpected.keys() - changing
+        modified = {key for key in unexpected if key in desired.rules}
+        kinds = {"missing": self._missing - changing, "modified": modified, "added": unexpected - modified}
+        return {kind: self._summary(keys) for kind, keys in kinds.items() if keys}
+
+    def _summary(self, keys: set[RuleKey]) -> dict[str, object]:
+        """The number of flows, and the first of them as it is in the switch and as it should be."""
+        key = min(keys, key=lambda each: (each.table, -each.priority))
+        summary: dict[str, object] = {"count": len(keys), "match": f"table={key.table} {format_match(key.match, key.priority)}"}
+        if key in self._unexpected:
+            summary["found"] = _text(self._unexpected[key])
+        if wanted := content_of(self._switch.desired, key):
+            summary["expected"] = _text(FlowStats(key.match, wanted.actions, key.table, key.priority, wanted.cookie))
+        return summary
+
+
+def _text(flow: FlowStats) -> str:
+    return format_flow_stats(flow, stats=False)[:MAX_TEXT]
