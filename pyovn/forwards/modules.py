@@ -77,6 +77,7 @@ MOVED = {
         for (old, new), names in _WITHIN_DIAGNOSTICS.items()
         for name in names.split()
     },
+    "pyovn.diagnostics.doctor.peers": "pyovn.diagnostics.doctor.routing",
     "pyovn.diagnostics.reach.network": "pyovn.diagnostics.network.view",
     "pyovn.diagnostics.reach.outside": "pyovn.diagnostics.outside.segments",
     "pyovn.diagnostics.reach.store": "pyovn.diagnostics.network.fetch",

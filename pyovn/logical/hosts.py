@@ -5,6 +5,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 
+from pyovn.schemas import sb
+from pyovn.schemas.nb_settings import SwitchPortOptions
+from pyovn.schemas.sb_settings import PortOptions
+
 TUNNEL_TYPES = ("geneve", "vxlan")
 """The supported tunnel types, best first."""
 GATEWAY_TYPES = ("chassisredirect", "external")
@@ -30,6 +34,23 @@ def share_zone(ours: Collection[str], theirs: Collection[str]) -> bool:
 def best_type(ours: Collection[str], theirs: Collection[str]) -> str | None:
     """The type of the tunnel between two chassis that support these types; None if they share none."""
     return next((kind for kind in TUNNEL_TYPES if kind in ours and kind in theirs), None)
+
+
+def needs_tunnel(port: sb.PortBinding, *, always_tunnel: bool) -> bool:
+    """Whether packets for a port on another host take a tunnel even if its switch has a localnet port. If a port is on several hosts,
+    the physical network would deliver a frame to only one of them.
+    """
+    return always_tunnel or bool(port.additional_chassis) or SwitchPortOptions.is_nf(port.options)
+
+
+def is_bridged(redirect: sb.PortBinding) -> bool:
+    """Whether packets for a chassisredirect port on another host take the gateway's physical network instead of a tunnel."""
+    return PortOptions.redirect_type(redirect.options) == "bridged"
+
+
+def gateway_between(port: sb.PortBinding, peer: sb.PortBinding) -> str:
+    """The name of the chassisredirect port whose host passes packets from a patch port to its peer; empty if every host does."""
+    return PortOptions.chassis_redirect_port(peer.options) or PortOptions.chassis_redirect_port(port.options)
 
 
 class Member(NamedTuple):

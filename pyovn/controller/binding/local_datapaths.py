@@ -9,6 +9,7 @@ from itertools import chain
 from pyovn.controller.binding.ports import VIF, is_seed, serves
 from pyovn.controller.facts import Process, is_copied
 from pyovn.controller.host.interfaces import INTERFACES
+from pyovn.logical.hosts import gateway_between
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DatapathIds, PortOptions
@@ -66,13 +67,12 @@ def leads_on(db: Engine, ref: str) -> bool:
         return is_seed(db, ref)
     if other.type != "patch":
         return False
-    own, theirs = row.options.get(PortOptions.chassis_redirect_port), other.options.get(PortOptions.chassis_redirect_port)
-    if not (own or theirs):
+    if not (name := gateway_between(row, other)):
         return True
-    gateway = db.get(sb.PortBinding, port_ref(db, theirs or own or "") or "")
+    gateway, is_inward = db.get(sb.PortBinding, port_ref(db, name) or ""), PortOptions.chassis_redirect_port(other.options)
     # Only the gateway chassis sends packets from the external network into the router. With `always-redirect`, all outgoing packets go to
     # the gateway chassis, so no other host needs the external network.
-    return gateway is not None and (not (theirs or PortOptions.always_redirect(gateway.options)) or serves(db, gateway.uuid))
+    return gateway is not None and (not (is_inward or PortOptions.always_redirect(gateway.options)) or serves(db, gateway.uuid))
 
 
 def gateway_of(db: Engine, row: sb.PortBinding) -> str | None:

@@ -29,6 +29,7 @@ from pyovn.controller.tables import (
     LogicalFlag,
     OFTable,
 )
+from pyovn.logical.hosts import is_bridged, needs_tunnel
 from pyovn.openflow import ports
 from pyovn.openflow.action import Actions, Bundle, Clone, CtClear, Output, Pop, PopVlan, Push, PushVlan
 from pyovn.openflow.fields import whole
@@ -298,9 +299,7 @@ def _remote(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
         return
     localnet = localnet_of(db, row.datapath)
     through = db.get(sb.PortBinding, localnet) if localnet else None
-    # Tunnel to a port that is on several hosts, because the physical network would deliver the frame to only one of them.
-    tunnelled = row.additional_chassis or is_function(row) or is_enabled(db, GlobalOptions.always_tunnel)
-    if through is not None and not tunnelled:
+    if through is not None and not needs_tunnel(row, always_tunnel=is_enabled(db, GlobalOptions.always_tunnel)):
         by_wire = (put(OUTPORT, through.tunnel_key), resubmit(OFTable.LOCAL_OUTPUT))
         yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), by_wire, spot.cookie)
         return
@@ -360,7 +359,7 @@ def _redirect(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]
             actions = (put(OUTPORT, other.tunnel_key), *zones(db, other.uuid), hidden, resubmit(OFTable.CHECK_LOOPBACK))
             yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), actions, spot.cookie)
         return
-    if row.options.get(PortOptions.redirect_type) == "bridged":
+    if is_bridged(row):
         yield from _bridged(db, row, spot)
         return
     if is_single(db, row.uuid):

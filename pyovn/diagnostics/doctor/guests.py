@@ -70,7 +70,8 @@ def tunneled_guests(node: Node, above: int) -> list[Guest]:
     if bridged and node.always_tunnels:
         reason = "NB_Global has options:always_tunnel"
         return [each._replace(reason=reason * (each.port in bridged)) for each in guests(node, node.bound_ports, above)]
-    routes = list(redirected_vms(node))
+    switches = {row.datapath for row in node.bound_ports} & node.localnets.keys()
+    routes = [route for route in redirected_vms(node, switches, bridged=False) if route[0].datapath in switches]
     ports = [*(row for row in node.bound_ports if row.logical_port not in bridged), *(vm for vm, _, _ in routes)]
     found = {guest.port: guest for guest in guests(node, ports, above)}
     routes = [route for route in routes if route[0].logical_port in found]

@@ -509,10 +509,9 @@ class Node:
         rows = self.rows(sb.PortBinding, "logical_port type parent_port options mac", "chassis", [None])
         return [row for row in rows if not row.type]
 
-    @cached_property
-    def router_ports(self) -> dict[str, sb.PortBinding]:
-        """The ports of distributed routers, their peers and their chassisredirect ports, keyed and sorted by name."""
-        return dict(sorted((row.logical_port, row) for row in self.bindings("type", ["patch", "chassisredirect"])))
+    def is_elsewhere(self, port: sb.PortBinding) -> bool:
+        """Whether another host has bound a port."""
+        return port.chassis not in (None, self.chassis.uuid)
 
     @cached_property
     def gateway_ports(self) -> list[tuple[sb.PortBinding, list[sb.PortBinding]]]:

@@ -9,7 +9,7 @@ from pyovn.core.listing import counted, some_of
 from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES
 from pyovn.diagnostics.catalogue.hosts import mapping_fix, missing_bridge, unmapped
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, Node
-from pyovn.diagnostics.doctor.routing import bridged_redirects, centralized_ports, routed_switches
+from pyovn.diagnostics.doctor.routing import bridged_redirects, floating_ips, routed_switches
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer, Note, finding_of
 from pyovn.diagnostics.doctor.tunnels import tunnels
 from pyovn.diagnostics.network.addresses import addresses_in, parse_address
@@ -244,7 +244,10 @@ def _missing_chassis_macs(node: Node) -> Iterator[Finding]:
     pairs, _ = parse_mac_mappings(HostIds.ovn_chassis_mac_mappings(node.settings))
     macs = {network: format_mac(mac) for network, mac in pairs}
     lacking = {switch: network for switch, network in _mapped_switches(node).items() if network not in macs}
-    missing = {lacking[switch]: reason for switch, reason in (*centralized_ports(node, lacking), *bridged_redirects(node, lacking))}
+    missing = {lacking[switch]: reason for switch, reason in bridged_redirects(node, lacking)}
+    for link, reason in routed_switches(node, lacking):
+        if link.receiver and node.is_elsewhere(link.receiver):
+            missing.setdefault(lacking[link.side.datapath], f"{reason}, and that router port has reside-on-redirect-chassis")
     wanted = ",".join(f"{network}:{mac}" for network, mac in (macs | dict.fromkeys(missing, "MAC")).items())
     setting = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-chassis-mac-mappings={wanted}")
     for network, reason in missing.items():
@@ -270,14 +273,10 @@ def _needed_localnets(node: Node, is_cut_off: Callable[[list[sb.PortBinding]], b
     for name, switch in vms.items():
         if any(network_of(row) in elsewhere for row in cut_off.get(switch, ())):
             yield node.localnets[switch], f"the switch of {name} is on that network"
-    if vms and cut_off:
-        for row in node.router_ports.values():
-            if row.datapath in cut_off:
-                for name in (name for text in row.nat_addresses for name in RESIDENT.findall(text) if name in vms):
-                    yield node.localnets[row.datapath], f"{name} has a distributed floating IP there"
+    yield from ((cut_off[switch], f"{vm} has a distributed floating IP there") for switch, vm in floating_ips(node, cut_off))
     yield from ((cut_off[switch], reason) for switch, reason in bridged_redirects(node, cut_off))
     # A host that does not map a switch's network sends the packets that it routes there through tunnels.
-    yield from ((cut_off[switch], reason) for switch, reason in routed_switches(node, cut_off.keys() & _mapped_switches(node)))
+    yield from ((cut_off[link.side.datapath], reason) for link, reason in routed_switches(node, cut_off.keys() & _mapped_switches(node)))
 
 
 def mac_bindings(node: Node) -> Iterator[Finding]:

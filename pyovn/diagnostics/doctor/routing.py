@@ -1,18 +1,25 @@
-"""Finds the physical networks to which a host routes packets, although it may have neither a VM nor a gateway port there.
+"""Finds the physical networks and tunnels that a host needs for the packets that it routes.
 
-A distributed router runs on the sender's host. If the next switch has a localnet port, the routed packet leaves that host by it.
+A distributed router runs on the sender's host. The logical flows of ovn-northd tell which packets are for one host only, and the rules
+of ovn-controller in `logical/hosts.py` tell how they get there.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
+from pyovn.diagnostics.catalogue.hosts import Host, runs_controller
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.network.addresses import addresses_in
 from pyovn.diagnostics.reach.walk import RESIDENT
+from pyovn.logical.hosts import gateway_between, is_bridged, needs_tunnel, share_zone
+from pyovn.northd.pipeline import Stage
 from pyovn.schemas import sb
-from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas.sb_settings import FlowIds, PortOptions
+
+_OUTPORT = re.compile(r'outport ==? "([^"]*)"')
 
 
 class Link(NamedTuple):
@@ -21,100 +28,14 @@ class Link(NamedTuple):
     port: sb.PortBinding
     side: sb.PortBinding
     redirect: sb.PortBinding | None
+    receiver: sb.PortBinding | None = None
+    """The chassisredirect port whose host alone takes the switch's frames for the router. None if every host does."""
+    floating: Collection[tuple[str, bool]] = ()
+    """The VMs whose packets leave by a gateway port on their own hosts, each with whether that applies to IPv6 or to IPv4."""
 
-    @property
-    def announcers(self) -> set[str]:
-        """The ports whose hosts announce the router's addresses on the switch: VMs with a distributed floating IP, and gateways."""
-        return {name for text in self.side.nat_addresses for name in RESIDENT.findall(text)}
-
-
-def bridged_redirects(node: Node, switches: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Those of the `switches` over which local VMs send to a gateway on another host (`redirect-type=bridged`), with the reason."""
-    if not switches or not any(map(_is_bridged, node.bindings("type", ["chassisredirect"]))):
-        return
-    for links in _routers(node, switches):
-        for link in links:
-            if link.side.datapath in switches:
-                is_away = link.redirect and _is_bridged(link.redirect) and _is_elsewhere(node, link.redirect)
-                if is_away and (vm := next((vm for vm in _senders(node, links) if _uses_gateway(vm, link)), None)):
-                    route = f"from {vm.logical_port} through {link.port.logical_port}"
-                    yield link.side.datapath, f"it routes {route}, which has redirect-type=bridged"
-
-
-def centralized_ports(node: Node, switches: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Those of the `switches` on which this host sends from a router port whose frames only another host accepts, with the reason."""
-    for links in _routers(node, switches):
-        is_away = any(link.redirect and _is_elsewhere(node, link.redirect) for link in links)
-        senders = _senders(node, links) if is_away else []
-        for link in links:
-            if senders and link.side.datapath in switches and _is_centralized(node, link):
-                if _reasons(node, link, links, [], senders):
-                    route = f"from {senders[0].logical_port} through {link.port.logical_port}"
-                    yield link.side.datapath, f"it routes {route}, which has reside-on-redirect-chassis"
-
-
-def redirected_vms(node: Node) -> Iterator[tuple[sb.PortBinding, Link, Link]]:
-    """The local VMs on physical networks whose router reaches its gateway through a tunnel, each with its own link and the gateway's."""
-    for links in _routers(node, {row.datapath for row in node.bound_ports} & node.localnets.keys()):
-        gateways = [link for link in links if link.redirect and _is_elsewhere(node, link.redirect) and not _is_bridged(link.redirect)]
-        entries = [link for link in links if link.side.datapath in node.localnets and not link.redirect]
-        if gateways:
-            for vm in _senders(node, entries):
-                own = (link for link in entries if link.side.datapath == vm.datapath)
-                yield from ((vm, entry, gateway) for entry in own for gateway in gateways if _uses_gateway(vm, gateway))
-
-
-def routed_switches(node: Node, switches: Collection[str]) -> Iterator[tuple[str, str]]:
-    """Those of the `switches` on whose physical networks this host routes for machines elsewhere, with the reason."""
-    for links in _routers(node, switches):
-        gateways = [link for link in links if link.redirect and link.redirect.chassis == node.chassis.uuid]
-        senders = _senders(node, links)
-        if gateways or senders:
-            for link in links:
-                if link.side.datapath in switches and not link.redirect:
-                    yield from ((link.side.datapath, reason) for reason in _reasons(node, link, links, gateways, senders)[:1])
-
-
-def _reasons(node: Node, link: Link, links: list[Link], gateways: list[Link], senders: list[sb.PortBinding]) -> list[str]:
-    """The reasons why packets of a router port cross the physical network at this host."""
-    name, ports = link.port.logical_port, node.ports_on([link.side.datapath])
-    machines = [row for row in ports if row.type in ("", "external") and _is_elsewhere(node, row)]
-    machines.sort(key=lambda row: row.logical_port)
-    if machines and gateways and _is_centralized(node, link):
-        return [f"it is the gateway of {gateways[0].port.logical_port}, and {name} has reside-on-redirect-chassis"]
-    if node.always_tunnels:
-        return []
-    central = [each for each in links if gateways and _is_centralized(node, each)]
-    routes = [(vm, row) for vm in (*senders, *(each.port for each in central)) for row in machines[:1]]
-    routes += [(gateway.port, row) for gateway in gateways for row in machines if _uses_gateway(row, gateway)]
-    return [f"it routes from {start.logical_port} through {name} to {end.logical_port}" for start, end in routes]
-
-
-def _routers(node: Node, switches: Collection[str]) -> list[list[Link]]:
-    """The links of each distributed router that is attached to one of the `switches`."""
-    rows = node.router_ports if switches and node.bound_ports else {}
-    redirects = {PortOptions.distributed_port(row.options): row for row in rows.values() if row.type == "chassisredirect"}
-    links: dict[str, list[Link]] = {}
-    for name, port in rows.items():
-        if side := rows.get(PortOptions.peer(port.options)):
-            links.setdefault(port.datapath, []).append(Link(port, side, redirects.get(name)))
-    return [own for own in links.values() if any(link.side.datapath in switches for link in own)]
-
-
-def _senders(node: Node, links: list[Link]) -> list[sb.PortBinding]:
-    """The local VMs whose packets enter a router on this host, and not on its gateway."""
-    entries = {link.side.datapath for link in links if not link.redirect and not _is_centralized(node, link)}
-    return sorted((row for row in node.bound_ports if not row.type and row.datapath in entries), key=lambda row: row.logical_port)
-
-
-def _is_centralized(node: Node, link: Link) -> bool:
-    """Whether a port has `reside-on-redirect-chassis`. The southbound database shows that only by the port's announcement."""
-    return not link.redirect and link.side.datapath in node.localnets and bool(link.announcers)
-
-
-def _uses_gateway(vm: sb.PortBinding, gateway: Link) -> bool:
-    """Whether a VM's traffic with the outside passes a gateway's host. That of a distributed floating IP does not, but its IPv6 does."""
-    return vm.logical_port not in gateway.announcers or have_ipv6(vm, gateway.port)
+    def redirects(self, vm: sb.PortBinding) -> bool:
+        """Whether some of a VM's traffic through this gateway port passes the gateway's host."""
+        return any((vm.logical_port, ipv6) not in self.floating for ipv6 in {False, have_ipv6(vm, self.port)})
 
 
 def have_ipv6(*ports: sb.PortBinding) -> bool:
@@ -122,9 +43,123 @@ def have_ipv6(*ports: sb.PortBinding) -> bool:
     return all(any(address.ipv6 for address in addresses_in(row.mac)) for row in ports)
 
 
-def _is_bridged(redirect: sb.PortBinding) -> bool:
-    return PortOptions.redirect_type(redirect.options) == "bridged"
+def _links(node: Node) -> list[Link]:
+    """The links between datapaths that are not bound to one host, in both directions, and without the facts from the flows."""
+    rows = dict(sorted((row.logical_port, row) for row in node.bindings("type", ["patch", "chassisredirect"])))
+    sides = ((port, rows.get(PortOptions.peer(port.options))) for port in rows.values())
+    return [Link(port, side, rows.get(PortOptions.chassis_redirect_port(port.options))) for port, side in sides if side]
 
 
-def _is_elsewhere(node: Node, binding: sb.PortBinding) -> bool:
-    return binding.chassis not in (None, node.chassis.uuid)
+def _residents(node: Node, stage: Stage, datapaths: set[str]) -> dict[str, set[tuple[str, bool]]]:
+    """For each output port in a stage, the ports to whose hosts its flows are restricted, and whether such a flow is for IPv6."""
+    found: dict[str, set[tuple[str, bool]]] = {}
+    for flow in node.flows(stage.stage_name, "match actions external_ids", datapaths):
+        if FlowIds.stage_name(flow.external_ids) == stage.stage_name and (outport := _OUTPORT.search(flow.match + flow.actions)):
+            found.setdefault(outport[1], set()).update((name, "ip6" in flow.match) for name in RESIDENT.findall(flow.match))
+    return found
+
+
+def _floating(node: Node, links: list[Link]) -> dict[str, set[tuple[str, bool]]]:
+    """`Link.floating` by the names of the gateway ports."""
+    routers = {link.port.datapath for link in links if link.redirect and not PortOptions.always_redirect(link.redirect.options)}
+    return _residents(node, Stage.LR_IN_GW_REDIRECT, routers)
+
+
+def _routers(node: Node, switches: Collection[str]) -> Collection[list[Link]]:
+    """The links of each distributed router that is attached to one of the `switches`, and has a VM or a gateway on this host."""
+    local = {row.datapath for row in node.bound_ports} if switches else set()
+    links = _links(node) if local else []
+    used = {link.port.datapath for link in links if link.port.datapath in local or (link.side.datapath in local and not link.redirect)}
+    used &= {link.port.datapath for link in links if link.side.datapath in switches}
+    links = [link for link in links if link.port.datapath in used]
+    redirects = {link.redirect.logical_port: link.redirect for link in links if link.redirect}
+    physical = {link.side.datapath for link in links if not link.redirect} & node.localnets.keys()
+    receivers, floating = _residents(node, Stage.LS_IN_L2_LKUP, physical), _floating(node, links)
+    routers: dict[str, list[Link]] = {}
+    for port, side, redirect, _, _ in links:
+        receiver = redirect or next((redirects[name] for name, _ in receivers.get(side.logical_port, ()) if name in redirects), None)
+        routers.setdefault(port.datapath, []).append(Link(port, side, redirect, receiver, floating.get(port.logical_port, ())))
+    return routers.values()
+
+
+def _senders(node: Node, links: list[Link]) -> list[tuple[sb.PortBinding, Link]]:
+    """The local VMs whose packets enter a router on this host, each with its link."""
+    vms = sorted((row for row in node.bound_ports if not row.type), key=lambda row: row.logical_port)
+    return [(vm, link) for vm in vms for link in links if link.side.datapath == vm.datapath and not link.receiver]
+
+
+def floating_ips(node: Node, switches: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Those of the `switches` on which a local VM has a distributed floating IP, each with that VM."""
+    vms = {row.logical_port for row in node.bound_ports if not row.type}
+    links = [link for link in _links(node) if link.side.datapath in switches] if switches and vms else []
+    floating = _floating(node, links)
+    for link in links:
+        yield from ((link.side.datapath, name) for name, _ in sorted(floating.get(link.port.logical_port, ())) if name in vms)
+
+
+def redirected_vms(node: Node, switches: Collection[str], *, bridged: bool) -> Iterator[tuple[sb.PortBinding, Link, Link]]:
+    """The local VMs for which a router of the `switches` sends packets to a gateway on another host, either over the gateway's physical
+    network or through a tunnel. Each comes with its own link and the gateway's.
+    """
+    if not switches or all(is_bridged(row) != bridged for row in node.bindings("type", ["chassisredirect"])):
+        return
+    for links in _routers(node, switches):
+        for gateway in links:
+            if gateway.redirect and node.is_elsewhere(gateway.redirect) and is_bridged(gateway.redirect) == bridged:
+                yield from ((vm, entry, gateway) for vm, entry in _senders(node, links) if gateway.redirects(vm))
+
+
+def bridged_redirects(node: Node, switches: Collection[str]) -> Iterator[tuple[str, str]]:
+    """Those of the `switches` over which local VMs send to a gateway on another host, with the reason."""
+    for vm, _, (port, side, *_) in redirected_vms(node, switches, bridged=True):
+        if side.datapath in switches:
+            yield side.datapath, f"it routes from {vm.logical_port} through {port.logical_port}, which has redirect-type=bridged"
+
+
+def routed_switches(node: Node, switches: Collection[str]) -> Iterator[tuple[Link, str]]:
+    """The links to those of the `switches` on whose physical networks this host routes for machines elsewhere, with the reason."""
+    for links in _routers(node, switches):
+        for link in links:
+            if link.side.datapath in switches and not link.redirect and (reason := _crossing(node, link, links)):
+                yield link, reason
+
+
+def _crossing(node: Node, link: Link, links: list[Link]) -> str:
+    """The reason why packets of a router port cross the physical network at this host; empty if none do."""
+    name, senders = link.port.logical_port, [vm for vm, _ in _senders(node, links)]
+    received = [each for each in links if each.receiver and each.receiver.chassis == node.chassis.uuid]
+    machines = [row for row in node.ports_on([link.side.datapath]) if row.type in ("", "external") and node.is_elsewhere(row)]
+    if machines and link in received:
+        return f"it is the gateway of {name}, which has reside-on-redirect-chassis"
+    for machine in sorted(machines, key=lambda row: row.logical_port):
+        sources = senders or [each.port for each in received if each.redirects(machine)]
+        if sources and not needs_tunnel(machine, always_tunnel=node.always_tunnels):
+            return f"it routes from {sources[0].logical_port} through {name} to {machine.logical_port}"
+    return ""
+
+
+def needed_peers(node: Node, candidates: list[Host]) -> list[tuple[Host, str]]:
+    """The `candidates` that have a VM on a tunneled switch of a local VM, or a remote port that a local port reaches, each with that
+    local port. ovn-controller makes more tunnels than these. Remote chassis in other transport zones are apart on purpose.
+    """
+    in_zone = {host.uuid for host in candidates if share_zone(node.chassis.transport_zones, host.transport_zones)}
+    senders: dict[str | None, str] = {}
+    if in_zone and (remote := [row for row in node.bindings("type", ["remote"]) if row.chassis in in_zone]):
+        local: dict[str, str] = {row.datapath: row.logical_port for row in node.bound_ports}
+        gateways = {row.logical_port for row in node.bound_ports}
+        direct, routed = _beyond(node, local, gateways), _beyond(node, _beyond(node, local, {"", *gateways}), {"", *gateways})
+        for row in remote:
+            # With ovn-ic, a distributed router on a transit switch needs a gateway chassis instead, which another check reports.
+            reached = routed if PortOptions.requested_chassis(row.options) else direct
+            if row.datapath in reached and row.datapath not in node.localnets:
+                senders[row.chassis] = reached[row.datapath]
+    if any(map(runs_controller, candidates)):
+        vms = {row.datapath: row.logical_port for row in node.bound_ports if not row.type and row.datapath not in node.localnets}
+        senders |= {row.chassis: vms[row.datapath] for row in node.ports_on(vms) if not row.type}
+    return [(host, senders[host.uuid]) for host in sorted(candidates, key=lambda host: host.name) if host.uuid in senders]
+
+
+def _beyond(node: Node, reached: dict[str, str], gateways: set[str]) -> dict[str, str]:
+    """Extend a map of datapaths by one link that has one of the `gateways`. The empty name stands for a link without a gateway."""
+    links = (link for link in _links(node) if link.port.datapath in reached and gateway_between(link.port, link.side) in gateways)
+    return {link.side.datapath: reached[link.port.datapath] for link in links} | reached

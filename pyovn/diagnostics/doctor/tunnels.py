@@ -13,7 +13,7 @@ from pyovn.diagnostics.catalogue.hosts import Host
 from pyovn.diagnostics.catalogue.placement import GATEWAYS, Gateway, without_host
 from pyovn.diagnostics.catalogue.tunnels import large_datapath_key, large_port_key, obstacles, tunnel_fault
 from pyovn.diagnostics.doctor.node import UNREGISTERED, Node
-from pyovn.diagnostics.doctor.peers import needed_peers
+from pyovn.diagnostics.doctor.routing import needed_peers
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, IpObject, Note, finding_of
 from pyovn.diagnostics.explain.notes import MORE_FOR_IPV6, OVERHEAD
 from pyovn.diagnostics.network.addresses import parse_address
@@ -160,10 +160,9 @@ def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Finding]:
     if not any(ChassisConfig.is_interconn(row.other_config) for row in node.all_chassis):
         evidence = f"they have the chassis {some_of(sorted(row.name for row in remote))}, but no host here has ovn-is-interconn"
         yield Finding(problem, evidence, _INTERCONNECT)
-    elif not ChassisConfig.is_interconn(own.other_config) and (needed := needed_peers(node, remote)):
-        yield Finding(
-            problem, f"{needed[0].port} needs one to {needed[0].chassis.name}, but this host lacks ovn-is-interconn", _INTERCONNECT
-        )
+    elif not ChassisConfig.is_interconn(own.other_config):
+        for peer, port in needed_peers(node, remote)[:1]:
+            yield Finding(problem, f"{port} needs one to {peer.name}, but this host lacks ovn-is-interconn", _INTERCONNECT)
 
 
 def _missing_tunnels(node: Node, kind: Kind) -> Iterator[Finding]:

@@ -28,13 +28,13 @@ from pyovn.diagnostics.reach.space import Box, divide, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, Bits, cases, cut, within
 from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
-from pyovn.logical.hosts import best_type
+from pyovn.logical.hosts import best_type, needs_tunnel
 from pyovn.logical.sets import Range, contains, merge
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP
 from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import GlobalOptions, SwitchPortOptions
+from pyovn.schemas.nb_settings import GlobalOptions
 from pyovn.schemas.sb_settings import PortOptions
 
 _ADDRESS_COLUMNS = "logical_port datapath type mac options"
@@ -73,7 +73,7 @@ def _always_tunnels(network: ReadNetwork) -> bool:
 def _tunnelled_ports(network: ReadNetwork, switch: str) -> Sequence[Range]:
     """The ports of migrating VMs and of network functions, which are always reached through a tunnel."""
     rows = network.bindings(switch)
-    names = (row.logical_port for row in rows if row.additional_chassis or SwitchPortOptions.is_nf(row.options))
+    names = (row.logical_port for row in rows if needs_tunnel(row, always_tunnel=False))
     return merge((number, number) for number in map(network.port_number, names))
 
 

@@ -34,6 +34,8 @@ SETTING = "ovs-vsctl set open . external_ids:"
 BRIDGED = "lrp-set-redirect-type r1-outside bridged"
 FLOATING = "lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.2 a 02:00:00:ff:00:21"
 ANNOUNCED = "set Logical_Switch_Port outside-r1 options:nat-addresses=router"
+UNANNOUNCED = "remove Logical_Switch_Port outside-r1 options nat-addresses"
+BLUE_SIDE = "set Logical_Switch_Port blue-r1 options:"
 
 
 def resident(*switches):
@@ -79,6 +81,9 @@ CLOUDS = {
     "one switch tunneled": (resident("blue"), ["blue"]),
     "floating IP": ([FLOATING], VLANS),
     "bridged with a floating IP": ([BRIDGED, FLOATING], VLANS),
+    "unannounced floating IP": ([FLOATING, UNANNOUNCED], VLANS),
+    "unannounced centralized port": ([*resident("blue"), f"{BLUE_SIDE}exclude-router-ips-from-garp=true"], VLANS),
+    "announced distributed port": ([f"{BLUE_SIDE}nat-addresses='\"02:00:00:ff:00:99 10.0.2.99\"'"], VLANS),
     "gateway router": (["lrp-del-gateway-chassis r1-outside node1", "set Logical_Router r1 options:chassis=node1"], ["red", "blue"]),
     "always_tunnel": (["set NB_Global . options:always_tunnel=true"], VLANS),
 }
@@ -227,6 +232,7 @@ MTUS = {
     "bridged": ([option("Logical_Router_Port", "r1-outside", "redirect-type", "bridged")], "", ""),
     "centralized": ([option("Logical_Router_Port", "r1-red", "reside-on-redirect-chassis", "true")], "", ""),
     "floating IP": ([(FLOATING, "lr-nat-del r1 dnat_and_snat")], "", ""),
+    "unannounced floating IP": ([(FLOATING, "lr-nat-del r1 dnat_and_snat"), (UNANNOUNCED, ANNOUNCED)], "", ""),
     "physical router": ([PHYSICAL_ROUTER], "", ""),
     "physical router by a route": ([routes("{0.0.0.0/0,10.0.1.11}")], "", ""),
     "default route": ([PHYSICAL_ROUTER, routes("{10.9.0.0/16,10.0.1.11, 0.0.0.0/0,10.0.1.1}")], "faults", TO_GATEWAY),
