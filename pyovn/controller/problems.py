@@ -30,6 +30,7 @@ from pyovn.controller.host.settings import (
 )
 from pyovn.controller.network import foreign_version, is_encrypted
 from pyovn.controller.routing import PARTS, is_contested
+from pyovn.diagnostics.catalogue.ports import request_fix
 from pyovn.diagnostics.catalogue.reports import KEYS as REPORT_KEYS
 from pyovn.diagnostics.catalogue.reports import Report, encode
 from pyovn.logical.hosts import TUNNEL_TYPES, listed
@@ -217,9 +218,7 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
     if port and binding and binding.type == VIF and chassis_ref(db) and place_here(db, port) is None:
         asked = binding.options.get(PortOptions.requested_chassis)
         fact = f"Not claiming lport {name}, chassis {chassis_name(db)} requested-chassis {asked}"
-        yield Problem(
-            "binding", logging.INFO, fact, _port_option(binding.logical_port, f"requested-chassis={chassis_name(db)}"), f"port:{name}"
-        )
+        yield Problem("binding", logging.INFO, fact, request_fix(binding.logical_port, chassis_name(db)).line(), f"port:{name}")
 
 
 def _of_chassis(db: Engine, ref: str) -> Iterator[Problem]:

@@ -66,7 +66,7 @@ _WITHIN_DIAGNOSTICS = {
         "assumptions claims consequences dependencies difference expectations exposure gate gateways leases preview "
         "unusual upstream watched witness"
     ),
-    ("why", "checks"): ("contested duplicates health_checks vm_mac"),
+    ("why", "checks"): ("contested duplicates health_checks"),
     ("why", "network"): ("endpoints groups stages words"),
     ("why", "outside"): ("inner_networks"),
     ("why", "reach"): ("steps"),
@@ -78,6 +78,8 @@ MOVED = {
         for name in names.split()
     },
     "pyovn.diagnostics.doctor.peers": "pyovn.diagnostics.doctor.routing",
+    "pyovn.diagnostics.checks.vm_mac": "pyovn.diagnostics.catalogue.ports",
+    "pyovn.diagnostics.why.vm_mac": "pyovn.diagnostics.catalogue.ports",
     "pyovn.diagnostics.reach.network": "pyovn.diagnostics.network.view",
     "pyovn.diagnostics.reach.outside": "pyovn.diagnostics.outside.segments",
     "pyovn.diagnostics.reach.store": "pyovn.diagnostics.network.fetch",

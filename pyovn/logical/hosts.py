@@ -45,7 +45,7 @@ def needs_tunnel(port: sb.PortBinding, *, always_tunnel: bool) -> bool:
 
 def is_bridged(redirect: sb.PortBinding) -> bool:
     """Whether packets for a chassisredirect port on another host take the gateway's physical network instead of a tunnel."""
-    return PortOptions.redirect_type(redirect.options) == "bridged"
+    return redirect.options.get(PortOptions.redirect_type) == "bridged"
 
 
 def gateway_between(port: sb.PortBinding, peer: sb.PortBinding) -> str:

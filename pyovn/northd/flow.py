@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from shlex import quote
 from sys import _getframe
 from typing import NamedTuple
 
+from pyovn.diagnostics.catalogue.fault import northbound_fix
 from pyovn.northd.pipeline import Stage
 
 NEXT = "next;"
@@ -77,7 +77,7 @@ class Problem(NamedTuple):
 
 def nbctl(*words: str) -> str:
     """A command line of ovn-nbctl, quoted for a shell."""
-    return " ".join(["ovn-nbctl", *map(quote, words)])
+    return northbound_fix(*words).line()
 
 
 def quoted(name: str) -> str:

@@ -86,6 +86,39 @@ def test_changed_hostname_is_one_fault_whose_fix_works():
     assert pings(lab, "10.0.1.3") and faults(lab, "node2") == problems(lab) == []
 
 
+@pytest.mark.parametrize(
+    "mistake",
+    [
+        "lsp-set-options vm1 requested-chassis=node2",
+        "lsp-set-options vm1 iface-id-ver=2",
+        """node1# ovs-vsctl set Interface vm1 'external_ids={attached-mac="02:00:00:00:01:02"}'""",
+    ],
+)
+def test_why_and_doctor_give_one_sentence_and_one_working_fix_for_a_port(mistake):
+    lab = lab_with(mistake)
+    (fault,), answer = faults(lab, "node1"), json.loads(lab.sh("node1", "pyovn why --no-preview --json vm1 vm3").out)
+    assert (answer["sentence"], answer["remedy"]) == (fault["problem"], [fault["fix"]]) and not pings(lab, "10.0.1.3")
+    type_in(lab, f"node1# {fault['fix']}")
+    assert pings(lab, "10.0.1.3")
+
+
+@pytest.mark.parametrize("entry", ["02:00:00:00:01:03 10.0.1.2", "02:00:00:00:01:02 10.0.1.3"], ids=["IP", "MAC"])
+def test_why_and_problems_give_one_sentence_and_fix_for_a_duplicate_address(entry):
+    lab = lab_with(f"""set Logical_Switch_Port vm3 'addresses="{entry}"'""")
+    (problem,), answer = problems(lab), json.loads(lab.sh("node1", "pyovn why --no-preview --json vm2 vm1").out)
+    assert problem["text"].endswith(answer["sentence"]) and [problem["fix"]] == answer["remedy"]
+
+
+def test_clouds_replace_a_fix_because_of_its_type_and_not_its_text():
+    owned = "external_ids:neutron\\\\:revision_number=1"
+    lab = lab_with(
+        f"set Logical_Switch_Port vm1 {owned} options:requested-chassis=node2\n"
+        f"""set Logical_Switch_Port vm3 {owned} 'options:iface-id-ver="ovn-nbctl 2"'"""
+    )
+    moved, versioned = (problem["fix"] for problem in problems(lab))
+    assert moved.startswith("openstack port set --host node1 vm1") and versioned.startswith("ovs-vsctl set Interface")
+
+
 def test_interrupted_restart_is_one_fault():
     lab = lab_with(f"node2# {SET}ovs-ctl-restores-flows=true other_config:flow-restore-wait=true && ovs-ofctl del-flows br-int")
     assert [fault["fix"] for fault in faults(lab, "node2")] == ["ovs-ctl start"]

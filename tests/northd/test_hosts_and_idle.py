@@ -63,8 +63,8 @@ def test_working_rows_and_rows_managed_by_a_cms_are_not_reported(commands):
 @pytest.mark.parametrize(
     ("parent", "requested", "then", "fact"),
     [
-        ("vm1", "node2", "", "the port asks for node2, but its parent vm1 is on hv1"),
-        ("vm1", "hv8", "", "the port asks for hv8, but its parent vm1 is on hv1"),
+        ("vm1", "node2", "", "sub may only be on host node2, but its parent vm1 is on node1"),
+        ("vm1", "hv8", "", "sub may only be on host hv8, but its parent vm1 is on node1"),
         ("vm1", "node2,hv1", "", ""),
         ("vm1", "hv2", "ovn-sbctl lsp-bind sub hv1", ""),
         ("vm2", "hv1", "", ""),
@@ -73,7 +73,7 @@ def test_working_rows_and_rows_managed_by_a_cms_are_not_reported(commands):
 )
 def test_unbound_subport_must_request_the_host_of_its_parent(parent, requested, then, fact):
     problems = found(f"ovn-nbctl lsp-add web sub {parent} 5 -- lsp-set-options sub requested-chassis={requested}\n{then}")
-    expected = f"options:requested-chassis: {fact}", "ovn-nbctl set Logical_Switch_Port sub options:requested-chassis=hv1"
+    expected = fact, "ovn-nbctl set Logical_Switch_Port sub options:requested-chassis=hv1"
     assert problems == ({"Logical_Switch_Port sub": expected} if fact else {})
 
 

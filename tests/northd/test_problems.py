@@ -83,7 +83,7 @@ LEASE = {"server_id": "10.0.0.1", "server_mac": "00:00:00:00:00:01", "lease_time
         ),
         ([DHCPOptions("v4", cidr="10.0.0.0/24", options=LEASE | {"dns_sever": "10.0.0.1"})], "10.0.0.0/24", "did you mean dns_server?"),
         ([DHCPOptions("v4", cidr="10.0.0.0/24", options=LEASE | {"mtu": "big"})], "10.0.0.0/24", 'options:mtu "big" cannot be sent'),
-        (switch(port("a", f"{MAC} 10.0.0.1"), port("b", "00:00:00:00:00:02 10.0.0.1")), "b", "addresses: 10.0.0.1 is already used by a"),
+        (switch(port("a", f"{MAC} 10.0.0.1"), port("b", "00:00:00:00:00:02 10.0.0.1")), "b", "a and b both have the address 10.0.0.1"),
         ([*router(router_port("end", MAC)), LogicalRouter("r2", name="r2", ports=("end",))], "end", "duplicate logical router port end"),
         ([*router(router_port("end", MAC)), *switch(port("end"))], "end", "duplicate logical router port end"),
         ([ACL("a", name="web", match="1", log=True, meter="m")], "web", 'meter "m" does not exist'),

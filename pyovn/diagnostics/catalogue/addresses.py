@@ -1,4 +1,4 @@
-"""Decides who answers for an address on a physical network.
+"""Decides who answers for an address on a physical network or a logical switch.
 
 If two owners answer ARP for an IP address, each neighbor keeps one of the replies. If two hosts send from a MAC address, a physical
 switch sends its frames to the one that used it last.
@@ -6,11 +6,13 @@ switch sends its frames to the one that used it last.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from itertools import combinations
 from typing import NamedTuple
 
+from pyovn.diagnostics.catalogue.fault import Column, Fault, Kind, northbound_fix
 from pyovn.packet.address import parse_mac
+from pyovn.schemas.nb_settings import SwitchPortOptions
 
 SHARED = ""
 """The `place` of the IP addresses of routers without a distributed gateway port. Those of ovn-kubernetes share addresses on purpose."""
@@ -23,7 +25,7 @@ class Owner(NamedTuple):
     place: str
     """The port, router or chassis that decides from which host it answers. Owners with the same place can share an address."""
     switch: str = ""
-    """The logical switch, if the address is that of a port. Two ports of one switch conflict in its flows, which is another check."""
+    """The logical switch, if the address is that of a port. Two ports of one switch conflict in its flows; see `duplicate_fault`."""
 
 
 def rivals(owners: Iterable[Owner]) -> tuple[Owner, Owner] | None:
@@ -36,5 +38,33 @@ def rivals(owners: Iterable[Owner]) -> tuple[Owner, Owner] | None:
 
 def two_owners(address: str, one: Owner, other: Owner) -> str:
     """The sentence for `Kind.TWO_OWNERS`."""
-    noun = "address" if parse_mac(address) is None else "MAC address"
-    return f"{one.name} and {other.name} both have the {noun} {address} on a physical network"
+    return f"{both_have(address, one.name, other.name)} on a physical network"
+
+
+def both_have(address: str, one: str, other: str) -> str:
+    return f"{one} and {other} both have the {'address' if parse_mac(address) is None else 'MAC address'} {address}"
+
+
+class Holder(NamedTuple):
+    """A port of a switch that has an address."""
+
+    name: str
+    kind: str
+    options: Mapping[str, str]
+    is_enabled: bool
+    mac: str
+    ips: tuple[str, ...]
+
+
+def duplicate_fault(address: str, kept: Holder, other: Holder) -> Fault | None:
+    """The fault of two ports of a switch that have the same address, unless they may. The fix takes it from `other`."""
+    is_ip = parse_mac(address) is None
+    if not (kept.is_enabled or other.is_enabled) or (is_ip and (_is_parent(kept, other) or _is_parent(other, kept))):
+        return None
+    entry = " ".join([other.mac if is_ip else "MAC", *(ip for ip in other.ips if ip != address)])
+    column, fix = Column("Logical_Switch_Port", other.name, "addresses"), northbound_fix("lsp-set-addresses", other.name, entry)
+    return Fault(Kind.DUPLICATE_ADDRESS, both_have(address, kept.name, other.name), column, fix)
+
+
+def _is_parent(parent: Holder, child: Holder) -> bool:
+    return child.kind == "virtual" and parent.name in SwitchPortOptions.virtual_parents(child.options).split(",")

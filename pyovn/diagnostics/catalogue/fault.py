@@ -1,12 +1,19 @@
-"""The kinds of faults, and the finding that a check returns."""
+"""The kinds of faults, the finding that a check returns, and its fix."""
 
 from __future__ import annotations
 
 import json
 import re
+from collections.abc import Iterable
 from enum import Enum
 from shlex import join
 from typing import NamedTuple
+
+from pyovn.core.value import Value
+
+_BLANK = re.compile(
+    r"\b(?:DEVICE|EXTERNAL_IP|HOST|IP|IPV[46]|KEY|MAC|MATCH|NETWORK|NEXTHOP|OPTIONS|PORT|ROUTER(?:PORT)?|SUBNET|SWITCH|VLAN|VM)\b"
+)
 
 
 class Kind(Enum):
@@ -22,6 +29,12 @@ class Kind(Enum):
     UNCLAIMED_PORT = "None of the hosts to which a gateway or VM is assigned has bound it."
     CHANGED_HOSTNAME = "Ports request a host by a name that has gained or lost its domain."
     TWO_OWNERS = "Two VMs, routers or floating IPs answer for one IP or MAC address on a physical network."
+    DUPLICATE_ADDRESS = "Two ports of one switch have the same IP or MAC address."
+    REQUESTED_CHASSIS = "A port's requested-chassis excludes the host that has its interface or its parent port."
+    MISSING_INTERFACE = "No interface has a port's name as its iface-id."
+    INTERFACE_VERSION = "The iface-id-ver of an interface is not that of its port."
+    REMOTE_PORT = "A port of another availability zone has no host."
+    MAC_ADDRESS = "A VM has another MAC address than its port."
 
 
 class Column(NamedTuple):
@@ -33,6 +46,35 @@ class Column(NamedTuple):
     uuid: str = ""
 
 
+class Need(Value, frozen=True):
+    """A change that would let the traffic pass."""
+
+
+class Rebind(Need, frozen=True):
+    """Request the host that has the port's interface."""
+
+    port: str
+    host: str
+
+
+class Command(str):
+    """A command line that changes the northbound database, directly or through a cloud."""
+
+    words: tuple[str, ...]
+    """The arguments of `ovn-nbctl` that make the same change."""
+    is_complete: bool
+    """Whether `words` are known, so that the command can be tested."""
+    need: Need | None
+    """The command's purpose, for a cloud that has its own commands."""
+    notes: tuple[str, ...]
+
+    def __new__(cls, text: str, words: Iterable[object] | None = None, *, need: Need | None = None, notes: tuple[str, ...] = ()) -> Command:
+        made = super().__new__(cls, text)
+        made.words, made.need, made.notes = tuple(map(str, words or ())), need, notes
+        made.is_complete = words is not None and not any(map(_BLANK.search, made.words))
+        return made
+
+
 class Fix(NamedTuple):
     """A command. Upper-case words in it are placeholders."""
 
@@ -40,13 +82,19 @@ class Fix(NamedTuple):
     host: str = ""
     """The host on which to run it."""
     advice: str = ""
+    need: Need | None = None
+    otherwise: str = ""
+    """Another command line, which follows the advice."""
 
     def line(self, here: str = "") -> str:
-        """The command line for a user on the host `here`."""
+        """The command line for a user on the host `here`. It is a `Command` if it proposes a northbound change."""
         comments = [f"on {self.host}"] if self.host not in ("", here) else []
         if self.advice:
-            comments.append(self.advice)
-        return f"{join(self.words)}  # {'; '.join(comments)}" if comments else join(self.words)
+            comments.append(f"{self.advice} {self.otherwise}".strip())
+        text = f"{join(self.words)}  # {'; '.join(comments)}" if comments else join(self.words)
+        if self.words[0] == "ovn-nbctl":
+            return Command(text, self.words[1:], need=self.need)
+        return Command(text) if isinstance(self.otherwise, Command) else text
 
 
 class Fault(NamedTuple):
@@ -66,3 +114,8 @@ def setting_fix(host: str, key: str, value: str, advice: str = "") -> Fix:
         return Fix(("ovs-vsctl", "remove", "Open_vSwitch", ".", "external_ids", key), host, advice)
     quoted = value if re.fullmatch(r"[\w.,:-]+", value) else json.dumps(value, ensure_ascii=False)
     return Fix(("ovs-vsctl", "set", "Open_vSwitch", ".", f"external_ids:{key}={quoted}"), host, advice)
+
+
+def atom(text: str) -> str:
+    """Quote a string as a value for `set` and `add`."""
+    return text if re.fullmatch(r"[\w.-]+", text) else json.dumps(text, ensure_ascii=False)

@@ -31,7 +31,7 @@ def unclaimed(subject: str, wanted: Sequence[str], hosts: Sequence[Host], *, col
     else:
         reason = f"which does not exist, or whose ovn-controller has been stopped; {known}"
         if was_up:
-            fix = Fix(tuple(START_CONTROLLER.split()), " or ".join(wanted), f"only if that host is gone: {fix.line()}")
+            fix = Fix(tuple(START_CONTROLLER.split()), " or ".join(wanted), "only if that host is gone:", otherwise=fix.line())
         else:
             fix = fix._replace(advice=f"only if the name is wrong; otherwise run {START_CONTROLLER} there")
     return Fault(Kind.UNCLAIMED_PORT, f"{subject} {some_of(wanted)}, {reason}", column, fix)

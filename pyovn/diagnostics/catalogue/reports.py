@@ -4,9 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from itertools import chain, repeat
+from shlex import split
 from typing import NamedTuple
 
+from pyovn.diagnostics.catalogue.fault import Command
 from pyovn.schemas.sb_settings import ChassisReports
 
 KEYS = ChassisReports.ovn_problems, ChassisReports.ovn_remedies, ChassisReports.ovn_subjects
@@ -30,7 +33,7 @@ def decode(external_ids: Mapping[str, str]) -> list[Report]:
     texts, remedies, subjects = (key(external_ids).splitlines() for key in KEYS)
     if len(subjects) != len(texts):
         subjects = list(map(_earlier_subject, texts))
-    return list(map(Report, texts, chain(remedies, repeat("")), subjects))
+    return list(map(Report, texts, chain(map(_typed, remedies), repeat("")), subjects))
 
 
 def _earlier_subject(text: str) -> str:
@@ -38,3 +41,12 @@ def _earlier_subject(text: str) -> str:
         if found := re.search(pattern, text):
             return f"{kind}:{found[1]}"
     return "host"
+
+
+def _typed(line: str) -> str:
+    """A stored command line, as a `Command` if it changes the northbound database."""
+    with suppress(ValueError):
+        program, *words = split(line, comments=True)
+        if program == "ovn-nbctl":
+            return Command(line, words)
+    return line

@@ -1,4 +1,4 @@
-"""The reasons why two hosts have no working tunnel, and the tunnel keys that VXLAN cannot carry."""
+"""The reasons why two hosts have no working tunnel, and the tunnel keys and packet sizes that a tunnel cannot carry."""
 
 from __future__ import annotations
 
@@ -89,3 +89,14 @@ def large_port_key(port: sb.PortBinding, datapath: sb.DatapathBinding) -> Fault 
 
 def _too_large(subject: str, key: int, column: Column, fix: Fix) -> Fault:
     return Fault(Kind.TUNNEL_KEY, f"{subject} has the tunnel key {key}, which is too large for the VXLAN tunnels", column, fix)
+
+
+def tunnel_overhead(kind: str, endpoint: str) -> int:
+    """The bytes that a tunnel adds to an IP packet, including the inner Ethernet header and OVN's Geneve option."""
+    return {"geneve": 58, "vxlan": 50}.get(kind, 0) + (20 if ":" in endpoint else 0)
+
+
+def small_mtu(path: str, device: str, mtu: int, overhead: int = 0) -> tuple[str, str, str]:
+    """The sentence, the evidence and the advice if the MTU of a device on a path is too small for the VMs."""
+    fits, added = mtu - overhead, f"the tunnel adds {overhead} bytes, and " if overhead else ""
+    return f"packets above {fits} bytes do not fit through {path}", f"{added}{device} has the MTU {mtu}", f"set the MTU {fits} in the VMs"

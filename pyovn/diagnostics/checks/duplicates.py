@@ -1,7 +1,7 @@
 """Finds the traffic that depends on an IP or MAC address which two ports of one switch have.
 
 Each of the two ports then gets logical flows with the same priority for the same packets, and it is undefined which of them a host
-installs. If the switch does not answer ARP for the ports, both VMs do.
+installs. If the switch does not answer ARP for the ports, both VMs do. `catalogue/addresses.py` has the rule.
 """
 
 from __future__ import annotations
@@ -11,7 +11,9 @@ from functools import lru_cache
 from itertools import combinations
 from typing import NamedTuple
 
-from pyovn.diagnostics.network.addresses import addresses_in, macs_in, text_of
+from pyovn.diagnostics.catalogue.addresses import Holder, duplicate_fault
+from pyovn.diagnostics.catalogue.fault import Fault
+from pyovn.diagnostics.network.addresses import addresses_in, mac_in, macs_in, text_of
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import PAIRED, ReadNetwork
 from pyovn.diagnostics.reach.exchange import Journey
@@ -23,7 +25,6 @@ from pyovn.logical.sets import merge
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 
 
@@ -36,11 +37,12 @@ class Duplicate(NamedTuple):
     """The family of an IP address; None for a MAC address."""
     is_routed: bool
     """Whether routers have a flow for each of the ports. They have none for a disabled port."""
+    faults: tuple[Fault, ...]
+    """For each of the ports, the fault whose fix leaves the address to it."""
 
     @property
     def sentence(self) -> str:
-        what = f"MAC address {format_mac(self.address)}" if self.ipv6 is None else f"address {text_of(self.address, ipv6=self.ipv6)}"
-        return f"{self.ports[0].name} and {self.ports[1].name} both have the {what}"
+        return self.faults[0].sentence
 
 
 def duplicates_on(network: ReadNetwork, journey: Journey) -> Iterator[tuple[Duplicate, list[Box]]]:
@@ -93,9 +95,10 @@ def _duplicates(network: ReadNetwork, switch: str) -> list[Duplicate]:
     shared = {key: filter(None, map(network.port, names)) for key, names in owners.items() if len(names) > 1}
     found = []
     for (address, ipv6), pair in ((key, pair) for key, ports in shared.items() for pair in combinations(ports, 2)):
-        enabled = [_is_enabled(network, port) for port in pair]
-        if any(enabled) and (ipv6 is None or not (_is_parent(*pair) or _is_parent(*reversed(pair)))):
-            found.append(Duplicate(pair, address, ipv6, all(enabled)))
+        text = format_mac(address) if ipv6 is None else text_of(address, ipv6=ipv6)
+        one, other = (_holder(network, port) for port in pair)
+        if faults := tuple(filter(None, (duplicate_fault(text, one, other), duplicate_fault(text, other, one)))):
+            found.append(Duplicate(pair, address, ipv6, one.is_enabled and other.is_enabled, faults))
     return sorted(found, key=lambda each: (each.ipv6 is None, each.sentence))
 
 
@@ -116,10 +119,6 @@ def _entries(network: ReadNetwork, switch: str) -> dict[str, tuple[str, ...]]:
     return entries
 
 
-def _is_enabled(network: ReadNetwork, port: LogicalPort) -> bool:
-    row = network.northbound.named(nb.LogicalSwitchPort, port.name)
-    return row is None or row.enabled is not False
-
-
-def _is_parent(parent: LogicalPort, child: LogicalPort) -> bool:
-    return child.kind == "virtual" and parent.name in SwitchPortOptions.virtual_parents(child.options).split(",")
+def _holder(network: ReadNetwork, port: LogicalPort) -> Holder:
+    row, ips = network.northbound.named(nb.LogicalSwitchPort, port.name), tuple(map(str, addresses_in(port.addresses)))
+    return Holder(port.name, port.kind, port.options, row is None or row.enabled is not False, format_mac(mac_in(port.addresses)), ips)

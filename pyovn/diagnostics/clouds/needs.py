@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from pyovn.core.value import Value
+from pyovn.diagnostics.catalogue.fault import Need as Need
+from pyovn.diagnostics.catalogue.fault import Rebind as Rebind
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb
-
-
-class Need(Value, frozen=True):
-    """A change that would let the traffic pass."""
 
 
 class Allow(Need, frozen=True):
@@ -53,13 +50,6 @@ class AllowAddress(Need, frozen=True):
 
     port: LogicalPort
     address: str
-
-
-class Rebind(Need, frozen=True):
-    """Request the host that has the port's interface."""
-
-    port: str
-    host: str
 
 
 class PlugLocalPort(Need, frozen=True):

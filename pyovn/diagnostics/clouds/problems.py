@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator, Sequence
 
 from pyovn.diagnostics.clouds.known import describe, display_name, label, owner_of
@@ -14,17 +13,11 @@ from pyovn.diagnostics.network.words import Command
 from pyovn.northd.flow import Problem
 from pyovn.ovsdb.row import Ref, tables_of
 from pyovn.ovsdb.store import Store
-from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import SwitchPortOptions
-
-_REBIND = re.compile(r"ovn-nbctl set Logical_Switch_Port (\S+) options:requested-chassis=(\S+)")
+from pyovn.schemas import nb
 
 
 def with_owners_fixes(problems: Iterable[Problem], northbound: Store, southbound: Store | None) -> Iterator[Problem]:
-    """Replace the northbound changes that a cloud would revert. An unmarked rule or route belongs to the cloud that has the ports.
-
-    The changes are recognized by their text, because hosts report theirs as text in the southbound database.
-    """
+    """Replace the northbound changes that a cloud would revert. An unmarked rule or route belongs to the cloud that has the ports."""
     ports = northbound.rows(nb.LogicalSwitchPort).values()
     general = next(filter(None, (owner_of(row.name, row.external_ids) for row in ports)), None)
     for problem in problems:
@@ -32,24 +25,18 @@ def with_owners_fixes(problems: Iterable[Problem], northbound: Store, southbound
         row = northbound.rows(table).get(Ref(problem.uuid)) if table else None
         name, ids = getattr(row, "name", "") or "", getattr(row, "external_ids", {})
         cloud = owner_of(name, ids) or (None if name and table is not nb.ACL else general)
-        if cloud is None or "ovn-nbctl " not in problem.remedy:
+        if cloud is None or not isinstance(direct := problem.remedy, Command):
             yield problem
-        elif southbound and (need := _rebind(problem.remedy, northbound, southbound)):
+        elif southbound and isinstance(direct.need, Rebind) and _is_owned(northbound, direct.need.port):
             network = ReadNetwork(fetch_in(northbound), fetch_in(southbound))
-            yield problem._replace(remedy=cloud.fix_line(network, Command(problem.remedy, need=need), ""))
+            yield problem._replace(remedy=cloud.fix_line(network, direct, ""))
         else:
-            is_changed = any(key and key in problem.remedy for key in (problem.row, problem.uuid))
+            is_changed = problem.row in direct.words or problem.uuid in direct.words
             yield problem._replace(remedy=f"# {cloud.advice(describe(table, name, ids) if table and is_changed else '')}")
 
 
-def _rebind(remedy: str, northbound: Store, southbound: Store) -> Rebind | None:
-    """The need behind a command that moves a cloud's port from one existing host to another."""
-    if found := _REBIND.match(remedy):
-        hostnames = {name: row.hostname for row in southbound.rows(sb.Chassis).values() for name in (row.name, row.hostname)}
-        for port in northbound.find(nb.LogicalSwitchPort, "name", found[1]):
-            if owner_of(port.name, port.external_ids) and {found[2], SwitchPortOptions.requested_chassis(port.options)} <= hostnames.keys():
-                return Rebind(port.name, hostnames[found[2]])
-    return None
+def _is_owned(northbound: Store, port: str) -> bool:
+    return any(owner_of(port, row.external_ids) for row in northbound.find(nb.LogicalSwitchPort, "name", port))
 
 
 def _names_in(texts: Iterable[str], northbound: Store) -> dict[str, str]:

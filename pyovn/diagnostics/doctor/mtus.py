@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from functools import cache, partial
 from typing import NamedTuple
 
+from pyovn.diagnostics.catalogue.tunnels import small_mtu
 from pyovn.diagnostics.doctor.guests import Guest, guests, tunneled_guests
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, uplinks_of, wire_vlan
@@ -101,11 +102,10 @@ def _too_large(vms: list[Guest], way: Way, name: str) -> Iterator[Finding]:
     vm, narrowest = max(vms, key=lambda vm: (is_lost(vm), not vm.doubt, vm.mtu)), min(way.hops)
     if vm.doubt:
         raise CannotCheck(vm.doubt)
-    problem, needed = f"packets above {way.fits} bytes do not fit through {name}", vm.mtu + way.overhead
-    evidence = f"{vm.port} has the MTU {vm.mtu}, " + f"the tunnel adds {way.overhead} bytes, " * bool(way.overhead)
-    evidence += f"and {narrowest.name} has the MTU {narrowest.mtu}"
+    problem, limit, advice = small_mtu(name, narrowest.name, narrowest.mtu, way.overhead)
+    evidence, needed = f"{vm.port} has the MTU {vm.mtu}, {'' if way.overhead else 'and '}{limit}", vm.mtu + way.overhead
     evidence += f"; {vm.port} is on a physical network, but {vm.reason}" * bool(vm.reason)
-    fix = " && ".join(_widening(hop, needed) for hop in way.hops if hop.mtu < needed) + f"  # or set the MTU {way.fits} in the VMs"
+    fix = " && ".join(_widening(hop, needed) for hop in way.hops if hop.mtu < needed) + f"  # or {advice}"
     fix += f", or options:gateway_mtu={way.fits} on {vm.router_port}" * bool(vm.router_port and is_lost(vm))
     condition = vm.condition if vm.sure_mtu <= way.fits else f"they pass {narrowest.name}"
     yield Finding(problem, evidence, fix) if is_lost(vm) else Note(f"{problem}, which matters only if {condition}", evidence, fix)

@@ -7,13 +7,12 @@ from collections.abc import Iterator
 
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.catalogue.placement import changed_hostname
-from pyovn.diagnostics.checks.vm_mac import mac_mismatch
+from pyovn.diagnostics.catalogue.ports import Port, interface_fix, requested_elsewhere, unplugged, wrong_mac, wrong_version
 from pyovn.diagnostics.clouds.known import is_left_plugged
-from pyovn.diagnostics.clouds.needs import Rebind
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding, Note, finding_of
 from pyovn.diagnostics.network.addresses import addresses_in, macs_in
-from pyovn.diagnostics.network.words import Command, atom, command, nearest, set_port, vsctl
+from pyovn.diagnostics.network.words import Command, command, nearest, vsctl
 from pyovn.logical.hosts import listed
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import sb, vswitch
@@ -34,9 +33,8 @@ def devices(node: Node) -> Iterator[Finding]:
         elif _is_down(node, row):
             yield Finding(f"the device {name} of {port} is down", "it lacks the flag UP", command("ip", "link", "set", name, "up"), port)
         elif row.type != "internal" and row.link_state == "down":
-            yield Finding(
-                f"the device {name} of {port} is down", "it has no carrier", "ip link set DEVICE up  # in the VM or container", port
-            )
+            fix = "ip link set DEVICE up  # in the VM or container"
+            yield Finding(f"the device {name} of {port} is down", "it has no carrier", fix, port)
     usable: dict[str, list[str]] = {}
     for row in node.bridges.get(node.integration_bridge, ()):
         if not row.error:
@@ -47,20 +45,10 @@ def devices(node: Node) -> Iterator[Finding]:
             yield Finding(f"{some_of(sorted(names))} have the iface-id {port}", "only one of them gets the port's packets", fix, port)
     for bridge, rows in node.bridges.items():
         for row in rows:
-            if bridge != node.integration_bridge:
-                if (port := InterfaceIds.iface_id(row.external_ids)) and port not in node.plugged:
-                    plug = (
-                        "add-port",
-                        node.integration_bridge,
-                        row.name,
-                        "--",
-                        "set",
-                        "Interface",
-                        row.name,
-                        f"external_ids:iface-id={atom(port)}",
-                    )
-                    fix = vsctl("del-port", row.name, "--", *plug)
-                    yield Finding(f"the device {row.name} of {port} is not on {node.integration_bridge}", f"it is on {bridge}", fix, port)
+            if (port := InterfaceIds.iface_id(row.external_ids)) and port not in node.plugged:
+                _, *naming = interface_fix(row.name, {InterfaceIds.iface_id: port}).words
+                fix = vsctl("del-port", row.name, "--", "add-port", node.integration_bridge, row.name, "--", *naming)
+                yield Finding(f"the device {row.name} of {port} is not on {node.integration_bridge}", f"it is on {bridge}", fix, port)
     yield from _wrong_macs(node)
 
 
@@ -71,9 +59,9 @@ def _wrong_macs(node: Node) -> Iterator[Finding]:
         if row.type or node.plugged[port].error:
             continue
         mac, evidence = _mac_of_vm(node, node.plugged[port], entries)
-        if found := mac_mismatch(port, entries, row.port_security, mac):
+        if fault := wrong_mac(Port(port, {}), entries, row.port_security, mac):
             other_way = f"or give the VM {format_mac(macs_in(entries)[0])}"
-            yield Finding(found[0], evidence, Command(f"{found[1]}  # {other_way}", notes=(other_way,)), port)
+            yield Finding(fault.sentence, evidence, Command(f"{fault.fix.line()}  # {other_way}", notes=(other_way,)), port)
 
 
 def _mac_of_vm(node: Node, interface: vswitch.Interface, entries: tuple[str, ...]) -> tuple[int | None, str]:
@@ -123,18 +111,15 @@ def _misplaced_subports(node: Node) -> Iterator[Finding]:
     parents = {row.logical_port for row in node.bound_ports if not row.additional_chassis}
     if parents:
         for row in node.unbound_ports:
-            if (parent := row.parent_port) in parents and (finding := _requested_elsewhere(node, row)):
-                yield finding._replace(problem=f"{finding.problem}, which has its parent {parent}", port=row.logical_port)
+            if row.parent_port in parents and (finding := _requested_elsewhere(node, row)):
+                yield finding._replace(port=row.logical_port)
 
 
 def _requested_elsewhere(node: Node, row: sb.PortBinding) -> Finding | None:
     """The finding if a port's `requested-chassis` excludes this host."""
-    port, requested, ours = row.logical_port, PortOptions.requested_chassis(row.options), node.chassis
-    if not requested or not {ours.name, ours.hostname}.isdisjoint(requested.split(",")):
-        return None
-    evidence = f"its requested-chassis is {requested}; this host has the system-id {ours.name} and the hostname {ours.hostname}"
-    need = Rebind(port, ours.hostname) if any(requested in (host.name, host.hostname) for host in node.all_chassis) else None
-    return Finding(f"{port} may not be bound to this host", evidence, set_port(port, "options:requested-chassis", ours.name, need))
+    ours = node.chassis
+    fault = requested_elsewhere(Port(row.logical_port, row.options), ours, node.all_chassis, row.parent_port or "")
+    return fault and finding_of(fault, f"this host has the system-id {ours.name} and the hostname {ours.hostname}")
 
 
 def _unnamed_devices(node: Node) -> Iterator[Finding]:
@@ -146,9 +131,8 @@ def _unnamed_devices(node: Node) -> Iterator[Finding]:
     if macs:
         for row in node.unbound_ports:
             for mac in macs.keys() & {text.partition(" ")[0].lower() for text in row.mac}:
-                port = row.logical_port
-                evidence = f"its attached-mac is that of {port}, which no host has bound"
-                yield Finding(f"the device {macs[mac]} has no iface-id", evidence, _set_id(macs[mac], "iface-id", port), port)
+                fault = unplugged(Port(row.logical_port, row.options), macs[mac])
+                yield finding_of(fault, f"the attached-mac of {macs[mac]} is that of the port", row.logical_port)
 
 
 def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Finding:
@@ -160,33 +144,25 @@ def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Findin
         fix = command("ip", "link", "del", device) + "  # this is a host gateway; the CNI plugin creates it again for the next container"
     else:
         unbound = [row.logical_port for row in node.unbound_ports]
-        fix = _set_id(device, "iface-id", [*nearest(port, unbound, 0.6), "PORT"][0])
+        fix = interface_fix(device, {InterfaceIds.iface_id: [*nearest(port, unbound, 0.6), "PORT"][0]}).line()
     evidence = "no such port is in the southbound database; if it is in the northbound database, check ovn-northd"
     return Finding(f"the iface-id {port} of {device} names no logical port", evidence, fix)
 
 
 def _unbound(node: Node, row: sb.PortBinding, interface: vswitch.Interface) -> Finding | None:
     port, device, ours = row.logical_port, interface.name, node.chassis
-    version, given = PortOptions.iface_id_ver(row.options), InterfaceIds.iface_id_ver(interface.external_ids)
     holder = node.host_name(row.chassis)
-    if version and version != given:
-        evidence = f"the port has {version}, and {device} has {given or 'none'}"
-        return Finding(f"the iface-id-ver of {device} is not that of {port}", evidence, _set_id(device, "iface-id-ver", version))
+    if fault := wrong_version(Port(port, row.options), device, interface.external_ids):
+        return finding_of(fault, f"{device} has {InterfaceIds.iface_id_ver(interface.external_ids) or 'none'}")
     if ours.uuid in (row.chassis, *row.additional_chassis):
         return None
     if finding := _requested_elsewhere(node, row):
         if holder and is_left_plugged(interface.external_ids):
-            problem = f"{port} is bound to {holder}, which is normal at the end of a live migration"
-            return Note(
-                problem, finding.evidence, vsctl("del-port", device) + "  # if its instance has left, and the cloud does not unplug it"
-            )
+            fix = vsctl("del-port", device) + "  # if its instance has left, and the cloud does not unplug it"
+            return Note(f"{port} is bound to {holder}, which is normal at the end of a live migration", finding.problem, fix)
         return finding
     if holder:
         return Finding(f"{port} is bound to another host", f"{holder} has it, too", vsctl("del-port", device) + "  # on the wrong host")
     if node.locks_out_controller:
         raise CannotCheck(f"ovn-controller binds no port while it cannot connect to {node.integration_bridge}")
     return Finding(f"{port} is not bound", f"{device} names it, but its port binding has no chassis", "ovn-ctl restart_controller")
-
-
-def _set_id(device: str, key: str, value: str) -> str:
-    return vsctl("set", "Interface", device, f"external_ids:{key}={atom(value)}")

@@ -7,7 +7,6 @@ from typing import Any, NamedTuple, Protocol, TypeAlias
 
 from pyovn.diagnostics.catalogue.fault import Fault
 from pyovn.diagnostics.network.fetch import PlainFetch
-from pyovn.diagnostics.network.words import command_of
 
 IpObject: TypeAlias = dict[str, Any]
 """A device or route, as `ip -j` describes it."""
@@ -39,7 +38,7 @@ class Finding(NamedTuple):
 
 def finding_of(fault: Fault, evidence: str, port: str = "") -> Finding:
     """The finding for a fault of the catalogue."""
-    return Finding(fault.sentence, evidence, command_of(fault.fix, here=THIS_HOST), port)
+    return Finding(fault.sentence, evidence, fault.fix.line(THIS_HOST), port)
 
 
 class Note(Finding):

@@ -5,17 +5,16 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Iterator
 from contextlib import suppress
-from ipaddress import ip_address
 
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.catalogue.fault import Column, Kind
 from pyovn.diagnostics.catalogue.hosts import Host
 from pyovn.diagnostics.catalogue.placement import GATEWAYS, Gateway, without_host
-from pyovn.diagnostics.catalogue.tunnels import large_datapath_key, large_port_key, obstacles, tunnel_fault
+from pyovn.diagnostics.catalogue.ports import Port, without_remote_host
+from pyovn.diagnostics.catalogue.tunnels import large_datapath_key, large_port_key, obstacles, tunnel_fault, tunnel_overhead
 from pyovn.diagnostics.doctor.node import UNREGISTERED, Node
 from pyovn.diagnostics.doctor.routing import needed_peers
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, IpObject, Note, finding_of
-from pyovn.diagnostics.explain.notes import MORE_FOR_IPV6, OVERHEAD
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.view import datapath_of
 from pyovn.diagnostics.network.words import atom, called, command, nbctl, vsctl
@@ -59,7 +58,9 @@ def gateways(node: Node) -> Iterator[Finding]:
     remote = node.bindings("type", ["remote"])
     # With ovn-ic, remote ports have no `requested-chassis`. ovn-kubernetes gives one to each.
     placed_by_cms = {row.datapath for row in remote if PortOptions.requested_chassis(row.options)}
-    yield from (_without_remote_host(row) for row in remote if row.datapath in placed_by_cms and not row.chassis)
+    for row in remote:
+        if row.datapath in placed_by_cms and not row.chassis:
+            yield finding_of(without_remote_host(Port(row.logical_port, row.options)), "its port binding has no chassis")
     unclaimed = _gateways_without_host(node)
     here = [wanted for wanted in unclaimed if node.is_unregistered and HostIds.system_id(node.settings) in wanted]
     for wanted, found in sorted(unclaimed.items()):
@@ -70,17 +71,6 @@ def gateways(node: Node) -> Iterator[Finding]:
     if here:
         # The checks of the host report the reason.
         raise CannotCheck(UNREGISTERED)
-
-
-def _without_remote_host(port: sb.PortBinding) -> Finding:
-    problem = f"{port.logical_port} leads to another availability zone, but has no host"
-    if name := PortOptions.requested_chassis(port.options):
-        fix = command(
-            "ovn-sbctl", "--may-exist", "chassis-add", name, "geneve", "IP", "--", "set", "Chassis", name, "other_config:is-remote=true"
-        )
-        return Finding(problem, f"there is no remote chassis {name}", f"{fix}  # or restart the program that adds it")
-    fix = nbctl("set", "Logical_Switch_Port", port.logical_port, "options:requested-chassis=HOST")
-    return Finding(problem, "it lacks options:requested-chassis, which other remote ports of its switch have", fix)
 
 
 def _gateways_without_host(node: Node) -> dict[tuple[str, ...], list[Gateway]]:
@@ -289,7 +279,7 @@ def remote_of(tunnel: vswitch.Interface) -> str:
 
 def overhead(tunnel: vswitch.Interface) -> int:
     """The bytes that a tunnel adds to an IP packet."""
-    return OVERHEAD[tunnel.type] + MORE_FOR_IPV6 * (ip_address(remote_of(tunnel)).version == 6)
+    return tunnel_overhead(tunnel.type, remote_of(tunnel))
 
 
 def route_of(node: Node, tunnel: vswitch.Interface) -> IpObject:

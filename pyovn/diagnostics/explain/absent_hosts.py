@@ -6,20 +6,19 @@ no tunnel. The only trace of it in the databases is that its port bindings stay 
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from itertools import pairwise
-from shlex import quote, split
+from shlex import quote
 
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.catalogue.fault import Column, Fault, Fix
-from pyovn.diagnostics.catalogue.placement import GATEWAYS, START_CONTROLLER, is_registered, unclaimed
+from pyovn.diagnostics.catalogue.fault import Fault
+from pyovn.diagnostics.catalogue.placement import GATEWAYS, is_registered
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.endpoints import End
 from pyovn.diagnostics.network.hosts import all_hosts
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
-from pyovn.diagnostics.network.words import command_of, on_host
 from pyovn.diagnostics.reach.values import HOST
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import sb
@@ -28,7 +27,7 @@ from pyovn.schemas.sb_settings import PortOptions
 
 def cause_of(fault: Fault, *, certain: bool = True) -> Cause:
     """A fault of the catalogue as the cause of an answer."""
-    return Cause(fault.sentence, Row(*fault.column), (command_of(fault.fix),), certain)
+    return Cause(fault.sentence, Row(*fault.column), (fault.fix.line(),), certain)
 
 
 def is_stranded(network: ReadNetwork, port: LogicalPort) -> bool:
@@ -50,21 +49,6 @@ def _all_stranded(network: ReadNetwork) -> list[LogicalPort]:
     # Read the chassis, so that the removal of one renews this result.
     network.southbound.where(sb.Chassis)
     return _stranded(network, ["chassis", "==", ["set", []]])
-
-
-def on_absent_host(question: Question, port: LogicalPort, subject: str, wanted: Sequence[str], *, row: Row, correction: str) -> Cause:
-    """The cause if none of the hosts that are `wanted` for a port is registered. `subject` is the sentence up to their names, and
-    `correction` is the fix if those are wrong.
-    """
-    column, fix = Column(row.table, row.name, row.column, row.uuid), Fix(tuple(split(correction)))
-    fault = unclaimed(subject, wanted, all_hosts(question.network), column=column, fix=fix, was_up=is_stranded(question.network, port))
-    return cause_of(fault, certain=needs_tunnel(question))
-
-
-def without_last_host(question: Question, port: LogicalPort, row: Row) -> Cause:
-    """The cause for a stranded port that names no host."""
-    fact = f"{port.name} is not bound to a host: its last host has been removed, or the ovn-controller there has been stopped"
-    return Cause(fact, row, (on_host(START_CONTROLLER, "its host"),), needs_tunnel(question))
 
 
 def needs_tunnel(question: Question) -> bool:

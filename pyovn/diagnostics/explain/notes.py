@@ -7,6 +7,7 @@ from collections.abc import Callable, Collection, Iterator
 from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.diagnostics.catalogue.reports import decode
+from pyovn.diagnostics.catalogue.tunnels import small_mtu, tunnel_overhead
 from pyovn.diagnostics.explain.causes.hosts import own_tunnel, tunnels
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path
 from pyovn.diagnostics.explain.dhcp import without_lease
@@ -26,9 +27,6 @@ from pyovn.schemas.vswitch_settings import InterfaceIds
 
 NOT_COMPILED = "the southbound database lacks the latest changes; is ovn-northd running?"
 ETHERNET_MTU = 1500
-OVERHEAD = {"geneve": 58, "vxlan": 50}
-"""The bytes that a tunnel over IPv4 adds to a packet, including the inner Ethernet header and OVN's Geneve option."""
-MORE_FOR_IPV6 = 20
 
 
 def notes(question: Question) -> Iterator[str]:
@@ -86,7 +84,7 @@ def overhead(question: Question, host: int) -> int:
     """The encapsulation overhead of a host's tunnels, in bytes."""
     chassis = question.network.chassis(host)
     encaps = question.network.encapsulations(chassis) if chassis else []
-    return max((OVERHEAD.get(row.type, 0) + MORE_FOR_IPV6 * (":" in row.ip) for row in encaps), default=OVERHEAD["geneve"])
+    return max((tunnel_overhead(row.type, row.ip) for row in encaps), default=tunnel_overhead("geneve", ""))
 
 
 def _dhcp(question: Question, port: LogicalPort | None) -> nb.DHCPOptions | None:
@@ -113,15 +111,16 @@ def machine_mtu(question: Question, default: int = ETHERNET_MTU) -> int:
     return min(filter(None, known), default=default)
 
 
-def _too_long(question: Question, mtu: int, fact: str) -> Iterator[str]:
-    if _machines(question) and 0 < mtu < machine_mtu(question):
+def _too_long(question: Question, path: str, device: str, mtu: int, added: int = 0) -> Iterator[str]:
+    if _machines(question) and 0 < mtu - added < machine_mtu(question):
         cloud = cloud_on_path(question)
         if cloud and not machine_mtu(question, default=0):
             # The cloud sets the MTU in another way.
             return
         options = _dhcp(question, question.start.port) or _dhcp(question, question.goal.port)
-        remedy = f": {nbctl('set', 'DHCP_Options', options.uuid, f'options:mtu={mtu}')}" if options and not cloud else ""
-        yield f"packets longer than {mtu} bytes do not fit: {fact}; set that MTU in the VMs{remedy}"
+        remedy = f": {nbctl('set', 'DHCP_Options', options.uuid, f'options:mtu={mtu - added}')}" if options and not cloud else ""
+        sentence, evidence, advice = small_mtu(path, device, mtu, added)
+        yield f"{sentence}: {evidence}; {advice}{remedy}"
 
 
 def _narrow_gateways(question: Question) -> Iterator[str]:
@@ -132,7 +131,7 @@ def _narrow_gateways(question: Question) -> Iterator[str]:
                 port = question.network.port_at(table.packet[OUTPORT] or table.packet[INPORT])
                 row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
                 mtu = RouterPortOptions.gateway_mtu(row.options) if row else 0
-                yield from _too_long(question, mtu, f"router port {port and port.name} has options:gateway_mtu={mtu}")
+                yield from _too_long(question, "a gateway_mtu", f"router port {port and port.name}", mtu)
 
 
 def _narrow_tunnels(question: Question) -> Iterator[str]:
@@ -141,4 +140,4 @@ def _narrow_tunnels(question: Question) -> Iterator[str]:
         row, added = own_tunnel(question, near, far), overhead(question, far)
         if row is not None and row.mtu:
             device = f"{row.status.get('tunnel_egress_iface')} of {host_name(question, near)}"
-            yield from _too_long(question, row.mtu - added, f"a tunnel adds {added}, and {device} has the MTU {row.mtu}")
+            yield from _too_long(question, "the tunnels", device, row.mtu, added)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from enum import Enum, auto
 
 from pyovn.northd.pipeline import Stage
@@ -12,6 +13,8 @@ PORT_SECURITY = (Stage.LS_IN_APPLY_PORT_SEC, Stage.LS_OUT_APPLY_PORT_SEC)
 REFUSING = (*ACL_EVAL, *ACL_ACTION, *PORT_SECURITY)
 """The stages that drop packets by policy. Before 23.06, the stage that evaluates ACLs also drops."""
 ROUTING = (Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP)
+_FOR_ONE_PORT = re.compile(r'eth\.dst == [0-9a-f:]{17}|outport == "(?!none").*"')
+_REFUSING = re.compile(r"\b(?:drop;|drop \*/|(?:reject|tcp_reset|sctp_abort|icmp[46](?:_error)?) *\{)")
 
 
 class Drop(Enum):
@@ -52,3 +55,16 @@ _BY_NAME = {stage.stage_name: stage for stage in Stage} | {
 def stage_named(name: str) -> Stage | None:
     """The current stage that corresponds to a stage name of any release."""
     return _BY_NAME.get(name)
+
+
+def is_refusal(actions: str) -> bool:
+    """Whether actions drop a packet, with or without sending a reset or an ICMP error."""
+    return _REFUSING.search(actions) is not None
+
+
+def drop_reason(stage: Stage | None, match: str, actions: str) -> Drop | None:
+    """The reason why a packet's path ends at a flow; None if only the flow itself tells."""
+    reason = DROPS.get(stage)
+    if reason in (Drop.DISABLED_PORT, Drop.UNKNOWN_ADDRESS) and _FOR_ONE_PORT.fullmatch(match) and is_refusal(actions):
+        return Drop.DISABLED_PORT
+    return None if reason is Drop.DISABLED_PORT else reason

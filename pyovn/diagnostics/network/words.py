@@ -2,44 +2,20 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Iterable, Sequence
 from shlex import quote
-from typing import TYPE_CHECKING
 
 from pyovn.core.listing import counted as counted
 from pyovn.core.listing import some_of as some_of
+from pyovn.diagnostics.catalogue.fault import Command as Command
+from pyovn.diagnostics.catalogue.fault import Need
+from pyovn.diagnostics.catalogue.fault import atom as atom
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
-
-if TYPE_CHECKING:
-    from pyovn.diagnostics.catalogue.fault import Fix
-    from pyovn.diagnostics.clouds.needs import Need
 
 CIDR = "CIDR"
 """The placeholder for the addresses that the user means by `internet`."""
-_BLANK = re.compile(
-    r"\b(?:DEVICE|EXTERNAL_IP|HOST|IP|IPV[46]|KEY|MAC|MATCH|NETWORK|NEXTHOP|OPTIONS|PORT|ROUTER(?:PORT)?|SUBNET|SWITCH|VLAN|VM)\b"
-)
 _DIGITS = re.compile("[0-9]+")
-
-
-class Command(str):
-    """A command line that changes the northbound database, directly or through a cloud."""
-
-    words: tuple[str, ...]
-    """The arguments of `ovn-nbctl` that make the same change."""
-    is_complete: bool
-    """Whether `words` are known, so that the command can be tested."""
-    need: Need | None
-    """The command's purpose, for a cloud that has its own commands."""
-    notes: tuple[str, ...]
-
-    def __new__(cls, text: str, words: Iterable[object] | None = None, *, need: Need | None = None, notes: tuple[str, ...] = ()) -> Command:
-        made = super().__new__(cls, text)
-        made.words, made.need, made.notes = tuple(map(str, words or ())), need, notes
-        made.is_complete = words is not None and not any(map(_BLANK.search, made.words))
-        return made
 
 
 def command(*words: object) -> str:
@@ -49,13 +25,6 @@ def command(*words: object) -> str:
 
 def nbctl(*words: object, need: Need | None = None) -> str:
     return Command(command("ovn-nbctl", *words), words, need=need)
-
-
-def command_of(fix: Fix, here: str = "") -> str:
-    """The command line of a fix from the catalogue."""
-    if fix.words[0] == "ovn-nbctl":
-        return Command(fix.line(here), fix.words[1:])
-    return Command(fix.line(here)) if "ovn-nbctl" in fix.advice else fix.line(here)
 
 
 def nbctl_rule(*words: object, match: str, verdict: str, ipv6: bool, need: Need | None = None) -> Command:
@@ -87,11 +56,6 @@ def is_complete(remedy: Sequence[str]) -> bool:
 def set_port(name: str, column: str, value: str, need: Need | None = None) -> str:
     """The command that sets a column of a switch's port, or one key of it."""
     return nbctl("set", "Logical_Switch_Port", name, f"{column}={atom(value)}", need=need)
-
-
-def atom(text: str) -> str:
-    """Quote a string as a value for `set` and `add`."""
-    return text if re.fullmatch(r"[\w.-]+", text) else json.dumps(text, ensure_ascii=False)
 
 
 def vsctl(*words: object) -> str:

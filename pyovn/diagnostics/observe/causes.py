@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from pyovn.diagnostics.network.stages import ACL_EVAL, DROPS, Drop, stage_named
+from pyovn.diagnostics.network.stages import ACL_EVAL, Drop, drop_reason, is_refusal, stage_named
 from pyovn.diagnostics.observe.event import Cause, Sampled
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import ACL_DROP, ACL_REJECT, PORT_SEC_DROP
@@ -16,9 +16,6 @@ from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds
 
 MAX_ACL_PRIORITY = 32767
-_FOR_ONE_MAC = re.compile(r"eth\.dst == [0-9a-f:]{17}")
-_REFUSING = re.compile(r"\b(?:drop;|drop \*/|(?:reject|tcp_reset|sctp_abort|icmp[46](?:_error)?) *\{)")
-"""Matches the actions that drop the packet, with or without sending a reset or an ICMP error."""
 
 
 class TraceStep(NamedTuple):
@@ -36,22 +33,17 @@ class TraceStep(NamedTuple):
         return Cause(kind, text, FlowIds.stage_hint(self.flow.external_ids), self.flow.uuid)
 
 
-def is_refusal(last: TraceStep) -> bool:
-    """Whether the logical flow drops or rejects packets. If not, a packet that it sent to ovn-controller was answered, or buffered
-    until its next hop is resolved.
-    """
-    return _REFUSING.search(last.flow.actions) is not None
-
-
 def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
     """The reason why the last logical flow in `passed` dropped the packet."""
     last = passed[-1]
-    reason, flow = DROPS.get(last.stage), last.flow
+    reason, flow = drop_reason(last.stage, last.flow.match, last.flow.actions), last.flow
     if reason is Drop.ACL:
         return _by_acl(passed)
-    if cause := _disabled_port(packet, passed):
-        return cause
-    if reason is Drop.PORT_SECURITY and is_refusal(last):
+    if reason is Drop.DISABLED_PORT:
+        return last.cause("disabled", f"the port of {last.place} that has {packet.eth_dst} is disabled")
+    if last.stage is Stage.LS_IN_APPLY_PORT_SEC and len(passed) > 1 and passed[-2].flow.actions.startswith(f"{PORT_SEC_DROP} = 1;"):
+        return passed[-2].cause("disabled", f"the sender's port on {last.place} is disabled")
+    if reason is Drop.PORT_SECURITY and is_refusal(flow.actions):
         whose = (
             f"the sender may not use {packet.eth_src} {packet.src}"
             if flow.pipeline == "ingress"
@@ -66,25 +58,13 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
         )
     if reason is Drop.POLICY:
         return last.cause("policy", f"policy {flow.priority} of {last.place}")
-    if reason is Drop.UNKNOWN_ADDRESS and is_refusal(last):
+    if reason is Drop.UNKNOWN_ADDRESS and is_refusal(flow.actions):
         return last.cause("unknown-address", f"no port of {last.place} has {packet.eth_dst}")
     if "ip.ttl" in flow.match:
         return last.cause("ttl", f"its TTL expires at {last.place}")
-    if is_refusal(last):
+    if is_refusal(flow.actions):
         return last.cause("flow", f"{last.place} in {FlowIds.stage_name(flow.external_ids) or 'a stage'}: {flow.flow_desc or flow.match}")
     return last.cause("undelivered", f"{last.place} has no path from this host to the port")
-
-
-def _disabled_port(packet: Sampled, passed: Sequence[TraceStep]) -> Cause | None:
-    """The cause if the sender's or the receiver's port is disabled."""
-    last = passed[-1]
-    if last.stage is Stage.LS_IN_APPLY_PORT_SEC and len(passed) > 1 and passed[-2].flow.actions.startswith(f"{PORT_SEC_DROP} = 1;"):
-        return passed[-2].cause("disabled", f"the sender's port on {last.place} is disabled")
-    is_for_port = DROPS.get(last.stage) is Drop.DISABLED_PORT and _FOR_ONE_MAC.fullmatch(last.flow.match) is not None
-    is_for_port = is_for_port or (last.stage is Stage.LS_IN_L2_UNKNOWN and last.flow.match != 'outport == "none"')
-    if is_for_port and is_refusal(last):
-        return last.cause("disabled", f"the port of {last.place} that has {packet.eth_dst} is disabled")
-    return None
 
 
 def _by_acl(passed: Sequence[TraceStep]) -> Cause:
@@ -92,7 +72,10 @@ def _by_acl(passed: Sequence[TraceStep]) -> Cause:
     last = passed[-1]
     deciding = next((each for each in reversed(passed) if each.stage in ACL_EVAL), last)
     flow, direction = deciding.flow, "from-lport" if last.flow.pipeline == "ingress" else "to-lport"
-    if not (is_refusal(deciding) or any(f"{bit} = 1" in flow.actions for bit in (ACL_DROP, ACL_REJECT))) or deciding.stage not in ACL_EVAL:
+    if (
+        not (is_refusal(flow.actions) or any(f"{bit} = 1" in flow.actions for bit in (ACL_DROP, ACL_REJECT)))
+        or deciding.stage not in ACL_EVAL
+    ):
         if any(f"{bit} == 1" in last.flow.match for bit in (ACL_DROP, ACL_REJECT)):
             return last.cause("acl", f"a {direction} ACL of {last.place} that has since been changed or deleted")
         return last.cause("acl-default", f"no {direction} ACL of {last.place} allows it, and default_acl_drop is set")

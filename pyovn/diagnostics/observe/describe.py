@@ -11,7 +11,8 @@ from msgspec.structs import replace
 from pyovn.core.management import CommandError
 from pyovn.diagnostics.catalogue.hosts import hosts_of
 from pyovn.diagnostics.catalogue.tunnels import obstacles, tunnel_fault
-from pyovn.diagnostics.observe.causes import TraceStep, cause_of, is_refusal
+from pyovn.diagnostics.network.stages import is_refusal
+from pyovn.diagnostics.observe.causes import TraceStep, cause_of
 from pyovn.diagnostics.observe.ends import Directory, name_of
 from pyovn.diagnostics.observe.event import Answer, Cause, Described, End, Question, Sampled
 from pyovn.logical.tables import Table
@@ -62,7 +63,8 @@ def _passed(db: Engine, flows: dict[int, str], directory: Directory, trail: Sequ
 
 def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequence[TraceStep]) -> Described | None:
     near = directory.datapath(next((key for _, _, key in packet.trail[::-1] if key), 0))
-    if packet.fate == "to-controller" and not (passed and is_refusal(passed[-1])):
+    # ovn-controller answers the other packets that it gets, or buffers them until their next hop is resolved.
+    if packet.fate == "to-controller" and not (passed and is_refusal(passed[-1].flow.actions)):
         return None
     source, destination = packet.src or packet.eth_src, packet.dst or packet.eth_dst
     receiver = directory.behind(packet.out_port) or directory.owner(destination, near)

@@ -41,7 +41,7 @@ def _with_rows(source: Any, check: Check, *, is_idle: bool = False) -> tuple[Any
 
 
 _MISTAKES = (*switch_ports.PARTS, *switches.PARTS, *routers.PARTS, *dhcp.PARTS, *dynamic_routing.PARTS, *matches.PARTS, *settings.PARTS)
-_UNLOGGED = (*hosts.PARTS, *shadowed.PARTS, *matches.SHOWN_PARTS, *addresses.PARTS)
+_UNLOGGED = (*hosts.PARTS, *shadowed.PARTS, *matches.SHOWN_PARTS, *switch_ports.SHOWN_PARTS, *addresses.PARTS)
 
 PROBLEMS = each(*(_with_rows(*part) for part in _MISTAKES))
 """The mistakes that ovn-northd logs. Exhausted keys and addresses are reported separately, by their allocators."""

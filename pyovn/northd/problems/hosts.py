@@ -15,6 +15,7 @@ from typing import Any
 from pyovn.diagnostics.catalogue.fault import Fault
 from pyovn.diagnostics.catalogue.hosts import Host, hosts_of, unmapped
 from pyovn.diagnostics.catalogue.placement import GATEWAYS, changed_hostname
+from pyovn.diagnostics.catalogue.ports import Port, request_fix, requested_elsewhere
 from pyovn.diagnostics.catalogue.reports import decode
 from pyovn.diagnostics.catalogue.tunnels import families, large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.logical.hosts import listed, parse_bridge_mappings
@@ -35,8 +36,9 @@ PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
 
 def problem_of(db: Engine, fault: Fault) -> Problem:
     """A fault of the catalogue as a problem, which names a chassis by its `name`."""
-    host = all_hosts(db).get(fault.column.uuid)
-    return Problem(fault.column.table, host.name if host else fault.column.row, fault.sentence, fault.fix.line(), fault.column.uuid)
+    table, row, _, uuid = fault.column
+    host = all_hosts(db).get(uuid) if table == "Chassis" else None
+    return Problem(table, host.name if host else row, fault.sentence, fault.fix.line(), uuid)
 
 
 @query
@@ -150,22 +152,23 @@ def requested(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(LogicalSwitchPort, ref)
     if row is None or awaits_renamed_host(db, row.name):
         return
-    names = SwitchPortOptions.requested_chassis(row.options)
-    away = _away_from_parent(db, row.name, names) if row.parent_name and names else None
-    for fact, meant in [away] if away else filter(None, (_chassis(db, name, by_host=True) for name in names.split(","))):
-        remedy = nbctl("set", PORT, row.name, f"options:requested-chassis={meant}")
-        yield Problem(PORT, row.name, f"options:requested-chassis: {fact}", remedy)
-
-
-def _away_from_parent(db: Engine, port: str, names: str) -> tuple[str, str] | None:
-    """If a subport is unbound and its parent is on none of the chassis `names`, returns a message and the parent's chassis."""
-    own = _binding(db, port)
+    own = _binding(db, row.name) if row.parent_name else None
     parent = _binding(db, own.parent_port) if own and own.parent_port and not own.chassis else None
     # A parent with an additional chassis is in a live migration.
-    host = db.get(sb.Chassis, parent.chassis) if parent and parent.chassis and not parent.additional_chassis else None
-    if parent and host and {host.name, host.hostname}.isdisjoint(names.split(",")):
-        return f"the port asks for {names}, but its parent {parent.logical_port} is on {host.name}", host.name
-    return None
+    if parent and not parent.additional_chassis and (fault := _excluded(db, row.name, parent.chassis, parent.logical_port)):
+        yield problem_of(db, fault)
+        return
+    for name in SwitchPortOptions.requested_chassis(row.options).split(","):
+        if wrong := _chassis(db, name, by_host=True):
+            yield Problem(PORT, row.name, f"options:requested-chassis: {wrong[0]}", request_fix(row.name, wrong[1]).line())
+
+
+def _excluded(db: Engine, port: str, chassis: str | None, parent: str = "") -> Fault | None:
+    """The fault if a port may not be on the host with this UUID."""
+    row, hosts = _binding(db, port), all_hosts(db)
+    if row is None or chassis is None or chassis not in hosts:
+        return None
+    return requested_elsewhere(Port(port, row.options), hosts[chassis], list(hosts.values()), parent)
 
 
 def _binding(db: Engine, port: str) -> sb.PortBinding | None:
@@ -201,8 +204,10 @@ def reported(db: Engine, ref: str) -> Iterator[Problem]:
     if row is not None:
         for report in decode(row.external_ids):
             kind, _, name = report.subject.partition(":")
+            # The catalogue's fix is the same command, with its purpose for the clouds.
+            fault = _excluded(db, name, row.chassis) if report.remedy == request_fix(name, row.name).line() else None
             if kind != "port" or not awaits_renamed_host(db, name):
-                yield Problem("Chassis", row.name, report.text, report.remedy, row.chassis or "")
+                yield Problem("Chassis", row.name, report.text, fault.fix.line() if fault else report.remedy, row.chassis or "")
 
 
 def gateway_mapping(db: Engine, ref: str) -> Iterator[Problem]:

@@ -7,12 +7,12 @@ show them. Rows with `external_ids` are skipped: they belong to a cloud manageme
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from shlex import quote
 from typing import Any
 
+from pyovn.diagnostics.catalogue.ports import Port, unplugged
 from pyovn.northd import topology
 from pyovn.northd.flow import Problem, nbctl
-from pyovn.northd.problems.hosts import awaits_renamed_host, has_hosts, is_bound
+from pyovn.northd.problems.hosts import awaits_renamed_host, has_hosts, is_bound, problem_of
 from pyovn.northd.switch.dhcp import is_within
 from pyovn.query import Engine, some
 from pyovn.schemas.nb import (
@@ -46,8 +46,7 @@ def machine(db: Engine, ref: str) -> Iterator[Problem]:
     if row.enabled is False and is_bound(db, row.name):
         yield Problem(PORT, row.name, "is disabled, although its VM is attached to a host", nbctl("lsp-set-enabled", row.name, "enabled"))
     elif row.enabled is not False and not is_bound(db, row.name) and not awaits_renamed_host(db, row.name):
-        fact = f"is not bound to a host: no interface has external_ids:iface-id={row.name}"
-        yield Problem(PORT, row.name, fact, f"ovs-vsctl set Interface DEVICE external_ids:iface-id={quote(row.name)}")
+        yield problem_of(db, unplugged(Port(row.name, row.options, title="the port")))
 
 
 def unassigned(db: Engine, ref: str) -> Iterator[Problem]:

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
+from pyovn.diagnostics.catalogue.addresses import Holder, duplicate_fault
 from pyovn.logical.port_security import allows_source, entries_in_effect, parse_entry
 from pyovn.northd import topology
 from pyovn.northd.addresses import number_of
 from pyovn.northd.flow import Problem, nbctl
+from pyovn.northd.problems.hosts import problem_of
 from pyovn.northd.southbound.ports import TYPES
 from pyovn.northd.switch.arp_proxy import parse_proxy
 from pyovn.northd.switch.virtual import parents, virtual_ip
@@ -129,12 +131,42 @@ _BY_ADDRESS = index((LogicalSwitchPort, _addresses))
 
 def _shared_address(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports an IP address that two ports of a switch share, so that either may answer ARP requests for it."""
-    port = topology.switch_port(db, ref)
-    for (switch, address), name in dict.fromkeys(_addresses(db, ref)) if port else ():
-        others = [other for other in _BY_ADDRESS(db, (switch, address)) if other != name]
-        if others and name > min(others):
-            fact = f"addresses: {address} is already used by {others[0]}; either port may answer for it"
-            yield Problem(PORT, name, fact, nbctl("lsp-set-addresses", name, "MAC IP"))
+    for key, name in dict.fromkeys(_addresses(db, ref)):
+        yield from _duplicate(db, key[1], name, _BY_ADDRESS(db, key))
+
+
+def _macs(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
+    if port := topology.switch_port(db, ref):
+        yield from (((port.switch, addresses.mac), port.name) for addresses in port.addresses)
+
+
+_BY_MAC = index((LogicalSwitchPort, _macs))
+
+
+def shared_mac(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports a MAC address that two ports of a switch share."""
+    for key, name in dict.fromkeys(_macs(db, ref)):
+        yield from _duplicate(db, key[1], name, _BY_MAC(db, key))
+
+
+def _duplicate(db: Engine, address: str, name: str, holders: Iterable[str]) -> Iterator[Problem]:
+    """The problem of a port if another one has its address and should keep it: a router's, or else one with an earlier name."""
+    for other in holders:
+        kept, own = (_holder(db, other), _holder(db, name)) if other != name else (None, None)
+        if not kept or not own or (kept.kind != "router", other) > (own.kind != "router", name):
+            continue
+        if fault := duplicate_fault(address, kept, own):
+            problem = problem_of(db, fault)
+            yield problem._replace(remedy="") if own.kind == "router" else problem
+            return
+
+
+def _holder(db: Engine, name: str) -> Holder | None:
+    port = topology.switch_port(db, topology.switch_port_named(db, name) or "")
+    if port is None or not port.addresses:
+        return None
+    ips = tuple(network.address for addresses in port.addresses for network in (*addresses.ipv4, *addresses.ipv6))
+    return Holder(name, port.type, port.options, port.enabled, port.addresses[0].mac, ips)
 
 
 def _joints(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
@@ -168,3 +200,5 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalSwitchPort, switch_port), (_JOINING, loop), (ForwardingGroup, forwarding_group),
 )  # fmt: skip
 """The checks of this module, each with the table or collection whose items it checks."""
+SHOWN_PARTS = ((LogicalSwitchPort, shared_mac),)
+"""ovn-northd does not log these, which saves it an index of all MAC addresses."""

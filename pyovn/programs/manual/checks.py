@@ -18,7 +18,7 @@ def page() -> Page:
     ]
     for name, check in CHECKS.items():
         parts.append(Entry(name, " ".join((getdoc(check.test) or "").split()), check.role.value))
-    parts += Heading("COMMON FAULTS"), Paragraph("pyovn-why(1) reports these on a path, and pyovn-problems(1) in the whole network.")
+    parts += Heading("COMMON FAULTS"), Paragraph("pyovn-why(1) reports these on a path. Other tools report those that they can see.")
     parts += (Entry(_title(kind.name), kind.value) for kind in Kind)
     parts += Heading("UPSTREAM'S DAEMONS"), Paragraph("The tools know that upstream's daemons differ from pyovn's in these cases.")
     parts += (Entry(_title(difference.name), f"Unlike pyovn's, {difference.sentence}.") for difference in Difference)

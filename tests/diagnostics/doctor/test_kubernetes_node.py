@@ -55,7 +55,9 @@ def test_remote_port_without_its_chassis_is_reported_and_needs_no_listener():
     state = unbound("remote", requested_chassis="far")
     assert problems(southbound_listeners, node_with(state, is_host=False)) == []
     node = node_with({"Port_Binding": [row | {"chassis": [], "datapath": "transit"} for row in state["Port_Binding"]]}, is_host=False)
-    assert problems(tunnels.gateways, node) == ["port1 leads to another availability zone, but has no host"]
+    assert problems(tunnels.gateways, node) == [
+        "port1 leads to another availability zone, but has no host: the southbound database has no remote chassis far"
+    ]
 
 
 @pytest.mark.parametrize(("flag", "ends", "is_fault"), [("false", [], True), ("true", [], False), ("false", ["192.0.2.7"], False)])

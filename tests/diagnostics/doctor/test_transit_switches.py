@@ -43,7 +43,8 @@ def test_remote_port_needs_a_requested_chassis_if_the_others_on_its_switch_have_
         binding("r-ts", "patch", "r", peer="ts-r"),
     ]
     node = node_with(SWITCH | {"Port_Binding": rows}, all_chassis=[])
-    assert problems(tunnels.gateways, node) == ["ts-farther leads to another availability zone, but has no host"]
+    reason = "it has no requested-chassis, and ovn-ic has given it no gateway"
+    assert problems(tunnels.gateways, node) == [f"ts-farther leads to another availability zone, but has no host: {reason}"]
 
 
 def test_transit_router_of_a_layer_2_network_needs_no_gateway():

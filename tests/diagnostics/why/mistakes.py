@@ -107,8 +107,8 @@ MISTAKES = (
     Mistake(
         "requested on another host",
         "set Logical_Switch_Port vm1 options:requested-chassis=node2",
-        "vm1 may only be on host node2, but its interface is on this host",
-        "ovn-nbctl remove Logical_Switch_Port vm1 options requested-chassis",
+        "vm1 may only be on host node2, but its interface is on node1",
+        "ovn-nbctl set Logical_Switch_Port vm1 options:requested-chassis=node1",
     ),
     Mistake(
         "port of a machine that does not run",

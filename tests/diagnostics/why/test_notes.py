@@ -27,7 +27,8 @@ def with_tunnel(net, **columns):
 
 def test_small_underlay_mtu_gets_a_note(net):
     assert with_tunnel(net).notes == (
-        "packets longer than 1442 bytes do not fit: a tunnel adds 58, and ens3 of node1 has the MTU 1500; set that MTU in the VMs",
+        "packets above 1442 bytes do not fit through the tunnels: the tunnel adds 58 bytes, and ens3 of node1 has the MTU 1500; "
+        "set the MTU 1442 in the VMs",
     )
     assert with_tunnel(net, mtu=1558).notes == ()
 
@@ -46,7 +47,7 @@ def test_why_reports_a_missing_provider_bridge_on_the_local_host(net):
 
 def test_why_notes_that_gateway_mtu_limits_the_packet_size(net):
     type_in(net, "set Logical_Router_Port r1-outside options:gateway_mtu=1400")
-    assert "longer than 1400 bytes do not fit: router port r1-outside has" in net.must("node1", "pyovn why vm1 internet")
+    assert "above 1400 bytes do not fit through a gateway_mtu: router port r1-outside has" in net.must("node1", "pyovn why vm1 internet")
 
 
 def test_why_notes_a_host_that_has_not_applied_the_latest_changes(net):

@@ -13,7 +13,7 @@ from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.endpoints import ips_of
-from pyovn.diagnostics.network.stages import DROPS, REFUSING, Drop
+from pyovn.diagnostics.network.stages import REFUSING, Drop, drop_reason
 from pyovn.diagnostics.network.words import place
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
@@ -68,8 +68,8 @@ def dropped(question: Question, leg: Leg) -> Cause:
     if leg.resolved and leg.departed:
         return strayed(question, leg, leg.departed)
     is_refused = last is not None and not leg.departed and last.stage in REFUSING
-    if last is not None and last.stage in DROPS and (leg.resolved or is_refused):
-        return _EXPLAIN[DROPS[last.stage]](question, leg, last)
+    if last is not None and (leg.resolved or is_refused) and (reason := drop_reason(last.stage, last.match, last.actions)):
+        return _EXPLAIN[reason](question, leg, last)
     return unanswered(question, leg) if last is None or not leg.resolved else _unexplained(last)
 
 

@@ -7,22 +7,22 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from pyovn.diagnostics.catalogue.placement import changed_hostname, is_registered
+from pyovn.core.value import replace
+from pyovn.diagnostics.catalogue import ports
+from pyovn.diagnostics.catalogue.fault import Column, northbound_fix
+from pyovn.diagnostics.catalogue.placement import START_CONTROLLER, changed_hostname, is_registered, unclaimed
 from pyovn.diagnostics.catalogue.reports import decode
 from pyovn.diagnostics.checks.duplicates import duplicates_on
-from pyovn.diagnostics.checks.vm_mac import mac_mismatch
-from pyovn.diagnostics.clouds.needs import EnablePort, PlugLocalPort, Rebind
-from pyovn.diagnostics.explain.absent_hosts import cause_of, is_stranded, on_absent_host, without_last_host
+from pyovn.diagnostics.clouds.needs import EnablePort, PlugLocalPort
+from pyovn.diagnostics.explain.absent_hosts import cause_of, is_stranded, needs_tunnel
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
-from pyovn.diagnostics.network.addresses import mac_in
-from pyovn.diagnostics.network.endpoints import ips_of
-from pyovn.diagnostics.network.hosts import all_hosts
+from pyovn.diagnostics.network.hosts import all_hosts, host_at
 from pyovn.diagnostics.network.view import PAIRED
-from pyovn.diagnostics.network.words import Command, atom, called, command, nbctl, nearest, on_host, set_port, vsctl
+from pyovn.diagnostics.network.words import Command, called, command, nbctl, nearest, on_host, set_port
 from pyovn.diagnostics.trace.network import LogicalPort
-from pyovn.packet.address import format_mac, parse_mac
+from pyovn.packet.address import parse_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -41,6 +41,10 @@ def port_faults(question: Question, port: LogicalPort | None) -> Iterator[Cause]
 
 def _of(row: nb.LogicalSwitchPort, column: str) -> Row:
     return Row("Logical_Switch_Port", row.name, column, row.uuid)
+
+
+def _subject(port: LogicalPort, row: nb.LogicalSwitchPort) -> ports.Port:
+    return ports.Port(port.name, row.options, row.uuid, port.friendly)
 
 
 def disabled(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
@@ -85,77 +89,63 @@ def missing_tag(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort
 def wrong_mac(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
     """The cause if the `attached-mac` of the local interface differs from the port's MAC address."""
     for ids in (each.external_ids for each in question.interfaces if InterfaceIds.iface_id(each.external_ids) == port.name):
-        if found := mac_mismatch(port.name, port.addresses, port.security, parse_mac(InterfaceIds.attached_mac(ids))):
-            yield Cause(found[0], _of(row, "addresses"), (found[1],))
+        if fault := ports.wrong_mac(_subject(port, row), port.addresses, port.security, parse_mac(InterfaceIds.attached_mac(ids))):
+            yield cause_of(fault)
 
 
 def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
     """The cause if the port is not bound to a host."""
     if port.kind not in ("", "virtual", "remote") or port.chassis or not question.on_hosts:
         return
+    wanted = REQUESTED(row.options)
     if port.kind == "remote":
-        wanted = REQUESTED(row.options)
-        reason = (
-            f"the southbound database has no remote chassis {wanted}"
-            if wanted
-            else "it has no requested-chassis, and ovn-ic has given it no gateway"
-        )
-        yield Cause(f"{called(port)} leads to another availability zone, but has no host: {reason}", _of(row, "options"))
-        return
-    if port.kind == "virtual":
+        yield cause_of(ports.without_remote_host(_subject(port, row)))
+    elif port.kind == "virtual":
         parents = SwitchPortOptions.virtual_parents(row.options) or "none"
         fact = f"{called(port)} is a virtual port, and none of its parents has announced its address yet: {parents}"
         yield Cause(fact, _of(row, "options"), certain=SwitchPortOptions.virtual_parents not in row.options)
-        return
-    parent = row.parent_name
-    if parent:
-        yield from _in_vm(question, row, parent)
-        return
-    wanted = REQUESTED(row.options)
-    remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED, need=Rebind(port.name, _this_host(question)))
-    if wanted and not is_registered(wanted.split(","), all_hosts(question.network)):
-        yield _renamed_host(question, port, wanted) or on_absent_host(
-            question, port, f"{called(port)} may only be on host", wanted.split(","), row=_of(row, "options"), correction=remedy
-        )
+    elif row.parent_name:
+        yield from _in_vm(question, row, row.parent_name)
+    elif wanted and not is_registered(wanted.split(","), all_hosts(question.network)):
+        yield _on_absent_host(question, port, row)
     elif is_stranded(question.network, port):
-        yield without_last_host(question, port, _of(row, "up"))
-    elif wanted and _is_plugged_on_another_host(question, port, wanted.split(",")):
-        yield Cause(f"{called(port)} may only be on host {wanted}, but its interface is on this host", _of(row, "options"), (remedy,))
-    elif wanted and not is_plugged_here(question, port) and (host := _refusing_host(question, port)):
-        remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED, need=Rebind(port.name, host))
-        yield Cause(f"{called(port)} may only be on host {wanted}, but its interface is on {host}", _of(row, "options"), (remedy,))
+        fact = f"{port.name} is not bound to a host: its last host has been removed, or the ovn-controller there has been stopped"
+        yield Cause(fact, _of(row, "up"), (on_host(START_CONTROLLER, "its host"),), needs_tunnel(question))
     else:
-        yield _unplugged(question, port, row)
+        yield _on_wrong_host(question, port, row) or _unplugged(question, port, row)
 
 
-def _refusing_host(question: Question, port: LogicalPort) -> str:
-    """The only host that reports that it has the port's interface, but is not requested; otherwise empty."""
-    hosts = []
-    for row in question.southbound.where(sb.ChassisPrivate):
-        if any(each.subject == f"port:{port.name}" and f"{REQUESTED}=" in each.remedy for each in decode(row.external_ids)):
-            hosts += question.southbound.where(sb.Chassis, "name", row.name)
-    return hosts[0].hostname or hosts[0].name if len(hosts) == 1 else ""
+def _on_absent_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Cause:
+    """The cause if none of the hosts that a port requests is registered."""
+    wanted, hosts = REQUESTED(row.options), all_hosts(question.network)
+    others = question.northbound.where(nb.LogicalSwitchPort, columns="options")
+    if fault := changed_hostname(wanted, hosts, Counter(name for each in others for name in REQUESTED(each.options).split(","))):
+        return cause_of(fault._replace(sentence=f"{fault.sentence}, including {called(port)}"))
+    column, fix = Column(ports.TABLE, row.name, "options", row.uuid), northbound_fix("remove", ports.TABLE, row.name, "options", REQUESTED)
+    subject, was_up = f"{called(port)} may only be on host", is_stranded(question.network, port)
+    return cause_of(unclaimed(subject, wanted.split(","), hosts, column=column, fix=fix, was_up=was_up), certain=needs_tunnel(question))
 
 
-def _renamed_host(question: Question, port: LogicalPort, wanted: str) -> Cause | None:
-    ports = question.northbound.where(nb.LogicalSwitchPort, columns="options")
-    requests = Counter(name for row in ports for name in REQUESTED(row.options).split(","))
-    fault = changed_hostname(wanted, all_hosts(question.network), requests)
-    return fault and cause_of(fault._replace(sentence=f"{fault.sentence}, including {called(port)}"))
+def _on_wrong_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Cause | None:
+    """The cause if the port's interface is on a host that it does not request: on this one, or on one that reports that."""
+    if not REQUESTED(row.options):
+        return None
+    hosts = all_hosts(question.network)
+    if is_plugged_here(question, port):
+        # This host is among those to which it has no tunnel.
+        remote = {InterfaceOptions.remote_ip(each.options) for each in question.interfaces}
+        possible = [host for host in hosts if host.ips.isdisjoint(remote)]
+    else:
+        remedies = {report.remedy for each in question.southbound.where(sb.ChassisPrivate) for report in decode(each.external_ids)}
+        possible = [host for host in hosts if ports.request_fix(port.name, host.name).line() in remedies]
+    if not possible or is_registered(REQUESTED(row.options).split(","), possible):
+        return None
+    fault = ports.requested_elsewhere(_subject(port, row), possible[0] if len(possible) == 1 else None, hosts)
+    return fault and cause_of(fault)
 
 
 def is_plugged_here(question: Question, port: LogicalPort) -> bool:
     return any(InterfaceIds.iface_id(each.external_ids) == port.name for each in question.interfaces)
-
-
-def _this_host(question: Question) -> str:
-    """The name of the only host to which this one has no tunnel; empty if there are several."""
-    remote, names = {InterfaceOptions.remote_ip(each.options) for each in question.interfaces}, []
-    question.southbound.note(sb.Encap, "_uuid", question.southbound.where(sb.Encap))
-    for row in question.southbound.where(sb.Chassis):
-        if remote.isdisjoint(encap.ip for encap in question.network.encapsulations(row)):
-            names.append(row.hostname or row.name)
-    return names[0] if len(names) == 1 else ""
 
 
 def unplugged_localport(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
@@ -163,19 +153,8 @@ def unplugged_localport(question: Question, port: LogicalPort, row: nb.LogicalSw
     sender = question.start.port
     if port.kind == "localport" and sender and is_plugged_here(question, sender) and not is_plugged_here(question, port):
         host = host_name(question, question.network.host_of(sender))
-        remedy = Command(vsctl("set", "Interface", "DEVICE", f"external_ids:iface-id={atom(port.name)}"), need=PlugLocalPort(host))
+        remedy = Command(ports.interface_fix("DEVICE", {InterfaceIds.iface_id: port.name}).line(), need=PlugLocalPort(host))
         yield Cause(f"{called(port)} has no interface on {host}", _of(row, "type"), (remedy,))
-
-
-def _is_plugged_on_another_host(question: Question, port: LogicalPort, wanted: list[str]) -> bool:
-    """Whether the port's interface is on this host although `requested-chassis` names only others. They are taken to be others if this
-    host has a tunnel to each.
-    """
-    if not is_plugged_here(question, port):
-        return False
-    remote = {InterfaceOptions.remote_ip(each.options) for each in question.interfaces}
-    hosts = (row for row in question.southbound.where(sb.Chassis) if row.name in wanted or row.hostname in wanted)
-    return all(any(encap.ip in remote for encap in question.network.encapsulations(row)) for row in hosts)
 
 
 def _in_vm(question: Question, row: nb.LogicalSwitchPort, parent: str) -> Iterator[Cause]:
@@ -193,12 +172,11 @@ def _in_vm(question: Question, row: nb.LogicalSwitchPort, parent: str) -> Iterat
 
 def _left_out(question: Question, row: nb.LogicalSwitchPort, parent: LogicalPort) -> Iterator[Cause]:
     """The cause if a container has a VLAN tag, but its parent's host has not claimed it."""
-    host, wanted = question.network.chassis(question.network.host_of(parent)), REQUESTED(row.options)
-    if host and wanted and {host.name, host.hostname}.isdisjoint(wanted.split(",")):
-        fact = f"{row.name} may only be on host {wanted}, but its parent {parent.name} is on {host.hostname or host.name}"
+    host, subject = host_at(question.network, question.network.host_of(parent)), ports.Port(row.name, row.options, row.uuid)
+    if host and (fault := ports.requested_elsewhere(subject, host, all_hosts(question.network), parent.name)):
         # Upstream's ovn-controller may keep the flows of the released port, so that traffic within its host still passes.
         is_far = any(end.port and end.port.chassis not in ("", parent.chassis) for end in (question.start, question.goal))
-        yield Cause(fact, _of(row, "options"), (nbctl("remove", "Logical_Switch_Port", row.name, "options", REQUESTED),), certain=is_far)
+        yield cause_of(fault, certain=is_far)
     elif row.tag:
         yield Cause(f"{row.name} is a container in {parent.name}, and no host has bound it", _of(row, "parent_name"))
 
@@ -209,12 +187,10 @@ def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort)
     """
     iface_ids = {each.name: InterfaceIds.iface_id(each.external_ids) for each in question.interfaces}
     broken = next((each for each in question.interfaces if iface_ids[each.name] == port.name), None)
-    wanted, version = REQUESTED(row.options), SwitchPortOptions.iface_id_ver(row.options)
-    if broken is not None and version and InterfaceIds.iface_id_ver(broken.external_ids) != version:
-        fact = f"{called(port)} is not bound to a host: it needs external_ids:iface-id-ver={version}, which interface {broken.name} lacks"
-        remedy = vsctl("set", "Interface", broken.name, f"external_ids:iface-id-ver={atom(version)}")
-        return Cause(fact, Row("Interface", broken.name, "external_ids"), (remedy,))
     if broken is not None:
+        if fault := ports.wrong_version(_subject(port, row), broken.name, broken.external_ids):
+            return cause_of(fault)
+        wanted = REQUESTED(row.options)
         requested = f" Is this host {wanted}, which options:requested-chassis names?" if wanted else ""
         reason = broken.error or f"is ovn-controller running, and the interface on its bridge?{requested}"
         fact = f"{called(port)} is not bound to a host, although interface {broken.name} on this host names it: {reason}"
@@ -222,16 +198,8 @@ def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort)
     # Ignore interfaces whose `iface-id` names an existing port, because that is not a misspelling.
     iface_ids = {name: iface_id for name, iface_id in iface_ids.items() if question.network.port(iface_id) is None}
     near = nearest(port.name, iface_ids.values(), 0.7)
-    device = (
-        port.name if port.name in iface_ids else next((name for name, iface_id in iface_ids.items() if near and iface_id == near[0]), "")
-    )
-    ids = {InterfaceIds.iface_id: port.name} | ({InterfaceIds.iface_id_ver: version} if version else {})
-    needed = " and ".join(f"external_ids:{key}={value}" for key, value in ids.items())
-    fact = f"{called(port)} is not bound to a host: no interface {f'on its requested-chassis {wanted} ' if wanted else ''}has {needed}"
-    fact += f"; interface {device} has {iface_ids[device] or 'none'}" if device else ""
-    fact += "; if the VM runs on another host, requested-chassis is wrong" if wanted and not device else ""
-    remedy = vsctl("set", "Interface", device or "DEVICE", *(f"external_ids:{key}={atom(value)}" for key, value in ids.items()))
-    return Cause(fact, _of(row, "name"), (remedy if device else on_host(remedy, wanted.partition(",")[0] or "its host"),))
+    device = port.name if port.name in iface_ids else next((name for name in iface_ids if iface_ids[name] in near[:1]), "")
+    return cause_of(ports.unplugged(_subject(port, row), device, iface_ids.get(device, "")))
 
 
 def not_up(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
@@ -246,10 +214,8 @@ def duplicate_addresses(question: Question) -> Iterator[Cause]:
     for duplicate in dict.fromkeys(each for journey in question.journeys for each, _ in duplicates_on(question.network, journey)):
         # Suggest a change to the port that is neither a router's nor in the question.
         kept, other = sorted(duplicate.ports, key=lambda port: (port.kind not in PAIRED, [*ends, port].index(port)))
-        entry = " ".join(["MAC", *ips_of(other)]) if duplicate.ipv6 is None else format_mac(mac_in(other.addresses))
-        remedy = () if other.kind in PAIRED else (nbctl("lsp-set-addresses", other.name, entry),)
-        sentence = duplicate._replace(ports=(kept, other)).sentence
-        yield Cause(sentence, Row("Logical_Switch_Port", other.name, "addresses"), remedy, certain=False)
+        cause = cause_of(duplicate.faults[duplicate.ports.index(kept)], certain=False)
+        yield replace(cause, remedy=()) if other.kind in PAIRED else cause
 
 
 CHECKS = (disabled, missing_type, no_addresses, unbound, unplugged_localport, missing_tag, not_up, wrong_mac)

@@ -1,0 +1,106 @@
+"""The faults that disconnect one switch port: its settings, its interface and its host."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+from pyovn.diagnostics.catalogue.fault import Column, Fault, Fix, Kind, Rebind, atom, northbound_fix
+from pyovn.diagnostics.catalogue.hosts import Host
+from pyovn.diagnostics.catalogue.placement import is_registered
+from pyovn.packet.address import format_mac, parse_mac
+from pyovn.packet.address_list import parse_address_lists
+from pyovn.schemas.nb_settings import SwitchPortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds
+
+TABLE, REQUESTED = "Logical_Switch_Port", SwitchPortOptions.requested_chassis
+
+
+class Port(NamedTuple):
+    """A switch port, from either database."""
+
+    name: str
+    options: Mapping[str, str]
+    uuid: str = ""
+    """The UUID of its northbound row, if that is known."""
+    title: str = ""
+    """Its name for messages, if that differs."""
+
+    def fault(self, kind: Kind, predicate: str, column: str, fix: Fix) -> Fault:
+        return Fault(kind, f"{self.title or self.name} {predicate}", Column(TABLE, self.name, column, self.uuid), fix)
+
+
+def request_fix(port: str, chassis: str) -> Fix:
+    return northbound_fix("set", TABLE, port, f"options:{REQUESTED}={atom(chassis)}")
+
+
+def interface_fix(device: str, ids: Mapping[str, str]) -> Fix:
+    return Fix(("ovs-vsctl", "set", "Interface", device, *(f"external_ids:{key}={atom(value)}" for key, value in ids.items())))
+
+
+def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], parent: str = "") -> Fault | None:
+    """The fault if `requested-chassis` excludes the `host` with a port's interface or `parent`. None stands for some excluded host."""
+    wanted = REQUESTED(port.options)
+    if not wanted or (host and is_registered(wanted.split(","), [host])):
+        return None
+    fix, place = northbound_fix("remove", TABLE, port.name, "options", REQUESTED), "another one"
+    if host:
+        need = Rebind(port.name, host.title) if is_registered([wanted], hosts) else None
+        fix, place = request_fix(port.name, host.name)._replace(need=need), host.title
+    predicate = f"may only be on host {wanted}, but its {f'parent {parent}' if parent else 'interface'} is on {place}"
+    return port.fault(Kind.REQUESTED_CHASSIS, predicate, "options", fix)
+
+
+def unplugged(port: Port, device: str = "", iface_id: str = "") -> Fault:
+    """The fault of a port that no interface names. `device` is a local interface that seems meant for it, but has another `iface_id`."""
+    wanted, ids = REQUESTED(port.options), dict[str, str]({InterfaceIds.iface_id: port.name})
+    if version := SwitchPortOptions.iface_id_ver(port.options):
+        ids[InterfaceIds.iface_id_ver] = version
+    needed = " and ".join(f"external_ids:{key}={value}" for key, value in ids.items())
+    predicate = f"is not bound to a host: no interface {f'on its requested-chassis {wanted} ' if wanted else ''}has {needed}"
+    if device:
+        predicate += f"; interface {device} has {iface_id or 'no iface-id'}"
+    elif wanted:
+        predicate += "; if the VM runs on another host, requested-chassis is wrong"
+    fix = interface_fix(device or "DEVICE", ids)._replace(host="" if device else wanted.partition(",")[0] or "its host")
+    return port.fault(Kind.MISSING_INTERFACE, predicate, "name", fix)
+
+
+def wrong_version(port: Port, device: str, ids: Mapping[str, str]) -> Fault | None:
+    """The fault if the `external_ids` of a port's interface lack its `iface-id-ver`."""
+    version = SwitchPortOptions.iface_id_ver(port.options)
+    if version in ("", InterfaceIds.iface_id_ver(ids)):
+        return None
+    sentence = f"{port.title or port.name} is not bound to a host: the iface-id-ver of {device} must be {version}"
+    fix = interface_fix(device, {InterfaceIds.iface_id_ver: version})
+    return Fault(Kind.INTERFACE_VERSION, sentence, Column("Interface", device, "external_ids"), fix)
+
+
+def without_remote_host(port: Port) -> Fault:
+    """The fault of an unbound port of type remote."""
+    reason, fix = "it has no requested-chassis, and ovn-ic has given it no gateway", request_fix(port.name, "HOST")
+    if name := REQUESTED(port.options):
+        words = "--may-exist", "chassis-add", name, "geneve", "IP", "--", "set", "Chassis", name, "other_config:is-remote=true"
+        reason = f"the southbound database has no remote chassis {name}"
+        fix = Fix(("ovn-sbctl", *words), advice="or restart the program that adds it")
+    else:
+        fix = fix._replace(advice="with ovn-ic, give its router port a gateway chassis in the other zone instead")
+    return port.fault(Kind.REMOTE_PORT, f"leads to another availability zone, but has no host: {reason}", "options", fix)
+
+
+def wrong_mac(port: Port, addresses: Sequence[str], security: Sequence[str], mac: int | None) -> Fault | None:
+    """The fault if a VM's `mac` is in neither the `addresses` nor the `port_security` of its port."""
+    listed = [parsed.mac for parsed in parse_address_lists(addresses)]
+    # An entry without a MAC address, such as `unknown` or `dynamic`, may stand for any.
+    if not mac or not listed or len(listed) < len(addresses):
+        return None
+    if mac in (*listed, *(parse_mac(word) for entry in security for word in entry.split())):
+        return None
+    old, new = format_mac(listed[0]), format_mac(mac)
+    also = ("--", "lsp-set-port-security", port.name, *_with_mac(security, listed[0], new)) if security else ()
+    fix = northbound_fix("lsp-set-addresses", port.name, *_with_mac(addresses, listed[0], new), *also)
+    return port.fault(Kind.MAC_ADDRESS, f"has the MAC address {old}, but its VM has {new}", "addresses", fix)
+
+
+def _with_mac(entries: Iterable[str], old: int, new: str) -> list[str]:
+    return [" ".join(new if parse_mac(word) == old else word for word in entry.split()) for entry in entries]
