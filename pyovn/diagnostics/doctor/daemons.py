@@ -13,7 +13,7 @@ from functools import partial
 from pyovn.core.listing import counted, some_of
 from pyovn.core.tls_settings import EXPIRY_WARNING_S, revocation_file, revocation_marker
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
-from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer, Note
+from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer, Note, failure_of
 from pyovn.diagnostics.network.words import command, vsctl
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
@@ -32,14 +32,6 @@ _REMOTE_FIX = (
 )
 _REFUSED_CLIENT = re.compile(r'RBAC rules for client \\?"(.*?)\\?" role')
 _WRITE_FAILURE = re.compile(r"I/O error: (\S+): \w+ failed")
-
-
-def _failure(read: Callable[[], object]) -> str:
-    try:
-        read()
-    except CannotCheck as error:
-        return str(error)
-    return ""
 
 
 def read_sequence_numbers(node: Node) -> None:
@@ -61,9 +53,9 @@ def _missed_number(node: Node, database: str, reached: Callable[[], float]) -> i
 
 def switch_daemons(node: Node) -> Iterator[Finding]:
     """Check the host's `ovsdb-server` and `ovs-vswitchd`."""
-    if reason := _failure(lambda: node.settings):
+    if reason := failure_of(lambda: node.settings):
         yield Finding("the switch's ovsdb-server does not answer", reason, "ovs-ctl restart")
-    if reason := _failure(lambda: node.switch_version):
+    if reason := failure_of(lambda: node.switch_version):
         yield Finding("ovs-vswitchd does not answer", reason, "ovs-ctl restart")
         return
     if node.is_restart_unfinished:
@@ -94,12 +86,12 @@ def _daemon_faults(node: Node) -> Iterator[Finding]:
     except CannotCheck as error:
         yield Finding("ovn-controller does not answer", str(error), "ovn-ctl restart_controller")
         return
-    if _is_paused(node):
+    if node.system.ask("ovn-controller", "debug/status").strip() == "paused":
         yield Finding("ovn-controller is paused", "its debug/status is `paused`", "ovn-appctl -t ovn-controller debug/resume")
     elif status != "connected":
         remote = HostIds.ovn_remote(node.settings)
         # On a central node, the other checks use the local socket, which needs no TLS.
-        failure = _failure(lambda: node.all_chassis) or (_failure(lambda: node.try_southbound(remote)) if "ssl:" in remote else "")
+        failure = failure_of(lambda: node.all_chassis) or (failure_of(lambda: node.try_southbound(remote)) if "ssl:" in remote else "")
         evidence = f"its connection-status is `{status}`; {failure or 'the database answers this command'}"
         cause, fix = _tls_fault(node.client_tls_files(), failure) or ("", _REMOTE_FIX)
         problem = f"ovn-controller is not connected to the southbound database {remote}"
@@ -149,14 +141,13 @@ def _refused_rows(node: Node, daemon: str) -> Iterator[Finding]:
     # Import here, because the module loads slowly and `pyovn why` on a central node does not need it.
     from pyovn.core.management import LEFT_OUT
 
-    with suppress(CannotCheck):
-        lines = node.system.ask(daemon, LEFT_OUT).splitlines()
-        if failure := next(filter(None, map(_WRITE_FAILURE.search, lines)), None):
-            fix = command("df", "-h", failure[1]) + "  # on that database's machine; free some space there, or repair the disk"
-            yield Finding(f"a database cannot write the changes of {daemon} to its disk", failure.string, fix)
-        elif lines:
-            fix = f"ovn-appctl -t {daemon} {LEFT_OUT}  # lists them all; correct or remove the rows that they conflict with"
-            yield Finding(f"a database refuses {counted(len(lines), 'row')} of {daemon}", lines[0], fix)
+    lines = node.reply(daemon, LEFT_OUT).splitlines()
+    if failure := next(filter(None, map(_WRITE_FAILURE.search, lines)), None):
+        fix = command("df", "-h", failure[1]) + "  # on that database's machine; free some space there, or repair the disk"
+        yield Finding(f"a database cannot write the changes of {daemon} to its disk", failure.string, fix)
+    elif lines:
+        fix = f"ovn-appctl -t {daemon} {LEFT_OUT}  # lists them all; correct or remove the rows that they conflict with"
+        yield Finding(f"a database refuses {counted(len(lines), 'row')} of {daemon}", lines[0], fix)
 
 
 def _wrong_certificate(node: Node) -> Finding | None:
@@ -199,13 +190,7 @@ def _registration_failure(node: Node) -> str:
     # Import late, because loading the module is slow and `pyovn why` on a central node does not need it.
     from pyovn.core.management import CHASSIS_STATUS, CHASSIS_UNREGISTERED
 
-    with suppress(CannotCheck):
-        return node.system.ask("ovn-controller", CHASSIS_STATUS).partition(CHASSIS_UNREGISTERED)[2].strip()
-    return ""
-
-
-def _is_paused(node: Node) -> bool:
-    return node.system.ask("ovn-controller", "debug/status").strip() == "paused"
+    return node.reply("ovn-controller", CHASSIS_STATUS).partition(CHASSIS_UNREGISTERED)[2]
 
 
 def all_controllers(node: Node) -> Iterator[Finding]:
@@ -253,7 +238,7 @@ def _not_applied(names: list[str], comparison: str, fix: str) -> Finding:
 def central_daemons(node: Node) -> Iterator[Finding]:
     """Check both databases and `ovn-northd`."""
     for database, short in ((NORTHBOUND, "nb"), (SOUTHBOUND, "sb")):
-        if reason := _failure(partial(node.counter, database, "nb_cfg")):
+        if reason := failure_of(partial(node.counter, database, "nb_cfg")):
             yield Finding(f"the database {database} does not answer", reason, f"ovn-ctl restart_{short}_ovsdb")
     counter = partial(node.counter, NORTHBOUND)
     if node.expects_northd and (finding := local_northd(node)):
@@ -271,9 +256,7 @@ def central_daemons(node: Node) -> Iterator[Finding]:
 
 def _northd_connections(node: Node) -> Iterator[Finding]:
     def is_disconnected(short: str) -> bool:
-        with suppress(CannotCheck):
-            return node.system.ask("ovn-northd", f"{short}-connection-status").strip() == "not connected"
-        return False
+        return node.reply("ovn-northd", f"{short}-connection-status") == "not connected"
 
     for database, short, name in ((NORTHBOUND, "nb", "northbound"), (SOUTHBOUND, "sb", "southbound")):
         # In a cluster, ovn-northd has to find the new leader after each election. If there is none, the cluster check reports that.
@@ -311,13 +294,8 @@ def disk_space(node: Node) -> Iterator[Finding]:
             yield Finding(problem, f"{free >> 10} KiB are free", command("df", "-h", file) + "  # free some space on that file system")
 
 
-def certificate_files(node: Node) -> list[str]:
-    """The certificate files of the local daemons and of their CA."""
-    return list(_options_by_certificate(node))
-
-
-def _options_by_certificate(node: Node) -> dict[str, set[str]]:
-    """The certificate files in sorted order, each with the TLS options that name it."""
+def certificate_files(node: Node) -> dict[str, set[str]]:
+    """The certificate files of the local daemons and of their CA in sorted order, each with the TLS options that name it."""
     users = [("ovn-controller", SWITCH)] * node.is_host + [(server, database) for database, server in node.servers.items()]
     if node.has_northbound_server and not node.servers:
         users += [(server, database) for database, server in node.expected_servers.items()]
@@ -338,18 +316,18 @@ def _relay_files(node: Node) -> dict[str, str]:
 
 def certificates(node: Node) -> Iterator[Finding]:
     """Check that each certificate file has a certificate that does not expire soon, and that no mandatory revocation list is missing."""
-    for path, options in _options_by_certificate(node).items():
+    for path, options in certificate_files(node).items():
         if "ca-cert" in options:
             yield from _missing_revocations(node, path)
         try:
             end_s = node.system.certificate_end(path)
         except CannotCheck:
             # On other machines the daemon may run in a container, whose files this command cannot see.
-            if node.settled_clusters and _failure(partial(node.system.read, path)).endswith("No such file or directory"):
+            if node.settled_clusters and failure_of(partial(node.system.read, path)).endswith("No such file or directory"):
                 fix = command("scp", f"MEMBER:{path}", path) + "  # and its key; then restart this member's servers"
                 yield Finding(f"{path} is missing, so this member cannot use TLS", "its options or the cluster's table SSL name it", fix)
                 continue
-            if _failure(partial(node.system.read, path)) or "CERTIFICATE-----" in node.system.read(path).partition("-----END")[2]:
+            if failure_of(partial(node.system.read, path)) or "CERTIFICATE-----" in node.system.read(path).partition("-----END")[2]:
                 raise
             fix = command("cp", "BACKUP", path) + "  # an invited host can instead join again, after `ovn-ctl invite --replace`"
             yield Finding(f"{path} contains no certificate", "the file is empty, truncated or not in PEM format", fix)

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
+from pyovn.diagnostics.network.view import datapath_of
 from pyovn.diagnostics.network.words import nbctl, set_port
-from pyovn.diagnostics.trace.network import named_datapath
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DatapathIds
 
@@ -80,15 +80,10 @@ def _full_zone(node: Node, datapath: str, zone: Zone) -> Finding:
     with suppress(CannotCheck):
         if owner in node.plugged or any(row.logical_port == owner and not row.type for row in node.bound_ports):
             return Finding(problem, evidence, set_port(owner, "options:ct-zone-limit", str(2 * limit)), owner)
-        rows = node.rows(sb.DatapathBinding, "tunnel_key external_ids")
-        routers = (
-            each
-            for row in rows
-            if DatapathIds.ct_zone_limit in row.external_ids
-            and (each := named_datapath(row.uuid, row.tunnel_key, row.external_ids)).is_router
-        )
-        if router := next((each for each in routers if owner in (f"{each.name}_snat", f"{each.name}_dnat")), None):
-            return Finding(problem, evidence, nbctl("set", "Logical_Router", router.name, f"options:ct-zone-limit={2 * limit}"))
+        for row in node.rows(sb.DatapathBinding, "tunnel_key external_ids"):
+            router, is_limited = datapath_of(row), DatapathIds.ct_zone_limit in row.external_ids
+            if router.is_router and is_limited and owner in (f"{router.name}_snat", f"{router.name}_dnat"):
+                return Finding(problem, evidence, nbctl("set", "Logical_Router", router.name, f"options:ct-zone-limit={2 * limit}"))
     stored = f"ovs-vsctl set-zone-limit {datapath.partition('@')[0]} {number} {2 * limit}"
     fix = f"ovs-appctl dpctl/ct-set-limits zone={number},limit={2 * limit}  # or, if the database has limits: {stored}"
     return Finding(problem, evidence, fix)
@@ -100,8 +95,9 @@ def slow_path(node: Node) -> Iterator[Finding]:
     Upstream's userspace datapath is left out. It has no queue that could overflow, and counts packets for ovn-controller as lost.
     """
     is_upstream = "pyovn" not in node.switch_version
-    if not is_upstream:
-        yield from _uncompiled(node)
+    if not is_upstream and node.reply("ovs-vswitchd", "upcall/show-compiled") == "false":
+        problem = "ovs-vswitchd runs without its compiled modules, so each datapath miss costs several times as much"
+        yield Note(problem, "ovs-appctl upcall/show-compiled prints false", "PYOVN_COMPILED=1 pipx install --force SOURCE")
 
     def lost() -> int:
         datapaths = re.split(r"^(?=\w+@)", node.system.ask("ovs-vswitchd", "dpctl/show"), flags=re.MULTILINE)
@@ -116,11 +112,3 @@ def slow_path(node: Node) -> Iterator[Finding]:
         yield Finding(
             "the slow path is overloaded and loses packets", evidence, "ovs-vsctl set Interface DEVICE ingress_policing_kpkts_rate=N"
         )
-
-
-def _uncompiled(node: Node) -> Iterator[Finding]:
-    # Earlier releases and simulated switches lack the command.
-    with suppress(CannotCheck):
-        if node.system.ask("ovs-vswitchd", "upcall/show-compiled").strip() == "false":
-            problem = "ovs-vswitchd runs without its compiled modules, so each datapath miss costs several times as much"
-            yield Note(problem, "ovs-appctl upcall/show-compiled prints false", "PYOVN_COMPILED=1 pipx install --force SOURCE")

@@ -56,10 +56,8 @@ def _by_device(node: Node, port: str) -> tuple[Guest, bool]:
 
 def _offers(node: Node, ports: Sequence[sb.PortBinding]) -> dict[str, str]:
     """The actions of the flow that answers DHCPv4, for each of these ports that has one."""
-    names, flows = (
-        {row.logical_port for row in ports},
-        node.flows("ls_in_dhcp_options", "actions tags", {row.datapath for row in ports}),
-    )
+    names = {row.logical_port for row in ports}
+    flows = node.flows("ls_in_dhcp_options", "actions tags", {row.datapath for row in ports})
     offers = (flow for flow in flows if "put_dhcp_opts(" in flow.actions)
     return {port: flow.actions for flow in offers if (port := dict(flow.tags).get("in_out_port", "")) in names}
 

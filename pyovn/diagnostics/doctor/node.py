@@ -187,9 +187,7 @@ class Node:
     @cached_property
     def is_backup(self) -> bool:
         """Whether the local northbound server is a backup server. An `ovn-northd` beside it cannot write until it is promoted."""
-        with suppress(CannotCheck):
-            return NORTHBOUND in self.servers and "state: backup" in self.system.ask(SERVERS[NORTHBOUND], "ovsdb-server/sync-status")
-        return False
+        return NORTHBOUND in self.servers and "state: backup" in self.reply(SERVERS[NORTHBOUND], "ovsdb-server/sync-status")
 
     @property
     def expected_servers(self) -> dict[str, str]:
@@ -256,6 +254,13 @@ class Node:
             return self.system.command_line(daemon)
         except CannotCheck:
             return ()
+
+    def reply(self, daemon: str, *words: str) -> str:
+        """A daemon's reply to a management command; empty if it does not answer, or lacks the command."""
+        try:
+            return self.system.ask(daemon, *words).strip()
+        except CannotCheck:
+            return ""
 
     def recent_log(self, daemon: str) -> str:
         """The last lines that a daemon has logged within `RECENT_S`; empty unless its command line names a log file that can be read."""
@@ -532,7 +537,3 @@ class Node:
         peers = self.bindings("logical_port", (PortOptions.peer(row.options) for row in ports))
         switches = {row.logical_port: row.datapath for row in peers}
         return [(row, found) for row in ports if (found := self.localnets.get(switches.get(PortOptions.peer(row.options), "")))]
-
-    def host_name(self, uuid: str | None) -> str:
-        """The name of the chassis that an optional reference column points to; empty if there is none."""
-        return next((row.name for row in self.all_chassis if row.uuid == uuid), "")

@@ -151,7 +151,7 @@ def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Findin
 
 def _unbound(node: Node, row: sb.PortBinding, interface: vswitch.Interface) -> Finding | None:
     port, device, ours = row.logical_port, interface.name, node.chassis
-    holder = node.host_name(row.chassis)
+    holder = next((host.name for host in node.all_chassis if host.uuid == row.chassis), "")
     if fault := wrong_version(Port(port, row.options), device, interface.external_ids):
         return finding_of(fault, f"{device} has {InterfaceIds.iface_id_ver(interface.external_ids) or 'none'}")
     if ours.uuid in (row.chassis, *row.additional_chassis):

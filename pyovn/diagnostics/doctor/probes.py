@@ -11,16 +11,7 @@ from pyovn.diagnostics.doctor.guests import tunneled_guests
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, stale, uplinks_of, wire_vlan
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
-from pyovn.diagnostics.doctor.tunnels import (
-    MAX_PEERS,
-    UDP_PORTS,
-    blocked,
-    overhead,
-    remote_of,
-    route_of,
-    tunnels,
-    underlay_device,
-)
+from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, UDP_PORTS, blocked, overhead, remote_of, route_of, tunnels, underlay_device
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in
 from pyovn.diagnostics.network.endpoints import plain_address
 from pyovn.diagnostics.network.words import command
@@ -186,11 +177,8 @@ def next_hops(node: Node) -> Iterator[Finding]:
     for port, localnets in node.gateway_ports[:MAX_ROUTERS]:
         flows = node.rows(sb.LogicalFlow, "actions", "logical_datapath", [port.datapath])
         hops = {found[1] for flow in flows if (found := _NEXT_HOP.search(flow.actions)) and found[2] == port.logical_port}
-        bindings = {
-            row.ip: row
-            for row in node.rows(sb.MACBinding, "logical_port ip mac", "ip", sorted(hops))
-            if row.logical_port == port.logical_port
-        }
+        learned = node.rows(sb.MACBinding, "logical_port ip mac", "ip", sorted(hops))
+        bindings = {row.ip: row for row in learned if row.logical_port == port.logical_port}
         ports = node.ports_on([localnets[0].datapath]) if hops else []
         inside = {str(address) for row in ports for address in addresses_in(row.mac)}
         static = node.rows(sb.StaticMACBinding, "ip", "logical_port", [port.logical_port]) if hops else []

@@ -5,10 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, SERVERS, SOUTHBOUND, Node
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding, failure_of
 from pyovn.diagnostics.network.words import command
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, Member
 
@@ -100,18 +101,12 @@ def copies(node: Node) -> list[Copy]:
 
 def replication(node: Node) -> Iterator[Finding]:
     """Check that the backup servers and the relay follow their sources."""
-    if node.has_relay:
-        try:
-            node.system.ask(RELAY, "version")
-        except CannotCheck as error:
-            yield Finding("the relay does not answer", str(error), "ovn-ctl restart_sb_relay_ovsdb  # with its options")
-    if node.is_backup:
-        for database, server in node.expected_servers.items():
-            try:
-                node.system.ask(server, "version")
-            except CannotCheck as error:
-                fix = f"ovn-ctl restart_{_SHORT[database]}_ovsdb  # with its options"
-                yield Finding(f"the backup server of {database} does not answer", str(error), fix)
+    if node.has_relay and (reason := failure_of(partial(node.system.ask, RELAY, "version"))):
+        yield Finding("the relay does not answer", reason, "ovn-ctl restart_sb_relay_ovsdb  # with its options")
+    for database, server in node.expected_servers.items():
+        if node.is_backup and (reason := failure_of(partial(node.system.ask, server, "version"))):
+            fix = f"ovn-ctl restart_{_SHORT[database]}_ovsdb  # with its options"
+            yield Finding(f"the backup server of {database} does not answer", reason, fix)
     advice = "if the address is wrong; else check that server and the network"
     for copy in node.settled(lambda: [each for each in copies(node) if each.failure], lambda failed: not failed):
         if copy.daemon == RELAY:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol, TypeAlias
 
 from pyovn.diagnostics.catalogue.fault import Fault
@@ -25,6 +25,15 @@ class NoAnswer(CannotCheck):
 
 class OutOfTime(Exception):
     """The time limit for all calls together has passed. Unlike `NoAnswer`, this says nothing about the daemon that was asked."""
+
+
+def failure_of(read: Callable[[], object]) -> str:
+    """The reason why a read fails; empty if it succeeds."""
+    try:
+        read()
+    except CannotCheck as error:
+        return str(error)
+    return ""
 
 
 class Finding(NamedTuple):

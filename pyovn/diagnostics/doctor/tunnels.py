@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterator
-from contextlib import suppress
 
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.catalogue.fault import Column, Kind
@@ -14,7 +13,7 @@ from pyovn.diagnostics.catalogue.ports import Port, without_remote_host
 from pyovn.diagnostics.catalogue.tunnels import large_datapath_key, large_port_key, obstacles, tunnel_fault, tunnel_overhead
 from pyovn.diagnostics.doctor.node import UNREGISTERED, Node
 from pyovn.diagnostics.doctor.routing import needed_peers
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding, IpObject, Note, finding_of
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding, IpObject, Note, failure_of, finding_of
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.view import datapath_of
 from pyovn.diagnostics.network.words import atom, called, command, nbctl, vsctl
@@ -245,15 +244,9 @@ def _gateway_on_standby(tunnel: vswitch.Interface) -> str:
 
 def _missing_route(node: Node, tunnel: vswitch.Interface) -> str:
     """The kernel's error if neither it nor the switch has a route to a tunnel's other end; otherwise empty."""
-    try:
-        route_of(node, tunnel)
-    except CannotCheck as error:
-        with suppress(CannotCheck):
-            # The userspace datapath can have routes of its own.
-            node.system.ask("ovs-vswitchd", "ovs/route/lookup", remote_of(tunnel))
-            return ""
-        return str(error) if "Network is unreachable" in str(error) else ""
-    return ""
+    error = failure_of(lambda: route_of(node, tunnel))
+    # The userspace datapath can have routes of its own.
+    return error if "Network is unreachable" in error and not node.reply("ovs-vswitchd", "ovs/route/lookup", remote_of(tunnel)) else ""
 
 
 def blocked(tunnel: vswitch.Interface, evidence: str) -> Finding:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial
 
 from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, IPSEC_PROBLEMS, LEFT_OUT
 from pyovn.diagnostics.doctor.daemons import certificate_files, free_bytes
@@ -12,7 +13,7 @@ from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, ROOTS, SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.doctor.physical import down_underlay, has_live_uplink, mapped_bridges
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster, copies
-from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime
+from pyovn.diagnostics.doctor.system import CannotCheck, OutOfTime, failure_of
 from pyovn.diagnostics.doctor.tunnels import remote_of, wrong_endpoints
 from pyovn.diagnostics.map.metrics import Metric, Samples, configuration_numbers, connections, exposition, host_progress, traffic
 from pyovn.schemas import nb, sb, vswitch
@@ -70,15 +71,8 @@ def databases(node: Node) -> Iterator[Metric]:
     is not queried; `controller` reports that connection.
     """
     cut_off = {database for database, status in node.clusters().items() if status.fault}
-
-    def answers(database: str) -> bool:
-        with suppress(CannotCheck):
-            node.rows(ROOTS[database], "")
-            return database not in cut_off
-        return False
-
     names = [SWITCH] * node.has_switch + [name for name in (NORTHBOUND, SOUTHBOUND) if node.is_central or name in node.servers]
-    yield connections({database: answers(database) for database in names})
+    yield connections({name: name not in cut_off and not failure_of(partial(node.current_rows, ROOTS[name], "")) for name in names})
 
 
 def disk_space(node: Node) -> Iterator[Metric]:

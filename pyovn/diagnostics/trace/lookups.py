@@ -6,7 +6,7 @@ from pyovn.diagnostics.trace.engine import INPORT, OUTPORT, Step, simulates
 from pyovn.diagnostics.trace.fields import assign, assign_result
 from pyovn.diagnostics.trace.tree import Kind
 from pyovn.logical.actions import checks, dhcp, neighbors, services
-from pyovn.logical.actions.reader import format_ref, subfield_of
+from pyovn.logical.actions.reader import subfield_of
 from pyovn.logical.actions.router_advertisement import PutRaOptions
 from pyovn.logical.parser import FieldRef
 from pyovn.logical.port_security import admits, delivers
@@ -117,27 +117,13 @@ def check_pkt_larger(step: Step, action: checks.CheckPktLarger) -> None:
     assign(step, action.target, 0, "0")
 
 
-def _served(step: Step, target: FieldRef, call: str) -> None:
-    write_bits(step.flow, subfield_of(target), 1)
-    step.add_node(Kind.CHANGE, call)
-
-
-def _call(text: str) -> str:
-    """The call on the right side of an assignment."""
-    return text.partition(" = ")[2].removesuffix(";")
-
-
-@simulates(dhcp.PutDhcpOptions, dhcp.PutDhcpv6Options)
-def put_dhcp_options(step: Step, action: dhcp.PutDhcpOptions | dhcp.PutDhcpv6Options) -> None:
-    """`R = put_dhcp_opts(…);`; the packet is assumed to be a request that gets an answer."""
-    step.add_node(Kind.REMARK, "/* We assume that this packet is DHCPDISCOVER or DHCPREQUEST. */")
-    _served(step, action.target, _call(action.format()))
-
-
-@simulates(PutRaOptions)
-def put_ra_options(step: Step, action: PutRaOptions) -> None:
-    """`R = put_nd_ra_opts(…);`: turn a router solicitation into an advertisement."""
-    _served(step, action.target, _call(action.format()))
+@simulates(dhcp.PutDhcpOptions, dhcp.PutDhcpv6Options, PutRaOptions)
+def put_options(step: Step, action: dhcp.PutDhcpOptions | dhcp.PutDhcpv6Options | PutRaOptions) -> None:
+    """`R = put_dhcp_opts(…);` and `R = put_nd_ra_opts(…);`; the packet is assumed to be a request that gets an answer."""
+    if not isinstance(action, PutRaOptions):
+        step.add_node(Kind.REMARK, "/* We assume that this packet is DHCPDISCOVER or DHCPREQUEST. */")
+    write_bits(step.flow, subfield_of(action.target), 1)
+    step.add_node(Kind.CHANGE, action.format().partition(" = ")[2].removesuffix(";"))
 
 
 @simulates(checks.DnsLookup)
@@ -149,8 +135,7 @@ def dns_lookup(step: Step, action: checks.DnsLookup) -> None:
 @simulates(dhcp.DhcpRelayCheck)
 def check_relayed(step: Step, action: dhcp.DhcpRelayCheck) -> None:
     """`R = dhcp_relay_req_chk(…);`; the packet is assumed to be a valid message."""
-    write_bits(step.flow, subfield_of(action.target), 1)
-    step.add_node(Kind.CHANGE, f"{format_ref(action.target)} = 1")
+    assign_result(step, action.target, 1)
 
 
 @simulates(services.Log)
