@@ -218,7 +218,8 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
     if port and binding and binding.type == VIF and chassis_ref(db) and place_here(db, port) is None:
         asked = binding.options.get(PortOptions.requested_chassis)
         fact = f"Not claiming lport {name}, chassis {chassis_name(db)} requested-chassis {asked}"
-        yield Problem("binding", logging.INFO, fact, request_fix(binding.logical_port, chassis_name(db)).line(), f"port:{name}")
+        remedy = request_fix(binding.logical_port, chassis_name(db) or "").line()
+        yield Problem("binding", logging.INFO, fact, remedy, f"port:{name}")
 
 
 def _of_chassis(db: Engine, ref: str) -> Iterator[Problem]:

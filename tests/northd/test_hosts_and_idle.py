@@ -63,8 +63,8 @@ def test_working_rows_and_rows_managed_by_a_cms_are_not_reported(commands):
 @pytest.mark.parametrize(
     ("parent", "requested", "then", "fact"),
     [
-        ("vm1", "node2", "", "sub may only be on host node2, but its parent vm1 is on node1"),
-        ("vm1", "hv8", "", "sub may only be on host hv8, but its parent vm1 is on node1"),
+        ("vm1", "node2", "", "sub may only be on host node2, but its parent vm1 is on hv1"),
+        ("vm1", "hv8", "", "sub may only be on host hv8, but its parent vm1 is on hv1"),
         ("vm1", "node2,hv1", "", ""),
         ("vm1", "hv2", "ovn-sbctl lsp-bind sub hv1", ""),
         ("vm2", "hv1", "", ""),

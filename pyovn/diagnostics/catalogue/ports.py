@@ -88,7 +88,7 @@ def without_remote_host(port: Port) -> Fault:
     return port.fault(Kind.REMOTE_PORT, f"leads to another availability zone, but has no host: {reason}", "options", fix)
 
 
-def wrong_mac(port: Port, addresses: Sequence[str], security: Sequence[str], mac: int | None) -> Fault | None:
+def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], mac: int | None) -> Fault | None:
     """The fault if a VM's `mac` is in neither the `addresses` nor the `port_security` of its port."""
     listed = [parsed.mac for parsed in parse_address_lists(addresses)]
     # An entry without a MAC address, such as `unknown` or `dynamic`, may stand for any.

@@ -203,8 +203,9 @@ def _different_flows(node: Node, bridge: str) -> Iterator[Finding]:
         # Upstream's ovn-controller lacks the command.
         return
     reply = node.settled(lambda: node.system.ask("ovn-controller", FLOW_DIFFERENCES).strip(), bool, COMPARISON_S, step_s=0.05)
-    result = json.loads(reply) if reply else {"error": "ovn-controller has not finished comparing the flows"}
-    if "error" in result:
+    if not reply:
+        raise CannotCheck("ovn-controller has not finished comparing the flows")
+    if "error" in (result := json.loads(reply)):
         raise CannotCheck(result["error"])
     fix = "ovn-appctl -t ovn-controller recompute  # if the switch refuses the flows, the daemon's log has the reason"
     if some := result.get("missing"):

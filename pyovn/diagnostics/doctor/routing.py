@@ -50,7 +50,7 @@ def _links(node: Node) -> list[Link]:
     return [Link(port, side, rows.get(PortOptions.chassis_redirect_port(port.options))) for port, side in sides if side]
 
 
-def _residents(node: Node, stage: Stage, datapaths: set[str]) -> dict[str, set[tuple[str, bool]]]:
+def _residents(node: Node, stage: Stage, datapaths: Collection[str]) -> dict[str, set[tuple[str, bool]]]:
     """For each output port in a stage, the ports to whose hosts its flows are restricted, and whether such a flow is for IPv6."""
     found: dict[str, set[tuple[str, bool]]] = {}
     for flow in node.flows(stage.stage_name, "match actions external_ids", datapaths):

@@ -154,6 +154,8 @@ def main(names):
     for host in net.hosts():
         assert_healthy(net, host, "--probe")
     assert_nothing_is_blamed_from_containers(net)
+    if os.environ.get("PYOVN_DAEMONS") != "path":
+        cause(net, Outage("node2", "ovs-ofctl mod-flows br-int table=0,in_port=vm3,actions=drop", "br-int has 1 modified flow"))
     for name in names or OUTAGES:
         try:
             cause(net, OUTAGES[name])

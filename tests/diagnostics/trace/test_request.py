@@ -25,7 +25,7 @@ def test_trace_accepts_dhcp_options_defined_in_the_southbound_database(table: st
     offer = "offerip = 10.0.0.1, " if table == "DHCP_Options" else ""
     actions = f'reg0[3] = {action}({offer}example = "abc");'
     database.tables["Logical_Flow"].append(flow | {"pipeline": "ingress", "table_id": 0, "priority": 999, "match": "1", "actions": actions})
-    database.tables[table] = [{"name": "example", "code": 224, "type": "str"}]
+    database.tables[table] = [{"_uuid": ["uuid", "option"], "name": "example", "code": 224, "type": "str"}]
     assert run(["net0", 'inport=="port1"'], {}, out=out, err=err, connect=database.connect) == 0
     assert ('example = "abc"' in out.getvalue(), err.getvalue()) == (True, "")
 
