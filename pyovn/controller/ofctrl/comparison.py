@@ -31,12 +31,12 @@ class Comparison:
         """The session in which the flows have been requested."""
         self._missing = set(switch.desired.rules)
         self._unexpected: dict[RuleKey, FlowStats] = {}
-        switch.touched = set()
+        switch.desired.touched = set()
 
     def advance(self) -> bool:
         """Request the flows once the earlier updates are confirmed, or compare those that have arrived. Returns whether it has sent."""
         switch, channel = self._switch, self._channel
-        if not switch.connected or switch.touched is None:
+        if not switch.connected or switch.desired.touched is None:
             self.end({"error": "ovn-controller has not installed its flows"})
         elif self._epoch is None:
             if channel.connected and switch.confirmed >= self._update:
@@ -52,7 +52,7 @@ class Comparison:
         return False
 
     def end(self, result: dict[str, object]) -> None:
-        self.result, self._switch.touched = result, None
+        self.result, self._switch.desired.touched = result, None
         self._missing, self._unexpected = set(), {}
 
     def _compare(self, reply: FlowStatsReply) -> None:
@@ -68,7 +68,7 @@ class Comparison:
 
     def _differences(self) -> dict[str, object]:
         desired = self._switch.desired
-        changing = {*(self._switch.touched or ()), *(desired.changed or ())}
+        changing = {*(desired.touched or ()), *(desired.changed or ())}
         unexpected = self._unexpected.keys() - changing
         modified = {key for key in unexpected if key in desired.rules}
         kinds = {"missing": self._missing - changing, "modified": modified, "added": unexpected - modified}

@@ -33,6 +33,8 @@ class Desired(Struct):
     """The flows of each key (table, priority, match) that has, or had, several flows with different actions that cannot be combined."""
     reshared: dict[RuleKey, None] = field(default_factory=dict)
     """The keys of `shared` that have gained a flow or lost their last one. `Collisions.resolve` clears this."""
+    touched: set[RuleKey] | None = None
+    """Once a `Comparison` has set this, it collects the keys that `take_changed` returns, until all flows are replaced."""
 
 
 def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> None:
@@ -89,6 +91,8 @@ def _is_part(rule: Rule) -> bool:
 def take_changed(desired: Desired) -> dict[RuleKey, Content | None]:
     """The keys that changed since the last call, with their old content."""
     changed, desired.changed = desired.changed or {}, {}
+    if desired.touched is not None:
+        desired.touched.update(changed)
     return changed
 
 

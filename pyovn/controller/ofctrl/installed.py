@@ -114,8 +114,6 @@ class Switch:
         """The number of messages sent."""
         self.events = 0
         """The number of messages received, and of requests to send the flows again."""
-        self.touched: set[RuleKey] | None = None
-        """If a `Comparison` has set this, it collects the keys of the changed flows, until all flows are replaced."""
         self._group, self._meter = group, meter
         self._epoch = 0
         self._sent = 0
@@ -370,8 +368,6 @@ class Switch:
             self._retry_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
 
     def _update(self) -> Iterator[None]:
-        if self.touched is not None:
-            self.touched.update(self.desired.changed or ())
         changed = _consumed(take_changed(self.desired))
         changes = ((key, self._taken(key, before), self._taken(key, content_of(self.desired, key))) for key, before in changed)
         if not self._repeats:
@@ -390,7 +386,7 @@ class Switch:
         REPLACED.count += 1
         take_changed(self.desired)
         self._groups, self._meters, self._limiting, self._unconfirmed = {}, {}, set(), {}
-        self.stale, self.touched = dict.fromkeys(self.stale), None
+        self.stale, self.desired.touched = dict.fromkeys(self.stale), None
         self.ended |= dict.fromkeys(self._ending)
         self.phase, self._retry_at, self._is_first, self._repeats = Phase.SYNCED, NEVER, True, False
         wanted = ((key, None, content) for key, content in self._accepted())
