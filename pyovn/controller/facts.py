@@ -107,6 +107,12 @@ class Ready(NamedTuple):
     """The datapath and the tunnel key that the flows are for. They may change when the port is recreated."""
 
 
+class StartingSession(NamedTuple):
+    """Records that the BFD session with a chassis has had no time to come up. Its key is the chassis's UUID."""
+
+    until_s: float
+
+
 class SwitchAway(NamedTuple):
     """Records that ovs-vswitchd has been disconnected for a while, so the BFD status of the tunnels may be outdated."""
 

@@ -43,8 +43,8 @@ from pyovn.schemas.sb_settings import ChassisReports, PortOptions
 from pyovn.schemas.setting import fault
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 
-TUNNELS_DOWN = ChassisReports.ovn_tunnels_down
-"""The key in `Chassis_Private.external_ids` that lists, for `pyovn why`, the chassis to which BFD is down, separated by commas. They
+BFD_KEYS = ChassisReports.ovn_tunnels_down, ChassisReports.ovn_tunnels_starting
+"""The keys in `Chassis_Private.external_ids` that list, for `pyovn why`, the chassis to which BFD is down, separated by commas. They
 are not listed as problems, because BFD is normally down during startup.
 """
 
@@ -290,11 +290,11 @@ def problem_operations(db: Engine) -> tuple[Operation, ...]:
     ref = private_ref(db)
     row = db.get(sb.ChassisPrivate, ref) if ref else None
     wanted = encode(_TEXTS(db, ""))
-    wanted |= {TUNNELS_DOWN: ",".join(bfd_down)} if (bfd_down := BFD_DOWN(db, "")) else {}
+    wanted |= {key: ",".join(names) for key in BFD_KEYS if (names := BFD_DOWN(db, key))}
     if row is None:
         return ()
     held = row.external_ids
     new = {key: text for key, text in wanted.items() if held.get(key) != text}
-    resolved = {key: held[key] for key in (*REPORT_KEYS, TUNNELS_DOWN) if key in held and key not in wanted}
+    resolved = {key: held[key] for key in (*REPORT_KEYS, *BFD_KEYS) if key in held and key not in wanted}
     deletion = Mutate(sb.ChassisPrivate, by_uuid(row.uuid), [Mutation("external_ids", "delete", resolved)])
     return (*([set_keys(sb.ChassisPrivate, row.uuid, "external_ids", held, new)] if new else ()), *([deletion] if resolved else ()))

@@ -279,6 +279,9 @@ class ChassisReports(Settings, of="Chassis_Private.external_ids"):
     ovn_tunnels_down = Text("ovn-tunnels-down", "names of chassis, separated by commas", readers=("pyovn",), only_here=True)
     """The chassis to which this host's tunnels are down according to BFD, for `pyovn why`."""
 
+    ovn_tunnels_starting = Text("ovn-tunnels-starting", "names of chassis, separated by commas", readers=("pyovn",), only_here=True)
+    """Those of `ovn-tunnels-down` whose BFD sessions are new, and may still come up."""
+
 
 class HAChassisIds(Settings, of="HA_Chassis.external_ids"):
     """Keys that identify a member of an HA chassis group."""

@@ -1,11 +1,10 @@
 """Compares `pyovn why` with the probes that a site has recorded: `python -m tests.clouds.answers DIRECTORY`.
 
-Prints each answer that is unknown or wrong, and the totals. The exit status is 1 if one is wrong, except for `EXPECTED_FAILURES`.
+Prints each answer that is unknown or wrong, and the totals. The exit status is 1 if one is wrong.
 """
 
 import gzip
 import json
-import re
 import sys
 import tempfile
 from collections import Counter
@@ -23,8 +22,6 @@ from pyovn.schemas import nb
 from tests.clouds.site import UPLINK, UPLINK6
 
 RIGHT, UNKNOWN, WRONG = "right", "unknown", "wrong"
-EXPECTED_FAILURES = {"passes; no: BFD is down": "the BFD session of a new gateway counts as down until its host reports otherwise"}
-"""Patterns for the descriptions of the answers that are known to be wrong, with the reasons."""
 _DEFERRED = "unless another availability zone drops it"
 
 
@@ -122,21 +119,15 @@ def _is_dropped_elsewhere(probe, first, zones):
     return False
 
 
-def expected_failure(description):
-    """The reason why a wrong answer is expected; empty if it is not."""
-    return next((reason for pattern, reason in EXPECTED_FAILURES.items() if re.search(pattern, description)), "")
-
-
 def main(directory):
-    totals, unexpected = Counter(), 0
+    totals = Counter()
     for probe in probes_in(directory):
         result, description = compare(directory, probe)
         totals[result] += 1
-        unexpected += result == WRONG and not expected_failure(description)
         if result != RIGHT:
             print(f"{result}: {description}", flush=True)
-    print(", ".join(f"{totals[result]} {result}" for result in (RIGHT, UNKNOWN, WRONG)), f"({unexpected} unexpected)")
-    return int(unexpected > 0)
+    print(", ".join(f"{totals[result]} {result}" for result in (RIGHT, UNKNOWN, WRONG)))
+    return int(totals[WRONG] > 0)
 
 
 if __name__ == "__main__":

@@ -12,8 +12,6 @@ from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import ChassisReports, PortOptions
 
-_TUNNELS_DOWN = ChassisReports.ovn_tunnels_down
-
 
 def _private(network: ReadNetwork, chassis: sb.Chassis | Host) -> sb.ChassisPrivate:
     """The `Chassis_Private` row of a chassis, without `nb_cfg`, which changes often."""
@@ -45,8 +43,16 @@ def is_compiled(network: ReadNetwork) -> bool:
 
 def is_bfd_down(network: ReadNetwork, near: Host, far: Host) -> bool:
     """Whether either chassis reports that BFD is down on the tunnel between them."""
+    return _is_reported(network, near, far, ChassisReports.ovn_tunnels_down)
+
+
+def is_bfd_starting(network: ReadNetwork, near: Host, far: Host) -> bool:
+    return _is_reported(network, near, far, ChassisReports.ovn_tunnels_starting)
+
+
+def _is_reported(network: ReadNetwork, near: Host, far: Host, key: str) -> bool:
     both = (near, far), (far, near)
-    return any(other.name in _TUNNELS_DOWN(_private(network, one).external_ids).split(",") for one, other in both)
+    return any(other.name in _private(network, one).external_ids.get(key, "").split(",") for one, other in both)
 
 
 def is_linked(network: ReadNetwork, datapath: str, near: int, far: int) -> bool:

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.clouds.answers import RIGHT, WRONG, compare, expected_failure, probes_in
+from tests.clouds.answers import RIGHT, WRONG, compare, probes_in
 
 RECORDINGS = Path(__file__).with_name("recordings")
 
@@ -12,8 +12,5 @@ RECORDINGS = Path(__file__).with_name("recordings")
 @pytest.mark.parametrize("cloud", sorted(path.name for path in RECORDINGS.iterdir()))
 def test_no_answer_contradicts_a_probe(cloud):
     results = [compare(RECORDINGS / cloud, probe) for probe in probes_in(RECORDINGS / cloud)]
-    wrong = [description for result, description in results if result == WRONG]
-    assert [each for each in wrong if not expected_failure(each)] == []
-    assert sum(result == RIGHT for result, _ in results) >= 0.8 * (len(results) - len(wrong)) > 0
-    if wrong:
-        pytest.xfail(expected_failure(wrong[0]))
+    assert [description for result, description in results if result == WRONG] == []
+    assert sum(result == RIGHT for result, _ in results) >= 0.8 * len(results) > 0
