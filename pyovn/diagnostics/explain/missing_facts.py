@@ -24,8 +24,8 @@ from pyovn.diagnostics.outside.facts import missing_place, missing_routes, repli
 from pyovn.diagnostics.outside.gateway_bridge import node_of
 from pyovn.diagnostics.outside.guests import behind_port, doubtful_routers, further_addresses, held_by, likely_ports_before
 from pyovn.diagnostics.outside.inner_networks import inner_exits
-from pyovn.diagnostics.outside.machines import ports_of_machine, stated_machines
-from pyovn.diagnostics.outside.routers import external_gateways, stated_routers, tenant_subnets
+from pyovn.diagnostics.outside.machines import ports_of_machine
+from pyovn.diagnostics.outside.routers import external_gateways, stated_machines, stated_routers, tenant_subnets
 from pyovn.diagnostics.outside.segments import l2_segment, physical_ports, segment_at, segments_of
 from pyovn.diagnostics.outside.zones import all_remote_ports, ports_on_route
 from pyovn.diagnostics.reach.exchange import Journey

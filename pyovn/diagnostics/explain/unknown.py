@@ -20,7 +20,7 @@ from pyovn.diagnostics.network.addresses import PRIVATE, PortAddress, parse_addr
 from pyovn.diagnostics.network.endpoints import INTERNET, End, ips_of
 from pyovn.diagnostics.network.translations import balanced, external_addresses
 from pyovn.diagnostics.network.view import OUTWARD, PHYSICAL, ReadNetwork
-from pyovn.diagnostics.outside.machines import stated_machines
+from pyovn.diagnostics.outside.routers import stated_machines
 from pyovn.diagnostics.reach.exchange import Stray
 from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.passage import Passage

@@ -68,6 +68,13 @@ def _default(network: ReadNetwork, name: str) -> BridgedNode | None:
     )
 
 
+@remembered
+def masquerade_addresses(network: ReadNetwork, switch: str) -> set[str]:
+    """The addresses from which nodes send to the gateway routers on a logical switch."""
+    nodes = filter(None, (node_of(network, port.name) for port, _ in network.routers(switch)))
+    return {address for node in nodes for address in node.masquerade()}
+
+
 def bridged_sender(network: ReadNetwork, sender: End, goal: End) -> End | None:
     """A node as the sender on its gateway bridge, if the goal is one of the services of its gateway router."""
     node = node_of(network, sender.key) if sender.port else None

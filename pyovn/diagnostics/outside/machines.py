@@ -35,6 +35,7 @@ from pyovn.diagnostics.outside.routers import (
     is_routed_only_by_ovn,
     physical_routers,
     routing_table,
+    stated_machines,
     stated_routers,
 )
 from pyovn.diagnostics.outside.segments import physical_ports, ports_on_segment, segment_at, segments_of, toward_outside
@@ -60,12 +61,6 @@ def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool
     goal = seen_from_outside(network, goal) if is_translated else goal
     entries = _entries_of_one_host(network, goal) or filter(None, [_entry_of(network, goal)])
     return [each for entry in entries for each in _segments_for(network, entry, goal)], goal
-
-
-@remembered
-def stated_machines(network: ReadNetwork) -> dict[str, Machine]:
-    """The user's machines, by address."""
-    return {machine.address: machine for machine in network.outside.machine}
 
 
 def ports_of_machine(network: ReadNetwork, machine: Machine) -> list[LogicalPort]:

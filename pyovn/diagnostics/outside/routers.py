@@ -4,10 +4,10 @@ routers and VMs use. That router forwards between these subnets, and nothing is 
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import lru_cache
-from itertools import product
-from typing import NamedTuple
+from itertools import groupby, product
+from typing import NamedTuple, TypeVar
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.network.addresses import PortAddress, address_of, parse_address
@@ -17,10 +17,11 @@ from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, PUBLIC, s
 from pyovn.diagnostics.network.ranges import RangeSet
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.leases import ON_LINK, leases
-from pyovn.diagnostics.outside.model import Interface, Router
+from pyovn.diagnostics.outside.model import Interface, Machine, Router
 from pyovn.diagnostics.outside.segments import Segment, physical_ports
 from pyovn.schemas import nb
 
+T = TypeVar("T")
 _DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
 
 
@@ -97,6 +98,7 @@ def stated_routers(network: ReadNetwork, switch: str) -> list[Router]:
     return [router for router in network.outside.router if routes_onto(network, router, switch)]
 
 
+@remembered
 def routes_onto(network: ReadNetwork, router: Router, switch: str) -> list[PhysicalRoute]:
     """The routes by which a router sends packets to a segment of a logical switch."""
     segments = {network.segment(port) for port in network.localnets(switch)}
@@ -113,6 +115,7 @@ def routers_on(network: ReadNetwork, switch: str) -> list[Router]:
     return [Router(interfaces[0].address.partition("/")[0], interfaces)] if interfaces else []
 
 
+@remembered
 def external_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
     """The addresses of physical routers on a logical switch, with their netmasks."""
     return [route.source for router in routers_on(network, switch) for route in routes_onto(network, router, switch) if not route.via]
@@ -141,11 +144,18 @@ def knows_all_routes(network: ReadNetwork, switch: str) -> bool:
     return not any(network.localnets(other) and is_provider_network(network, other) for other in unconnected)
 
 
+@remembered
+def stated_machines(network: ReadNetwork) -> dict[str, Machine]:
+    """The user's machines, by address."""
+    return {machine.address: machine for machine in network.outside.machine}
+
+
 def routers_near(network: ReadNetwork, switch: str, address: PortAddress) -> list[Router]:
     """The physical routers that may be the first to get the packets from an address, if these are on their way to a logical switch."""
     routers, local = connected_routers(network, switch), stated_routers(network, switch)
-    gateways = {machine.gateway for machine in network.outside.machine if machine.address == str(address)}
-    chosen = [router for router in routers if any(str(route.source) in (str(address), *gateways) for route in routing_table(router))]
+    machine = stated_machines(network).get(str(address))
+    first_hops = str(address), machine.gateway if machine else ""
+    chosen = [router for router in routers if any(str(route.source) in first_hops for route in routing_table(router))]
     beside = [router for router in routers if any(route.source.covers(address) for route in routing_table(router))]
     return chosen or beside or [last for router in local for last, _ in best_routes(network, router, address)]
 
@@ -165,20 +175,46 @@ def routed_to(network: ReadNetwork, switch: str, ipv6: bool) -> RangeSet:
     return PUBLIC[ipv6] | subnets(own, ipv6=ipv6) if own else ANY_ADDRESS[ipv6] - MULTICAST[ipv6]
 
 
-def next_routers(network: ReadNetwork, route: PhysicalRoute) -> list[Router]:
-    """The physical routers that are the next hop of a route."""
-    hop = route.via.ip if route.via else None, route.segment
-    return [router for router in network.outside.router if any((own.source.ip, own.segment) == hop for own in routing_table(router))]
+class PhysicalPath(NamedTuple):
+    """A chain of physical routers."""
+
+    last: Router
+    route: PhysicalRoute | None
+    """The route by which packets leave the last router. None if it has no route for them, or if they are in a loop."""
+    before: tuple[tuple[Router, PhysicalRoute], ...]
 
 
-def best_routes(
-    network: ReadNetwork, router: Router, address: PortAddress, passed: tuple[Router, ...] = ()
-) -> Iterator[tuple[Router, PhysicalRoute | None]]:
-    """The last physical router on the path to an address, with each of its best routes, or with None if it has no route."""
-    routes = [route for route in routing_table(router) if route.prefix.covers(address) and router not in passed]
-    if not routes:
-        yield router, None
-    for route in routes:
-        if route.prefix.mask == routes[0].prefix.mask:
-            others = next_routers(network, route)
-            yield from best_routes(network, others[0], address, (*passed, router)) if others else [(router, route)]
+def follow_routes(
+    network: ReadNetwork,
+    router: Router,
+    packets: list[T],
+    split: Callable[[PortAddress, list[T]], tuple[list[T], list[T]]],
+    before: tuple[tuple[Router, PhysicalRoute], ...] = (),
+) -> Iterator[tuple[PhysicalPath, list[T]]]:
+    """The paths from a router along all best routes, each with its packets. `split` divides packets by whether they are for a prefix."""
+    table = [] if any(router is passed for passed, _ in before) else routing_table(router)
+    for _, routes in groupby(table, lambda route: route.prefix.mask):
+        unrouted = packets
+        for route in routes:
+            if not (routed := split(route.prefix, unrouted)[0]):
+                continue
+            packets = split(route.prefix, packets)[1]
+            if other := _next_router(network, route):
+                yield from follow_routes(network, other, routed, split, (*before, (router, route)))
+            else:
+                yield PhysicalPath(router, route, before), routed
+    if packets:
+        yield PhysicalPath(router, None, before), packets
+
+
+def _next_router(network: ReadNetwork, route: PhysicalRoute) -> Router | None:
+    for router in network.outside.router:
+        if route.via and any((own.source.ip, own.segment) == (route.via.ip, route.segment) for own in routing_table(router)):
+            return router
+    return None
+
+
+def best_routes(network: ReadNetwork, router: Router, address: PortAddress) -> Iterator[tuple[Router, PhysicalRoute | None]]:
+    """The last router and the last route of each path to an address."""
+    paths = follow_routes(network, router, [address], lambda prefix, some: (some, []) if prefix.covers(address) else ([], some))
+    return ((path.last, path.route) for path, _ in paths)

@@ -13,12 +13,12 @@ from pyovn.diagnostics.outside.facts import physical_route
 from pyovn.diagnostics.outside.leases import leases
 from pyovn.diagnostics.outside.machines import ports_of_machine
 from pyovn.diagnostics.outside.model import Router
-from pyovn.diagnostics.outside.routers import PhysicalRoute, next_routers, routers_on, routes_onto, stated_routers
+from pyovn.diagnostics.outside.routers import PhysicalRoute, routers_on, routes_onto, stated_routers
 from pyovn.diagnostics.outside.segments import ports_on_segment
 from pyovn.diagnostics.reach.neighbors import Resolution
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.physical import next_hops
-from pyovn.diagnostics.reach.routing import by_route, in_networks
+from pyovn.diagnostics.reach.routing import by_path, in_networks
 from pyovn.diagnostics.reach.values import within
 from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -48,7 +48,7 @@ def forwarded(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -
     if hops:
         for router in routers_on(network, switch):
             if any(route.source.ip in hops for route in routes_onto(network, router, switch)):
-                yield from _through(context, packets, router, localnet)
+                yield from _from_router(context, packets, router, localnet)
 
 
 @remembered
@@ -57,17 +57,18 @@ def _subnets_of(network: ReadNetwork, switch: str, ipv6: bool) -> Sequence[Range
     return subnets([*(own for _, own in network.routers(switch)), *(each.subnet for each in leases(network, switch))], ipv6=ipv6).ranges()
 
 
-def _through(context: WalkContext, packets: PacketSet, router: Router, localnet: LogicalPort) -> Iterator[Forwarded]:
+def _from_router(context: WalkContext, packets: PacketSet, router: Router, localnet: LogicalPort) -> Iterator[Forwarded]:
     network = context.network
     is_stated = router in network.outside.router
-    for route, boxes in by_route(router, packets):
-        fact, routed = physical_route(router, route, is_known=is_stated), packets.copy(boxes)
-        if any(fact.key == used.key for used in packets.facts):
-            # The packets are in a routing loop.
+    for (last, route, before), boxes in by_path(network, router, packets):
+        if route is None:
             continue
-        routed.facts += (fact,)
-        for other in next_routers(network, route):
-            yield from _through(context, routed, other, localnet)
+        facts = tuple(physical_route(*hop, is_known=is_stated) for hop in (*before, (last, route)))
+        if any(fact in packets.facts for fact in facts):
+            # The packets are in a routing loop through the logical network.
+            continue
+        routed = packets.copy(boxes)
+        routed.facts += facts
         for entry in ports_on_segment(network, route.segment):
             if entry.kind == "localnet" and (is_stated or entry.datapath == localnet.datapath):
                 yield from _onto(context, routed, entry, route)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from itertools import groupby
 from typing import NamedTuple
 
 from pyovn.diagnostics.network.addresses import PRIVATE, PortAddress, address_of, addresses_in
@@ -11,18 +10,18 @@ from pyovn.diagnostics.network.links import has_disabled_gateway, own_addresses
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.translations import floating_addresses
 from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork
-from pyovn.diagnostics.outside.gateway_bridge import node_of
+from pyovn.diagnostics.outside.gateway_bridge import masquerade_addresses
 from pyovn.diagnostics.outside.guests import stated_routes
 from pyovn.diagnostics.outside.leases import NO_ROUTE, ON_LINK, leases
-from pyovn.diagnostics.outside.machines import ports_of_machine, stated_machines
+from pyovn.diagnostics.outside.machines import ports_of_machine
 from pyovn.diagnostics.outside.model import Router
 from pyovn.diagnostics.outside.routers import (
+    PhysicalPath,
     PhysicalRoute,
     external_gateways,
-    next_routers,
+    follow_routes,
     routers_near,
-    routes_onto,
-    routing_table,
+    stated_machines,
     tenant_subnets,
     translates,
 )
@@ -55,15 +54,9 @@ def by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box]
     return found
 
 
-def by_route(router: Router, packets: PacketSet) -> Iterator[tuple[PhysicalRoute, list[Box]]]:
-    """Split packets by a physical router's best routes for them."""
-    left = packets.boxes
-    for _, routes in groupby(routing_table(router), lambda route: route.prefix.mask):
-        unrouted = left
-        for route in routes:
-            if route.prefix.ipv6 == packets.ipv6 and (boxes := in_networks(packets.destination, [route.prefix], unrouted)[0]):
-                left = subtract(left, boxes)
-                yield route, boxes
+def by_path(network: ReadNetwork, router: Router, packets: PacketSet) -> Iterator[tuple[PhysicalPath, list[Box]]]:
+    """Split packets by their paths from a physical router."""
+    return follow_routes(network, router, packets.boxes, lambda prefix, boxes: in_networks(packets.destination, [prefix], boxes))
 
 
 class Entering(NamedTuple):
@@ -93,42 +86,31 @@ def _by_stated_routes(context: WalkContext, packets: PacketSet, localnet: Logica
         left = in_networks(packets.destination, [subnet for subnet in physical if subnet.covers(source)], left)[1]
         yield Entering(localnet, address_of(machine.gateway).ip, left)
         return
-    nodes = filter(None, (node_of(network, port.name) for port, _ in network.routers(switch)))
     uses_ovn = any(subnet.covers(source) for subnet in tenant_subnets(network, switch)) and not (machine and machine.gateway)
     routers = routers_near(network, switch, source)
-    if uses_ovn or not routers or any(str(source) in node.masquerade() for node in nodes):
+    if uses_ovn or not routers or str(source) in masquerade_addresses(network, switch):
         return
     if not (context.answering and translates(network, switch)):
         # The internet has no routes to private addresses. Those of a provider network may be translated outside.
         beyond = in_networks(packets.destination, own, left)[1]
         left = subtract(left, in_networks(packets.destination, PRIVATE, from_internet(context, packets.copy(beyond), own))[0])
-    dead_ends = left
+    undecided: list[Box] = []
     for router in routers:
-        routed = list(_through(network, packets.copy(left), localnet, (router,)))
-        yield from (entering for entering in routed if entering.hop != NO_ROUTE)
-        left = subtract(left, (box for entering in routed if entering.hop != NO_ROUTE for box in entering.boxes))
-        dead_ends = intersect(dead_ends, (box for entering in routed if entering.hop == NO_ROUTE for box in entering.boxes))
-    yield Entering(localnet, NO_ROUTE, intersect(dead_ends, left))
+        for (last, route, _), boxes in by_path(network, router, packets.copy(left)):
+            if route and (entry := _entry_for(network, route, localnet)):
+                yield Entering(entry, route.via.ip if route.via else ON_LINK, intersect(boxes, left))
+                left = subtract(left, boxes)
+            elif not last.complete:
+                undecided += boxes
+    yield Entering(localnet, NO_ROUTE, subtract(left, undecided))
 
 
-def _through(network: ReadNetwork, packets: PacketSet, localnet: LogicalPort, path: tuple[Router, ...]) -> Iterator[Entering]:
-    """Follow packets from the last router of a path. They enter by `localnet` if the routes lead to its logical switch."""
-    router, left = path[-1], packets.boxes
-    direct = routes_onto(network, router, localnet.datapath)
-    for route, boxes in by_route(router, packets):
-        boxes, others = intersect(boxes, left), next_routers(network, route)
-        ports = [*[localnet] * (route in direct), *ports_on_segment(network, route.segment)]
-        if route.via:
-            ports = [port for port in ports if route.via.ip in own_addresses(network, port.datapath)]
-        if others and others[0] not in path:
-            yield from _through(network, packets.copy(boxes), localnet, (*path, others[0]))
-        elif ports:
-            yield Entering(ports[0], route.via.ip if route.via else ON_LINK, boxes)
-        else:
-            continue
-        left = subtract(left, boxes)
-    if router.complete:
-        yield Entering(localnet, NO_ROUTE, left)
+def _entry_for(network: ReadNetwork, route: PhysicalRoute, localnet: LogicalPort) -> LogicalPort | None:
+    """The port by which a route leads into the logical network. That is `localnet` if the route leads to any segment of its switch."""
+    ports = ports_on_segment(network, route.segment)
+    if route.segment in map(network.segment, network.localnets(localnet.datapath)):
+        ports = [localnet, *ports]
+    return next((port for port in ports if not route.via or route.via.ip in own_addresses(network, port.datapath)), None)
 
 
 def beyond_routers(context: WalkContext, packets: PacketSet) -> list[Box]:

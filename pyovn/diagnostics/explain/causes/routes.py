@@ -23,8 +23,7 @@ from pyovn.diagnostics.network.view import PHYSICAL
 from pyovn.diagnostics.network.words import called, nbctl
 from pyovn.diagnostics.outside.facts import lacks_route, missing_guest, missing_routes
 from pyovn.diagnostics.outside.guests import may_use
-from pyovn.diagnostics.outside.machines import stated_machines
-from pyovn.diagnostics.outside.routers import stated_routers
+from pyovn.diagnostics.outside.routers import stated_machines, stated_routers
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.northd.pipeline import Stage
