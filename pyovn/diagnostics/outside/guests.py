@@ -16,7 +16,7 @@ from pyovn.diagnostics.network.routes import external_hops, published_prefixes, 
 from pyovn.diagnostics.network.translations import translated_to
 from pyovn.diagnostics.network.view import MACHINES, OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.outside.facts import missing_guest, missing_place
-from pyovn.diagnostics.outside.leases import ON_LINK, clients, default_routes, routing_tables
+from pyovn.diagnostics.outside.leases import ON_LINK, clients, default_routes, leases, routing_tables
 from pyovn.diagnostics.outside.routers import external_gateways
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import Range
@@ -104,14 +104,18 @@ def _allows(entry: PortAddress, address: PortAddress) -> bool:
 
 @remembered
 def stated_routes(network: ReadNetwork, switch: str) -> list[RoutingTable]:
-    """The user's routes for the VMs of a switch."""
+    """The tables of the VMs of a switch for which the user has stated routes. These replace only DHCP's routes for the same prefix."""
     tables: list[RoutingTable] = []
     for guest in network.outside.guest:
         if guest.routes and (port := network.port(guest.port)) and port.datapath == switch:
             routes = [(address_of(route.prefix), address_of(route.via).ip) for route in guest.routes]
             near = (*(own for _, own in network.routers(switch)), *external_gateways(network, switch))
             routes += [(subnet, ON_LINK) for subnet in near if any(map(subnet.covers, addresses_in(port.addresses)))]
-            tables.append((exactly([network.port_number(port.name)]).ranges(), None, sorted(routes, key=lambda route: -route[0].mask)))
+            number = network.port_number(port.name)
+            for lease in leases(network, switch, number):
+                if any(map(lease.subnet.covers, addresses_in(port.addresses))):
+                    routes += lease.routes
+            tables.append((exactly([number]).ranges(), None, sorted(routes, key=lambda route: -route[0].mask)))
     return tables
 
 

@@ -12,6 +12,7 @@ from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.outside.file import parse_outside
 from tests.diagnostics.twin.test_pipeline import serving
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
+from tests.diagnostics.why.test_segments import configure
 
 UPLINK = """
 [[router]]
@@ -85,6 +86,14 @@ def test_guest_has_a_further_address_and_a_route(lab):
     assert statuses(lab, guest, "c 172.16.0.1") == {ping(lab, "c", "172.16.0.1")} == {1}
 
 
+@pytest.mark.parametrize(("prefix", "status"), [("172.16.0.0/16", 0), ("172.16.0.0/24", 1), ("172.16.0.0/28", 1)])
+def test_guest_uses_the_longest_prefix_of_its_stated_routes_and_those_from_dhcp(lab, prefix, status):
+    configure(lab, "c", "10.0.1.3", "10.0.1.1", """classless_static_route='"{0.0.0.0/0,10.0.1.1, 172.16.0.0/24,10.0.1.1}"'""")
+    lab.must("c", f"ip route add 172.16.0.0/24 via 10.0.1.1 && ip route replace {prefix} via 10.0.1.77")
+    guest = f'[[guest]]\nport = "c"\nroutes = [{{ prefix = "{prefix}", via = "10.0.1.77" }}]'
+    assert statuses(lab, guest, "c 172.16.0.1") == {ping(lab, "c", "172.16.0.1")} == {status}
+
+
 def test_check_accepts_a_new_next_hop_only_if_it_is_stated(lab):
     command = "echo must a internet | ovn-nbctl --check=- FACTS --may-exist lr-route-add r1 0.0.0.0/0 172.16.0.2"
     assert "it would need a machine with the address 172.16.0.2" in run(lab, "", command).err
@@ -142,6 +151,13 @@ def test_replies_follow_the_routes_of_every_router_in_a_chain(lab):
     assert "the physical router far has no route that leads to 10.0.1.2" in run(lab, without, "pyovn why FACTS a 172.17.0.2").out
     lab.must("far", "ip route add 10.0.0.0/8 via 172.17.0.1")
     assert statuses(lab, routed, "a 172.17.0.2") == {ping(lab, "a", "172.17.0.2")} == {0}
+
+
+def test_routing_loop_between_physical_routers_loses_requests_and_replies(lab):
+    change(lab, "lr-nat-del r1 -- lr-nat-del r2")
+    near = router("near", {"outside": "172.16.0.1", "core": "172.17.0.1"}, {"10.0.0.0/8": "172.17.0.2"})
+    far = router("far", {"core": "172.17.0.2"}, {"10.0.0.0/8": "172.17.0.1"})
+    assert statuses(lab, near + far, "a b") == statuses(lab, near + far, "a 172.17.0.2") == {1}
 
 
 def test_default_route_does_not_lead_back_but_may_lead_to_another_provider_network(lab):
