@@ -10,7 +10,7 @@ from pyovn.diagnostics.checks.duplicates import duplicates_on
 from pyovn.diagnostics.explain.answer import explain, is_one_kind
 from pyovn.diagnostics.explain.causes.outside import snat_without_gateway
 from pyovn.diagnostics.explain.doubts import Reason, reasons_to_doubt
-from pyovn.diagnostics.explain.external_router import failing_anyway, routed_back
+from pyovn.diagnostics.explain.external_router import routed_back
 from pyovn.diagnostics.explain.missing_facts import bypassing_ovn
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.result import Answer
@@ -20,7 +20,6 @@ from pyovn.diagnostics.network.addresses import PRIVATE, PortAddress, parse_addr
 from pyovn.diagnostics.network.endpoints import INTERNET, End, ips_of
 from pyovn.diagnostics.network.translations import balanced, external_addresses
 from pyovn.diagnostics.network.view import OUTWARD, PHYSICAL, ReadNetwork
-from pyovn.diagnostics.outside.routers import stated_machines
 from pyovn.diagnostics.reach.exchange import Stray
 from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.passage import Passage
@@ -125,14 +124,7 @@ def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:
     for number, boxes in cases(packets.fields[OUTPORT], packets.boxes):
         port = network.port_at(number)
         if port is not None and port.kind in PHYSICAL:
-            yield routed_back(stray._replace(left=packets.copy(boxes))).possible
-            if not needs_reply and port.kind == "localnet":
-                # The analysis of forged packets follows them into every other physical network.
-                continue
-            beside = sum(1 << at for at, member in receiver.members.items() if member.port and network.localnets(member.port.datapath))
-            placed = sum(1 << at for at, member in receiver.members.items() if str(member.address) in stated_machines(network))
-            boxes = divide(boxes, receiver.dimension, beside | placed)[0]
-            yield subtract(boxes, failing_anyway(stray._replace(left=packets.copy(boxes)))) if boxes and needs_reply else boxes
+            yield routed_back(stray._replace(left=packets.copy(boxes)), needs_reply=needs_reply).possible
         elif port is not None:
             yield subtract(owned(context, port, packets.copy(boxes))[1], _for_other_backends(stray))
 

@@ -11,14 +11,17 @@ from typing import NamedTuple, TypeVar
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.network.addresses import PortAddress, address_of, parse_address
+from pyovn.diagnostics.network.endpoints import guest_addresses
 from pyovn.diagnostics.network.links import has_gateway, own_addresses
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, PUBLIC, subnets
 from pyovn.diagnostics.network.ranges import RangeSet
+from pyovn.diagnostics.network.translations import external_addresses, translating
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.leases import ON_LINK, leases
 from pyovn.diagnostics.outside.model import Interface, Machine, Router
-from pyovn.diagnostics.outside.segments import Segment, physical_ports
+from pyovn.diagnostics.outside.segments import Segment, physical_ports, toward_outside
+from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb
 
 T = TypeVar("T")
@@ -173,6 +176,45 @@ def routed_to(network: ReadNetwork, switch: str, ipv6: bool) -> RangeSet:
     own = [address for _, address in network.routers(switch)]
     own += [route.source for router in stated_routers(network, switch) for route in routes_onto(network, router, switch) if own]
     return PUBLIC[ipv6] | subnets(own, ipv6=ipv6) if own else ANY_ADDRESS[ipv6] - MULTICAST[ipv6]
+
+
+class PossibleRoute(NamedTuple):
+    """A route that a physical router may have although the model lacks it."""
+
+    switch: str
+    mac: int | None
+    """The MAC address of the next hop; None if there are several candidates."""
+    is_direct: bool = False
+    """Whether it is the subnet of an interface, and not a route through a logical router."""
+
+
+@remembered
+def possible_route(network: ReadNetwork, address: PortAddress, port: LogicalPort | None) -> PossibleRoute | None:
+    """The route to an address of a port or, without a port, to a VIP or NAT address.
+
+    A physical router may be on any segment. It may route public addresses, floating IPs and a provider network's subnets to the logical
+    router in front of them. It is assumed to have no route to other private addresses.
+    """
+    text = str(address)
+    if port and network.localnets(port.datapath):
+        is_own = text in guest_addresses(network, port) or not translating(network, text)
+        return PossibleRoute(port.datapath, address.mac, is_direct=True) if is_own else None
+    homes = [port.datapath] if port else [each for each in translating(network, text) if network.datapath(each).is_router]
+    uplinks = [uplink for home in homes for uplink in _uplinks(network, home)]
+    uplinks = [(switch, own) for switch, own in uplinks if own.ip == address.ip] or uplinks
+    is_floating = port is None and text in external_addresses(network)
+    hops = {(switch, own.mac) for switch, own in uplinks if is_floating or routed_to(network, switch, address.ipv6).has(address.ip)}
+    if not hops:
+        return None
+    switch, mac = min(hops)
+    return PossibleRoute(switch, mac if len(hops) == 1 else None)
+
+
+@remembered
+def _uplinks(network: ReadNetwork, datapath: str) -> list[tuple[str, PortAddress]]:
+    """The addresses of a datapath's routers on the nearest physical networks, with their switches."""
+    inside, outside = toward_outside(network, datapath)
+    return [(switch, own) for switch in outside for port, own in network.routers(switch) if port.datapath in inside]
 
 
 class PhysicalPath(NamedTuple):

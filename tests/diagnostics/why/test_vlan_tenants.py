@@ -166,7 +166,7 @@ def test_machine_on_a_vlan_with_a_physical_gateway_reaches_the_tenant_through_th
 def test_answer_is_unknown_if_the_reply_leaves_by_another_physical_network(lab):
     change(lab, "lr-policy-add r1 100 'ip4.dst == 192.168.50.5' reroute 10.0.2.254")
     done = lab.sh("node1", "pyovn why 192.168.50.5 w1 tcp/80")
-    assert done.status == 2 and "the reply leaves by vlan" in done.out
+    assert done.status == 2 and "the reply leaves by the physical network outside (VLAN 12)" in done.out
     assert lab.sh("node1", "echo must 192.168.50.5 w1 tcp/80 | pyovn check -").status == 2
 
 

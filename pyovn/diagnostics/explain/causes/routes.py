@@ -12,7 +12,7 @@ from pyovn.diagnostics.explain.causes.balancing import missing_backend
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.neighbors import in_port_security, no_such_address
 from pyovn.diagnostics.explain.causes.route_commands import destination_of, network_of
-from pyovn.diagnostics.explain.external_router import failing_anyway, routed_back
+from pyovn.diagnostics.explain.external_router import routed_back
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
@@ -23,7 +23,8 @@ from pyovn.diagnostics.network.view import PHYSICAL
 from pyovn.diagnostics.network.words import called, nbctl
 from pyovn.diagnostics.outside.facts import lacks_route, missing_guest, missing_routes
 from pyovn.diagnostics.outside.guests import may_use
-from pyovn.diagnostics.outside.routers import stated_machines, stated_routers
+from pyovn.diagnostics.outside.routers import stated_routers
+from pyovn.diagnostics.outside.segments import segment_name
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.northd.pipeline import Stage
@@ -118,20 +119,12 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
     receiver, routed = question.receiver(leg), [table for table in leg.tables if table.stage == Stage.LR_IN_IP_ROUTING]
     if found := next(port_faults(question, receiver), None):
         return found
-    where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else called(port)
+    where = f"the physical network {segment_name(question.network.segment(port))}" if port.kind == "localnet" else called(port)
     decided = Row("Logical_Switch_Port", port.name, "addresses")
     missing = (missing_routes if port.kind in PHYSICAL else missing_guest)(question.network, port)
-    may_return = missing and port.kind in PHYSICAL and receiver is not None and question.network.localnets(receiver.datapath)
     what = "the reply" if leg is question.back else "it"
-    if receiver and may_return and not (question.needs_reply and leg.stray and failing_anyway(leg.stray)):
-        fact = f"{what} leaves by {where}, and the databases do not show whether that leads to the network of {receiver.name}"
-        return Cause(fact, certain=False, missing=missing)
-    if missing and port.kind in PHYSICAL and question.goal.key in stated_machines(question.network) and leg is question.there:
-        return Cause(f"it leaves by {where}, and {question.goal.name} is on another one", certain=False, missing=missing)
-    if missing and port.kind in PHYSICAL and leg is question.back and _is_for_external_machine(question, leg):
-        fact = f"the reply leaves by {port.name}, and the databases do not show whether that network leads to {question.start.name} too"
-        return Cause(fact, certain=False, missing=missing)
-    if port.kind in PHYSICAL and leg.stray and any(back := routed_back(leg.stray)):
+    may_return = port.kind in PHYSICAL and not _is_refused_outside(question, leg)
+    if may_return and leg.stray and any(back := routed_back(leg.stray, needs_reply=question.needs_reply)):
         fact, address = f"{what} leaves by {where}", leg.seen_destination
         if back.possible:
             fact += f", and the databases do not show whether a router there has a route to {address}"
@@ -158,11 +151,12 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
     return replace(chosen, sentence=f"{what} goes to {where} instead: to {chosen.sentence}")
 
 
-def _is_for_external_machine(question: Question, reply: Leg) -> bool:
-    """Whether a reply has the addresses that a sender without a port expects. That sender may be on several physical networks."""
-    start, there = question.start, question.there
-    is_external = start.port is None and start.key != INTERNET.key
-    return is_external and there is not None and (reply.seen_source, reply.seen_destination) == (there.destination, there.source)
+def _is_refused_outside(question: Question, leg: Leg) -> bool:
+    """Whether a packet is a reply that a sender without a port would ignore, because it comes from another address."""
+    there = question.there
+    if there is None or leg is not question.back or question.start.port:
+        return False
+    return leg.seen_destination == there.source and leg.seen_source != there.destination
 
 
 def _to_next_hop(leg: Leg, port: LogicalPort, fact: str, missing: str) -> Cause:
