@@ -68,7 +68,6 @@ _WITHIN_DIAGNOSTICS = {
     ),
     ("why", "checks"): ("contested duplicates health_checks"),
     ("why", "network"): ("endpoints groups stages words"),
-    ("why", "outside"): ("inner_networks"),
     ("why", "reach"): ("steps"),
 }
 MOVED = {
@@ -80,11 +79,13 @@ MOVED = {
     "pyovn.diagnostics.doctor.peers": "pyovn.diagnostics.doctor.routing",
     "pyovn.diagnostics.checks.vm_mac": "pyovn.diagnostics.catalogue.ports",
     "pyovn.diagnostics.why.vm_mac": "pyovn.diagnostics.catalogue.ports",
+    "pyovn.diagnostics.outside.inner_networks": "pyovn.diagnostics.outside.places",
     "pyovn.diagnostics.reach.network": "pyovn.diagnostics.network.view",
     "pyovn.diagnostics.reach.outside": "pyovn.diagnostics.outside.segments",
     "pyovn.diagnostics.reach.store": "pyovn.diagnostics.network.fetch",
     "pyovn.diagnostics.why.behind_vms": "pyovn.diagnostics.outside.guests",
     "pyovn.diagnostics.why.entry": "pyovn.diagnostics.outside.machines",
+    "pyovn.diagnostics.why.inner_networks": "pyovn.diagnostics.outside.places",
     "pyovn.diagnostics.why.next_hops": "pyovn.diagnostics.network.routes",
     **{f"{top}.{name}": f"{top}.{folder}.{name}" for (top, folder), names in _INTO_FOLDERS.items() for name in names.split()},
     "pyovn.logical.alike": "pyovn.logical.match_cache",

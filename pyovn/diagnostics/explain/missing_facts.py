@@ -22,11 +22,10 @@ from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import called, place
 from pyovn.diagnostics.outside.facts import missing_place, missing_routes, replies_symmetrically
 from pyovn.diagnostics.outside.gateway_bridge import node_of
-from pyovn.diagnostics.outside.guests import behind_port, doubtful_routers, further_addresses, held_by, likely_ports_before
-from pyovn.diagnostics.outside.inner_networks import inner_exits
-from pyovn.diagnostics.outside.machines import ports_of_machine
+from pyovn.diagnostics.outside.guests import doubtful_routers, further_addresses
+from pyovn.diagnostics.outside.places import behind_vms, inner_exits, may_be_behind
 from pyovn.diagnostics.outside.routers import external_gateways, stated_machines, stated_routers, tenant_subnets
-from pyovn.diagnostics.outside.segments import l2_segment, physical_ports, segment_at, segments_of
+from pyovn.diagnostics.outside.segments import l2_segment, physical_ports, ports_of_machine, segment_at, segments_of
 from pyovn.diagnostics.outside.zones import all_remote_ports, ports_on_route
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.routing import in_networks
@@ -61,13 +60,13 @@ def _place_of_sender(network: ReadNetwork, journey: Journey) -> Iterator[Missing
     for number, boxes in cases(sent.source, within(sent.source, _INTERNET[sent.ipv6], sent.boxes)[1]):
         address = PortAddress(number, sent.ipv6, -1)
         fact, exits = missing_place(network, str(address)), inner_exits(network, address)
-        if ports := likely_ports_before(network, address):
-            yield Missing(behind_port(str(address), ports[0]), fact, boxes)
-        if all(each.localnet.datapath != entry.datapath for each in exits):
-            for localnet, router, _ in exits:
+        if not owners(network, str(address)) and (vms := [each.port for each in behind_vms(network, address) if each.is_likely]):
+            yield Missing(may_be_behind(str(address), vms[0]), fact, boxes)
+        if all(each.port.datapath != entry.datapath for each in exits):
+            for localnet, _, router in exits:
                 sentence = f"{address} may send through {localnet.name} instead, where a router sends its replies"
                 yield Missing(sentence, fact, intersect(boxes, _visiting(journey, router)))
-        elif len(names := sorted({each.localnet.name for each in exits if each.is_only_way})) > 1:
+        elif len(names := sorted({each.port.name for each in exits if each.is_likely})) > 1:
             leaving = [box for step, port in router_ports(network, journey, OUTPORT) if has_gateway(port) for box in step.boxes]
             yield Missing(f"{address} may be behind {' or '.join(names)}, because their subnets overlap", fact, intersect(boxes, leaving))
 
@@ -82,50 +81,35 @@ def _place_of_receiver(network: ReadNetwork, journey: Journey) -> Iterator[Missi
         localnet = network.localnet_at(step.fields[OUTPORT])
         if localnet is None:
             continue
-        for address, ports in further_addresses(network, localnet.datapath).items():
-            if boxes := in_networks(step.destination, [address], step.boxes)[0]:
-                numbers = exactly(network.port_number(port.name) for port in ports).ranges()
-                at_vm = (box for each in journey.steps for box in within(each.fields[OUTPORT], numbers, each.boxes)[0])
-                yield Missing(held_by(str(address), ports[0]), missing_place(network, str(address)), subtract(boxes, at_vm))
-        named = within(step.destination, _INTERNET[journey.sent.ipv6], step.boxes)[1]
-        if named and (routed := in_networks(step.destination, [own for _, own in network.routers(localnet.datapath)], named)[1]):
-            for sentence, boxes in _beyond_router(network, journey, step._replace(boxes=routed), localnet):
-                yield from _unless_placed(network, step._replace(boxes=boxes), localnet, sentence)
+        for port, boxes in _other_places(network, journey, step):
+            for number, some in cases(step.destination, boxes):
+                address = text_of(number, ipv6=journey.sent.ipv6)
+                fact = missing_routes(network, localnet) if owners(network, address) else missing_place(network, address)
+                yield Missing(f"the packets go to a physical network, but {may_be_behind(address, port)}", fact, some)
 
 
-def _unless_placed(network: ReadNetwork, step: Step, localnet: LogicalPort, sentence: str) -> Iterator[Missing]:
-    for number, boxes in cases(step.destination, step.boxes):
-        address = text_of(number, ipv6=number >> 32 > 0)
-        fact = missing_routes(network, localnet) if owners(network, address) else missing_place(network, address)
-        yield Missing(sentence, fact, boxes)
-
-
-def _beyond_router(network: ReadNetwork, journey: Journey, step: Step, localnet: LogicalPort) -> Iterator[Doubt]:
-    """The packets for a physical router whose destination the logical network has behind a VM, on a VLAN, or in another zone."""
-    ipv6, unknown = journey.sent.ipv6, "and the databases do not show whether a physical router leads"
-    if public := within(step.destination, PUBLIC[ipv6].ranges(), step.boxes)[0]:
-        for prefix, port in published_prefixes(network, ipv6):
-            yield (
-                f"a route sends {prefix.with_length} to {called(port)}, {unknown} there",
-                in_networks(step.destination, [prefix], public)[0],
-            )
-    exits = set(map(network.segment, network.localnets(localnet.datapath)))
-    for switch, ports in physical_ports(network).items():
-        if exits.isdisjoint(map(network.segment, ports)) and (
-            boxes := in_networks(step.destination, tenant_subnets(network, switch), step.boxes)[0]
-        ):
-            inside = exactly(own_addresses(network, switch)) | subnets(map(parse_address, balanced(network)), ipv6=ipv6)
-            boxes = subtract(within(step.destination, inside.ranges(), boxes)[1], _visiting(journey, switch))
-            yield f"the destination is in the subnet of {place(network.datapath(switch))}, {unknown} to its VLAN", boxes
+def _other_places(network: ReadNetwork, journey: Journey, step: Step) -> Iterator[tuple[LogicalPort, list[Box]]]:
+    """The ports behind which the destinations of a step to a localnet port may be, each with the packets that do not get there."""
+    ipv6, switch, destination = journey.sent.ipv6, step.datapath.uuid, step.destination
+    for address, ports in further_addresses(network, switch).items():
+        if boxes := in_networks(destination, [address], step.boxes)[0]:
+            numbers = exactly(network.port_number(port.name) for port in ports).ranges()
+            yield ports[0], subtract(boxes, (box for each in journey.steps for box in within(each.fields[OUTPORT], numbers, each.boxes)[0]))
+    named = within(destination, _INTERNET[ipv6], step.boxes)[1]
+    if not named or not (routed := in_networks(destination, [own for _, own in network.routers(switch)], named)[1]):
+        return
+    if public := within(destination, PUBLIC[ipv6].ranges(), routed)[0]:
+        yield from ((port, in_networks(destination, [prefix], public)[0]) for prefix, port in published_prefixes(network, ipv6))
+    exits = set(map(network.segment, network.localnets(switch)))
+    for other, ports in physical_ports(network).items():
+        if exits.isdisjoint(map(network.segment, ports)) and (boxes := in_networks(destination, tenant_subnets(network, other), routed)[0]):
+            inside = exactly(own_addresses(network, other)) | subnets(map(parse_address, balanced(network)), ipv6=ipv6)
+            yield ports[0], subtract(within(destination, inside.ranges(), boxes)[1], _visiting(journey, other))
     inport = network.port_at(step.fields[INPORT])
     if inport and all_remote_ports(network) and (side := network.peer(inport)):
-        router = network.datapath(side.datapath)
-        for number, boxes in cases(step.destination, step.boxes):
-            if ports_on_route(network, router.northbound, address := PortAddress(number, ipv6, -1)):
-                yield (
-                    f"{place(router)} has a route to another availability zone for {address}, but sends the packets to a physical network",
-                    boxes,
-                )
+        router = network.datapath(side.datapath).northbound
+        for number, boxes in cases(destination, routed):
+            yield from ((port, boxes) for port in ports_on_route(network, router, PortAddress(number, ipv6, -1))[:1])
 
 
 def _routes_of_zones(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
@@ -170,11 +154,8 @@ def _cabling(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
             continue
         for host, boxes in cases(step.fields[HOST], step.boxes):
             used = segments_of(network, step.datapath.uuid, host)
-            if (
-                len({l2_segment(network, port) for port in used}) > 1
-                and (chassis := network.chassis(host))
-                and is_mapped(network, host, used[0])
-            ):
+            chassis = network.chassis(host) if len({l2_segment(network, port) for port in used}) > 1 else None
+            if chassis and is_mapped(network, host, used[0]):
                 yield Missing(f"{chassis.name} maps several localnet ports of {place(step.datapath)}, and may use any of them", fact, boxes)
 
 

@@ -23,18 +23,14 @@ from pyovn.packet import slot
 
 def for_host(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
     """The requests for a shared address that a router drops or routes untranslated, apart from those for NodePorts, with a sentence."""
-    ipv6 = journey.sent.ipv6
-    if journey.is_request:
-        for step in journey.steps:
-            number = step.fields[INPORT]
-            port = network.port_at(number) if step.datapath.is_router else None
-            if port is None or port.kind != "l3gateway":
-                continue
-            for own in (each for each in addresses_in(port.addresses) if each.ipv6 == ipv6):
-                boxes = equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], own.ip, step.boxes)[0]
-                if boxes and is_shared_with_host(network, str(own)) and (boxes := _without_node_ports(network, step, boxes)):
-                    fact = f"router {called(step.datapath)} does not serve it, but its host may share the address {own}"
-                    yield f"{fact}, and the databases do not show what the host accepts", boxes
+    for step, port in router_ports(network, journey, INPORT):
+        if not journey.is_request or port.kind != "l3gateway":
+            continue
+        for own in addresses_in(port.addresses):
+            boxes = equal(step.destination, own.ip, step.boxes)[0] if own.ipv6 == journey.sent.ipv6 else []
+            if boxes and is_shared_with_host(network, str(own)) and (boxes := _without_node_ports(network, step, boxes)):
+                fact = f"router {called(step.datapath)} does not serve it, but its host may share the address {own}"
+                yield f"{fact}, and the databases do not show what the host accepts", boxes
 
 
 def _without_node_ports(network: ReadNetwork, step: Step, boxes: list[Box]) -> list[Box]:

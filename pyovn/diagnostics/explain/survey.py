@@ -15,23 +15,12 @@ from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.translations import aliases, is_inside_address, node_ports
 from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import bridged_sender, node_of
-from pyovn.diagnostics.outside.inner_networks import exits_toward
 from pyovn.diagnostics.outside.machines import stated_ports, ways_in
+from pyovn.diagnostics.outside.places import exits_toward
 from pyovn.diagnostics.outside.zones import ports_toward_zone
 from pyovn.diagnostics.reach.parties import Party, PartyMember, member_of
 from pyovn.diagnostics.reach.passage import Passage
-from pyovn.diagnostics.reach.space import (
-    PROTOCOL,
-    SENDER,
-    SOURCE_PORT,
-    TARGET,
-    Box,
-    divide,
-    intersect,
-    subtract,
-    tidy,
-    to_others,
-)
+from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, SOURCE_PORT, TARGET, Box, divide, intersect, subtract, tidy, to_others
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NO_PORT, as_traffic
 from pyovn.diagnostics.reach.used_facts import UsedFact, used_facts
 from pyovn.diagnostics.reach.values import OUTPORT, cases

@@ -16,10 +16,11 @@ from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.explain.shared_address import for_host, for_local_services
 from pyovn.diagnostics.explain.survey import Reachability
-from pyovn.diagnostics.network.addresses import PRIVATE, PortAddress, parse_address, text_of
+from pyovn.diagnostics.network.addresses import address_of, is_private, text_of
 from pyovn.diagnostics.network.endpoints import INTERNET, End, ips_of
 from pyovn.diagnostics.network.translations import balanced, external_addresses
 from pyovn.diagnostics.network.view import OUTWARD, PHYSICAL, ReadNetwork
+from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.reach.exchange import Stray
 from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.passage import Passage
@@ -107,7 +108,8 @@ def _reasons(network: ReadNetwork, passage: Passage) -> Iterator[Reason]:
         reasons += reasons_to_doubt(network, journey)
         reasons += (Reason("", boxes, is_for_twin=True) for boxes in for_local_services(network, journey))
     for arrival in passage.arrivals:
-        for sentence, boxes in snat_without_gateway(network, passage.context.sender.ip, arrival):
+        for router, boxes in snat_without_gateway(network, passage.context.sender.ip, arrival):
+            sentence = f"only an external route can bring replies back: {called(router)} has a snat rule, but no gateway chassis"
             reasons.append(Reason(sentence, boxes, only_loses=True))
     for reason in reasons:
         boxes = as_traffic(reason.boxes)
@@ -144,17 +146,8 @@ def _explained(
 ) -> Answer:
     sender = next(each for each in members(box[SENDER]) if 1 << each != box[TARGET])
     target = next(iter(members(box[TARGET] & ~(1 << sender))))
-    ends = part.ends(passage, sender, target)
-    return explain(
-        Question(
-            network,
-            *ends,
-            kind_of(box),
-            passage.context.on_hosts,
-            needs_reply=needs_reply,
-            pipeline="if needed" if may_use_twin else "never",
-        )
-    )
+    question = Question(network, *part.ends(passage, sender, target), kind_of(box), passage.context.on_hosts, needs_reply=needs_reply)
+    return explain(question if may_use_twin else replace(question, pipeline="never"))
 
 
 def is_stranger(network: ReadNetwork, end: End) -> bool:
@@ -170,13 +163,8 @@ def may_be_outside(network: ReadNetwork, address: str) -> bool:
     An address in a router's subnet may be outside if that logical switch leads outside. Any other address may be outside if it is
     public, or if any logical switch leads outside.
     """
-    parsed, switches = parse_address(address), [each.uuid for each in network.switches()]
-    assert parsed is not None, address
-    own_switches = [each for each in switches if any(_covers(own, parsed) for _, own in network.routers(each))]
-    if not own_switches and not any(_covers(private, parsed) for private in PRIVATE):
+    parsed, switches = address_of(address), [each.uuid for each in network.switches()]
+    own_switches = [each for each in switches if any(own.covers(parsed) for _, own in network.routers(each))]
+    if not own_switches and not is_private(address):
         return True
     return any(port.kind in OUTWARD for each in own_switches or switches for port in network.ports(each))
-
-
-def _covers(subnet: PortAddress, address: PortAddress) -> bool:
-    return subnet.ipv6 == address.ipv6 and not (subnet.ip ^ address.ip) & subnet.mask

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import chain
+
 from pyovn.diagnostics.network.addresses import PortAddress, parse_address
 from pyovn.diagnostics.network.endpoints import owners, plain_address
 from pyovn.diagnostics.network.fetch import present
@@ -10,21 +12,19 @@ from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb
 
-_SHORTEST_OWN = {False: 16, True: 32}
-
 
 def vms_on_routes(network: ReadNetwork, prefix: PortAddress) -> list[LogicalPort]:
     """The VMs that are next hops of routes for any part of a prefix. Default routes do not count."""
-    routes = (route for own in routes_by_router(network).values() for route in own if route[1] and prefix_length(route))
-    hops = {hop for routed, hop in routes if routed.covers(prefix) or prefix.covers(routed)}
+    routes = chain(*routes_by_router(network).values())
+    hops = {hop for routed, hop in routes if hop and routed.mask and (routed.covers(prefix) or prefix.covers(routed))}
     return [port for hop in sorted(hops) for port in owners(network, hop)]
 
 
 @remembered
 def published_prefixes(network: ReadNetwork, ipv6: bool) -> list[tuple[PortAddress, LogicalPort]]:
-    """The prefixes that routes send to a VM, each with that VM. Short ones, as for a VPN, are not the VM's own and are left out."""
-    routes = (route for own in routes_by_router(network).values() for route in own if route[1] and route[0].ipv6 == ipv6)
-    return [(route[0], port) for route in routes if prefix_length(route) >= _SHORTEST_OWN[ipv6] for port in owners(network, route[1])]
+    """The prefixes that routes send to a VM as its own, each with that VM."""
+    routes = ((prefix, hop) for prefix, hop in chain(*routes_by_router(network).values()) if hop and prefix.ipv6 == ipv6)
+    return [(prefix, port) for prefix, hop in routes if is_own_prefix(prefix) for port in owners(network, hop)]
 
 
 @remembered
@@ -34,21 +34,16 @@ def router_addresses(network: ReadNetwork) -> list[tuple[str, PortAddress]]:
     return [(row.name, own) for row in rows for text in row.networks if (own := parse_address(text))]
 
 
-def external_hops(network: ReadNetwork, address: PortAddress) -> dict[PortAddress, dict[str, bool]]:
-    """The machines without a port to which the routers' best routes send an address, except by a default route. For a router's own
-    subnet, that is the address itself. Each has the northbound UUIDs of its routers, with whether the prefix is long enough for
-    `published_prefixes`.
-    """
-    found: dict[PortAddress, dict[str, bool]] = {}
-    for router, own in routes_by_router(network).items():
-        best = max((route for route in own if route[0].covers(address)), key=prefix_length, default=None)
-        if best and prefix_length(best) and (hop := parse_address(best[1]) if best[1] else address) and not owners(network, str(hop)):
-            found.setdefault(hop, {})[router] = not best[1] or prefix_length(best) >= _SHORTEST_OWN[address.ipv6]
-    return found
+def best_hops(network: ReadNetwork, router: str, address: PortAddress) -> list[tuple[PortAddress, str]]:
+    """A router's best routes to an address, unless these are default routes. `router` is the UUID of a northbound row."""
+    routes = [(prefix, hop) for prefix, hop in routes_by_router(network).get(router, ()) if prefix.mask and prefix.covers(address)]
+    longest = max((prefix.mask for prefix, _ in routes), default=0)
+    return [(prefix, hop) for prefix, hop in routes if prefix.mask == longest]
 
 
-def prefix_length(route: tuple[PortAddress, str]) -> int:
-    return route[0].mask.bit_count()
+def is_own_prefix(prefix: PortAddress) -> bool:
+    """Whether the prefix of a route is long enough to belong to its next hop. A short one is rather for a VPN."""
+    return prefix.mask.bit_count() >= (32 if prefix.ipv6 else 16)
 
 
 @remembered

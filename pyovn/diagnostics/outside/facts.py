@@ -7,7 +7,6 @@ from typing import NamedTuple
 from pyovn.diagnostics.network.addresses import address_of, is_within
 from pyovn.diagnostics.network.endpoints import INTERNET, guest_addresses
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
-from pyovn.diagnostics.outside.machines import ports_of_machine
 from pyovn.diagnostics.outside.model import Router
 from pyovn.diagnostics.outside.routers import (
     PhysicalRoute,
@@ -17,7 +16,7 @@ from pyovn.diagnostics.outside.routers import (
     stated_machines,
     stated_routers,
 )
-from pyovn.diagnostics.outside.segments import Segment, segment_name
+from pyovn.diagnostics.outside.segments import Segment, ports_of_machine, segment_name
 from pyovn.diagnostics.trace.network import LogicalPort
 
 

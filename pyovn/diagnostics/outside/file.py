@@ -13,10 +13,9 @@ import msgspec
 from pyovn.diagnostics.network.addresses import is_within, parse_address
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.outside.machines import ports_of_machine
 from pyovn.diagnostics.outside.model import Outside, Router
 from pyovn.diagnostics.outside.routers import connected_routers
-from pyovn.diagnostics.outside.segments import physical_ports
+from pyovn.diagnostics.outside.segments import physical_ports, ports_of_machine
 
 _HEADER = """\
 # The world outside the databases. Correct it, and pass it back with --outside=FILE.

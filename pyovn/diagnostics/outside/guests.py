@@ -12,10 +12,10 @@ from pyovn.diagnostics.network.endpoints import owners
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.ranges import RangeSet, exactly
-from pyovn.diagnostics.network.routes import external_hops, published_prefixes, vms_on_routes
+from pyovn.diagnostics.network.routes import best_hops, routes_by_router
 from pyovn.diagnostics.network.translations import translated_to
 from pyovn.diagnostics.network.view import MACHINES, OUTWARD, PAIRED, ReadNetwork
-from pyovn.diagnostics.outside.facts import missing_guest, missing_place
+from pyovn.diagnostics.outside.facts import missing_guest
 from pyovn.diagnostics.outside.leases import ON_LINK, clients, default_routes, leases, routing_tables
 from pyovn.diagnostics.outside.routers import external_gateways
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -27,56 +27,29 @@ RoutingTable: TypeAlias = tuple[Sequence[Range], PortAddress | None, list[tuple[
 """The numbers of some VMs' ports, the sources to which their routes apply (None for all), and the prefixes with their next hops."""
 
 
-def ports_before(network: ReadNetwork, address: PortAddress) -> list[LogicalPort]:
-    """The VM ports from which packets with this source may come, although it is not their address: by a route, by their port security,
-    or because they have `unknown` addresses on a switch with its subnet and no physical network.
-    """
-    ports = [*vms_on_routes(network, address), *_allowed_in_subnet(network, address)]
-    return [port for port in ports if missing_guest(network, port) and missing_place(network, str(address))]
-
-
-@remembered
-def likely_ports_before(network: ReadNetwork, address: PortAddress) -> list[LogicalPort]:
-    """Like `ports_before`, without the routes and port security entries that are too wide to be a VM's own."""
-    if owners(network, str(address)):
-        return []
-    routed = (port for prefix, port in published_prefixes(network, address.ipv6) if prefix.covers(address))
-    allowed = (port for port in _allowed_in_subnet(network, address) if not network.localnets(port.datapath) or _has_single(port, address))
-    return [port for port in (*routed, *allowed) if missing_guest(network, port)]
-
-
 def pairs_behind(network: ReadNetwork, address: PortAddress) -> Iterator[tuple[PortAddress, LogicalPort]]:
     """The backends, NAT targets and next hops for an address that only the `port_security` of a VM has, each with that VM."""
-    inner = [*filter(None, map(parse_address, sorted(translated_to(network, str(address))))), *external_hops(network, address)]
-    unowned = (each for each in inner if each.ip != address.ip and not owners(network, str(each)))
-    yield from (
-        (each, port)
-        for each in unowned
-        for port in _allowed_in_subnet(network, each)
-        if _has_single(port, each) and missing_guest(network, port)
-    )
+    hops = {hop for router in routes_by_router(network) for _, hop in best_hops(network, router, address)}
+    for inner in filter(None, map(parse_address, sorted(translated_to(network, str(address)) | hops))):
+        if inner.ip != address.ip and not owners(network, str(inner)):
+            yield from ((inner, port) for port in guests_in_subnet(network, inner) if lists_address(port, inner))
 
 
-def _has_single(port: LogicalPort, address: PortAddress) -> bool:
+def lists_address(port: LogicalPort, address: PortAddress) -> bool:
+    """Whether a port's `port_security` has an address itself, and not only a prefix that contains it."""
     return any(each.ip == address.ip for each in allowed_by(port.security))
 
 
-def behind_port(address: str, port: LogicalPort) -> str:
-    """The sentence for a source address that may not be outside."""
-    return f"{address} may be behind a port, and not outside; name it, as in {port.name}@{address}"
-
-
-def _allowed_in_subnet(network: ReadNetwork, address: PortAddress) -> Iterator[LogicalPort]:
-    switches = (each.uuid for each in network.switches() if any(own.covers(address) for _, own in network.routers(each.uuid)))
-    for switch in switches:
-        for port in network.ports(switch, ""):
-            if may_use(port, address) or ("unknown" in port.addresses and not network.localnets(port.datapath)):
-                yield port
+def guests_in_subnet(network: ReadNetwork, address: PortAddress) -> Iterator[LogicalPort]:
+    """The VMs that may have further addresses, on the switches that have the subnet of an address."""
+    for switch in network.switches():
+        if any(own.covers(address) for _, own in network.routers(switch.uuid)):
+            yield from (port for port in network.ports(switch.uuid, "") if missing_guest(network, port))
 
 
 def may_use(port: LogicalPort, address: PortAddress) -> bool:
-    """Whether a port's `port_security` has an address."""
-    return any(_allows(each, address) for each in allowed_by(port.security))
+    """Whether a port's `port_security` allows an address. An entry with host bits stands only for itself."""
+    return lists_address(port, address) or any(not each.ip & ~each.mask and each.covers(address) for each in allowed_by(port.security))
 
 
 @remembered
@@ -95,11 +68,6 @@ def further_addresses(network: ReadNetwork, switch: str) -> dict[PortAddress, li
 def held_by(address: str, port: LogicalPort) -> str:
     """The sentence for a destination that only a port's `port_security` has."""
     return f"only the port security of {port.name} has {address}; if that VM uses the address, write {port.name}@{address}"
-
-
-def _allows(entry: PortAddress, address: PortAddress) -> bool:
-    """Whether an entry of `port_security` has an address. One with host bits stands only for itself."""
-    return entry.ip == address.ip or (not entry.ip & ~entry.mask and entry.covers(address))
 
 
 @remembered

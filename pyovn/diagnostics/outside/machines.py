@@ -10,7 +10,6 @@ from itertools import chain
 
 from pyovn.diagnostics.network.addresses import address_of, is_private, parse_address
 from pyovn.diagnostics.network.endpoints import INTERNET, End, gateways_of_one_host, guest_addresses, ips_of
-from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.links import distances, links
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, subnets, union
@@ -26,8 +25,7 @@ from pyovn.diagnostics.network.translations import (
 )
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import node_of
-from pyovn.diagnostics.outside.inner_networks import inner_entries
-from pyovn.diagnostics.outside.model import Machine
+from pyovn.diagnostics.outside.places import inner_entries
 from pyovn.diagnostics.outside.routers import (
     best_routes,
     connected_routers,
@@ -38,7 +36,7 @@ from pyovn.diagnostics.outside.routers import (
     stated_machines,
     stated_routers,
 )
-from pyovn.diagnostics.outside.segments import physical_ports, ports_on_segment, segment_at, segments_of, toward_outside
+from pyovn.diagnostics.outside.segments import physical_ports, ports_of_machine, segment_at, segments_of, toward_outside
 from pyovn.diagnostics.outside.zones import ports_toward_zone
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import Range
@@ -61,11 +59,6 @@ def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool
     goal = seen_from_outside(network, goal) if is_translated else goal
     entries = _entries_of_one_host(network, goal) or filter(None, [_entry_of(network, goal)])
     return [each for entry in entries for each in _segments_for(network, entry, goal)], goal
-
-
-def ports_of_machine(network: ReadNetwork, machine: Machine) -> list[LogicalPort]:
-    """The ports that lead to a machine without a physical router."""
-    return list(present(network.port(machine.port))) or ports_on_segment(network, (machine.network, machine.vlan))
 
 
 def stated_ports(network: ReadNetwork, end: End) -> list[LogicalPort]:

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
+from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.hosts import is_mapped
 from pyovn.diagnostics.network.links import links
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, ReadNetwork
+from pyovn.diagnostics.outside.model import Machine
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -68,6 +70,11 @@ def segment_at(network: ReadNetwork, number: object) -> LogicalPort | None:
 def ports_on_segment(network: ReadNetwork, segment: Segment) -> list[LogicalPort]:
     """The localnet and l2gateway ports that lead to a segment."""
     return [port for ports in physical_ports(network).values() for port in ports if network.segment(port) == segment]
+
+
+def ports_of_machine(network: ReadNetwork, machine: Machine) -> list[LogicalPort]:
+    """The ports that lead to a machine without a physical router."""
+    return list(present(network.port(machine.port))) or ports_on_segment(network, (machine.network, machine.vlan))
 
 
 def segment_name(segment: Segment) -> str:

@@ -8,7 +8,7 @@ from pyovn.diagnostics.network.addresses import PortAddress, address_of, address
 from pyovn.diagnostics.network.endpoints import INTERNET, End, ips_of
 from pyovn.diagnostics.network.links import links
 from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.routes import prefix_length, routes_by_router
+from pyovn.diagnostics.network.routes import best_hops, routes_by_router
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.model import Zone
 from pyovn.diagnostics.trace.network import LogicalPort
@@ -30,10 +30,8 @@ def ports_toward_zone(network: ReadNetwork, end: End) -> list[LogicalPort]:
 
 def ports_on_route(network: ReadNetwork, router: str, address: PortAddress) -> list[LogicalPort]:
     """The remote ports that are next hops of a router's best routes to an address. `router` is the UUID of a northbound row."""
-    routes = [each for each in routes_by_router(network).get(router, ()) if each[0].covers(address)]
-    longest = max(map(prefix_length, routes), default=0)
-    hops = [each[1] for each in routes if prefix_length(each) == longest]
-    return [port for hop in hops for port in _remote_ports_for(network, hop)] if longest and all(hops) else []
+    hops = [hop for _, hop in best_hops(network, router, address)]
+    return [port for hop in hops for port in _remote_ports_for(network, hop)] if all(hops) else []
 
 
 @remembered

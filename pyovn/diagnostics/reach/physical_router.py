@@ -11,10 +11,9 @@ from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.outside.facts import physical_route
 from pyovn.diagnostics.outside.leases import leases
-from pyovn.diagnostics.outside.machines import ports_of_machine
 from pyovn.diagnostics.outside.model import Router
 from pyovn.diagnostics.outside.routers import PhysicalRoute, routers_on, routes_onto, stated_routers
-from pyovn.diagnostics.outside.segments import ports_on_segment
+from pyovn.diagnostics.outside.segments import ports_of_machine, ports_on_segment
 from pyovn.diagnostics.reach.neighbors import Resolution
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.physical import next_hops

@@ -13,7 +13,6 @@ from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import masquerade_addresses
 from pyovn.diagnostics.outside.guests import stated_routes
 from pyovn.diagnostics.outside.leases import NO_ROUTE, ON_LINK, leases
-from pyovn.diagnostics.outside.machines import ports_of_machine
 from pyovn.diagnostics.outside.model import Router
 from pyovn.diagnostics.outside.routers import (
     PhysicalPath,
@@ -25,7 +24,7 @@ from pyovn.diagnostics.outside.routers import (
     tenant_subnets,
     translates,
 )
-from pyovn.diagnostics.outside.segments import ports_on_segment
+from pyovn.diagnostics.outside.segments import ports_of_machine, ports_on_segment
 from pyovn.diagnostics.reach import neighbors
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party, on_segments

@@ -71,7 +71,7 @@ def test_sender_does_not_enter_from_another_zone_if_a_better_route_leads_elsewhe
 def test_answer_is_unknown_if_a_policy_sends_packets_for_another_zone_to_the_physical_network(zones):
     type_in(zones, "lr-policy-add r1 1 'ip4.src == 10.0.1.2' reroute 172.16.0.254")
     assert statuses(zones, "vm1 10.0.9.5") == {UNKNOWN}
-    assert "has a route to another availability zone" in why(zones, "vm1 10.0.9.5")
+    assert "10.0.9.5 may be in the availability zone behind to-far" in why(zones, "vm1 10.0.9.5")
     assert statuses(zones, "vm1 172.16.0.254") == {YES}
 
 

@@ -16,7 +16,6 @@ from pyovn.diagnostics.explain.causes.outside import (
     answered_by_host,
     decided_elsewhere,
     private_source,
-    transit_router,
     unknown_entry,
     unknown_outside,
     untranslated,
@@ -37,7 +36,6 @@ from pyovn.northd.pipeline import Stage
 def causes(question: Question) -> Iterator[Cause]:
     """Every cause that stops the packet or its reply, in path order. The first one is reported as the answer."""
     yield from port_faults(question, question.entry if question.is_from_other_zone else question.start.port)
-    yield from transit_router(question)
     yield from unknown_entry(question)
     if found := list(_on_path(question)):
         yield from decided_elsewhere(question)

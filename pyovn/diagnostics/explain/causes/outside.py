@@ -17,19 +17,20 @@ from pyovn.diagnostics.network.addresses import is_private, is_within, parse_add
 from pyovn.diagnostics.network.balancers import vips_of, without_port
 from pyovn.diagnostics.network.endpoints import INTERNET, gateways_of_one_host, ips_of
 from pyovn.diagnostics.network.links import distances, has_gateway
-from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.translations import balanced, external_addresses, is_inside_address
 from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork, bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl
 from pyovn.diagnostics.outside.facts import missing_place, missing_routes
-from pyovn.diagnostics.outside.guests import behind_port, ports_before
 from pyovn.diagnostics.outside.machines import stated_ports
+from pyovn.diagnostics.outside.places import behind_vms, may_be_behind
 from pyovn.diagnostics.outside.routers import knows_all_routes, translates
 from pyovn.diagnostics.outside.zones import all_remote_ports
 from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import Box
-from pyovn.diagnostics.reach.values import OUTPORT, Bits, equal, within
-from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.reach.values import OUTPORT, Bits, equal
+from pyovn.diagnostics.reach.walk import Step
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas import nb, sb
@@ -58,21 +59,15 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
 def unknown_entry(question: Question) -> Iterator[Cause]:
     """The cause if the packets of a sender without a port do not arrive from a physical network, but may come another way."""
     network, start, goal = question.network, question.start, question.goal
-    if (
-        start.port is not None
-        or stated_ports(network, start)
-        or (question.there and question.there.arrived and question.back and question.back.arrived)
-    ):
+    if start.port is not None or stated_ports(network, start) or (question.back and question.back.arrived):
         return
+    address = None if question.is_from_other_zone else parse_address(start.key)
     if not question.is_from_other_zone and is_inside_address(network, start):
         fact = f"{start.name} is an address of a router, a NAT rule or a load balancer, and not of a machine outside"
         yield Cause(f"{fact}; name the VM behind it", certain=False)
-    elif not question.is_from_other_zone and (address := parse_address(start.key)) and (ports := ports_before(network, address)):
-        yield Cause(
-            behind_port(start.name, min(ports, key=lambda port: port is goal.port)),
-            certain=False,
-            missing=missing_place(network, start.key),
-        )
+    elif address and (missing := missing_place(network, start.key)) and (places := behind_vms(network, address)):
+        vm = min((place.port for place in places), key=lambda port: port is goal.port)
+        yield Cause(may_be_behind(start.name, vm), certain=False, missing=missing)
     elif question.entry is None and goal.port is None and not is_inside_address(network, goal):
         yield Cause(f"neither {start.name} nor {goal.name} is in this network; name a VM, a VIP or a NAT address", certain=False)
     elif _is_unclaimed_neighbor(question) and all_remote_ports(network):
@@ -89,14 +84,6 @@ def _is_unclaimed_neighbor(question: Question) -> bool:
     there, goal = question.there, question.goal
     is_unanswered = there is not None and not there.resolved and there.next_hop == there.destination
     return is_unanswered and goal.port is None and not is_inside_address(question.network, goal)
-
-
-def transit_router(question: Question) -> Iterator[Cause]:
-    """The cause if the packet comes from or is routed to a router's port in another availability zone."""
-    outports = (question.network.port_at(leg.tables[-1].packet[OUTPORT]) for leg in question.legs if leg.tables)
-    for port in (question.entry, *outports):
-        if port and port.kind == "remote" and (router := question.network.datapath(port.datapath)).is_router:
-            yield Cause(f"the path crosses the transit router {called(router)}, which is not analyzed", certain=False)
 
 
 def decided_elsewhere(question: Question) -> Iterator[Cause]:
@@ -193,37 +180,24 @@ def by_nat(question: Question, there: Leg, fact: str) -> Cause:
 
 def without_snat(question: Question, leg: Leg) -> Iterator[Cause]:
     """The cause for a packet that leaves without SNAT, because the rule's router has no gateway chassis."""
-    if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or leg.seen_source != leg.source:
-        return
-    if knows_all_routes(question.network, leg.departed.datapath):
-        return
-    for router in dict.fromkeys(table.datapath for table in leg.tables if table.datapath.is_router):
-        if port := next((port for port, _ in question.network.routers(leg.departed.datapath) if port.datapath == router.uuid), None):
+    if leg.arrived and leg.departed and leg.journey:
+        for router, _ in snat_without_gateway(question.network, leg.journey.sent.source, leg.journey.steps[-1]):
             fact = f"only an external route can bring replies back to {leg.source}: {called(router)} has a snat rule for it"
-            found = without_gateway(question, port.datapath, leg.departed.datapath, fact)
-            is_placed = bool(question.network.ports(router.uuid, "chassisredirect"))
-            if (
-                found
-                and not is_placed
-                and any(is_within(leg.source, rule.logical_ip) for rule in _sources(question.network, router.northbound))
-            ):
+            if found := without_gateway(question, router.uuid, leg.departed.datapath, fact):
                 yield replace(found, certain=False, missing=missing_routes(question.network, leg.departed))
 
 
-def snat_without_gateway(network: ReadNetwork, source: Bits, arrival: PacketSet) -> Iterator[tuple[str, list[Box]]]:
-    """Like `without_snat`, for a set of packets that were sent from `source`. Yields a sentence with the affected packets."""
-    outport = arrival.fields[OUTPORT]
-    departed = network.port_at(outport)
-    if departed is None or departed.kind not in PHYSICAL or knows_all_routes(network, departed.datapath):
+def snat_without_gateway(network: ReadNetwork, source: Bits, arrival: PacketSet | Step) -> Iterator[tuple[Datapath, list[Box]]]:
+    """The routers whose SNAT rules no host applies, each with the packets from `source` that therefore leave untranslated."""
+    switch, boxes = arrival.datapath.uuid, equal(arrival.source, source, arrival.boxes)[0]
+    if not boxes or network.kind_at(arrival.fields[OUTPORT]) not in PHYSICAL or knows_all_routes(network, switch):
         return
-    if not (boxes := equal(arrival.source, source, arrival.boxes)[0]):
-        return
-    for port in {port for port, own in network.routers(departed.datapath) if own.mac == arrival.fields[slot.ETH_SRC]}:
+    for port in {port for port, own in network.routers(switch) if own.mac == arrival.fields[slot.ETH_SRC]}:
         if not has_gateway(port) and not network.ports(port.datapath, "chassisredirect"):
             router = network.datapath(port.datapath)
-            covered = subnets((parse_address(rule.logical_ip) for rule in _sources(network, router.northbound)), ipv6=arrival.ipv6)
-            sentence = f"only an external route can bring replies back: {called(router)} has a snat rule, but no gateway chassis"
-            yield sentence, within(source, covered.ranges(), boxes)[0]
+            prefixes = [prefix for rule in _sources(network, router.northbound) if (prefix := parse_address(rule.logical_ip))]
+            if covered := in_networks(source, prefixes, boxes)[0]:
+                yield router, covered
 
 
 def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
