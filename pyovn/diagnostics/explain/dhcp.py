@@ -4,12 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from pyovn.diagnostics.explain.question import PacketKind
 from pyovn.diagnostics.network.addresses import PortAddress, mac_in
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.leases import with_options
-from pyovn.diagnostics.reach.exchange import unanswered_dhcp
+from pyovn.diagnostics.reach.exchange import sent_on_link
 from pyovn.diagnostics.reach.parties import PartyMember
+from pyovn.diagnostics.reach.space import SENDER, spread
+from pyovn.diagnostics.reach.values import OUTPORT, equal
 from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.packet import slot
+from pyovn.packet.flow import UDP
+
+DHCP_REQUESTS = {
+    False: (PortAddress(0xFFFFFFFF, False, -1, 0xFFFFFFFFFFFF), PacketKind(UDP, 68, 67)),
+    True: (PortAddress(0xFF02 << 112 | 0x10002, True, -1, 0x333300010002), PacketKind(UDP, 546, 547)),
+}
+"""The destination and the ports of a client's first message, for IPv4 (False) and IPv6 (True)."""
 
 
 def without_lease(network: ReadNetwork, ports: Iterable[LogicalPort]) -> set[str]:
@@ -17,4 +28,10 @@ def without_lease(network: ReadNetwork, ports: Iterable[LogicalPort]) -> set[str
     by_switch: dict[str, list[PartyMember]] = {}
     for port, _ in with_options(network, ports):
         by_switch.setdefault(port.datapath, []).append(PartyMember(port, PortAddress(0, False, -1, mac_in(port.addresses))))
-    return {each.port.name for some in by_switch.values() for each in unanswered_dhcp(network, some) if each.port}
+    (server, kind), names = DHCP_REQUESTS[False], set[str]()
+    for clients in by_switch.values():
+        walk = sent_on_link(network, clients, server, kind.box(ipv6=False))
+        sender, offers = walk.context.sender, (last for last in walk.delivered if last.fields[slot.TP_DST] == kind.source_port)
+        answered = spread([box for last in offers for box in equal(last.fields[OUTPORT], sender.port, last.boxes)[0]], SENDER)
+        names.update(client.port.name for at, client in sender.members.items() if client.port and not answered >> at & 1)
+    return names

@@ -10,6 +10,7 @@ from pyovn.diagnostics.explain.answer import decide
 from pyovn.diagnostics.explain.causes.machines import is_plugged_here, port_faults
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path, with_safe_fix
 from pyovn.diagnostics.explain.causes.permissions import HeldAcl, acl_above, acl_behind
+from pyovn.diagnostics.explain.dhcp import DHCP_REQUESTS
 from pyovn.diagnostics.explain.notes import outdated
 from pyovn.diagnostics.explain.packet_trace import tables_passed
 from pyovn.diagnostics.explain.path import host_name
@@ -22,26 +23,19 @@ from pyovn.diagnostics.network.groups import single_end
 from pyovn.diagnostics.network.names import addresses_of_record, dns_rows
 from pyovn.diagnostics.network.words import any_address, called, nbctl, place
 from pyovn.diagnostics.outside.leases import routing_tables
-from pyovn.diagnostics.reach.packets import entering
-from pyovn.diagnostics.reach.parties import Party, PartyMember
-from pyovn.diagnostics.reach.space import SENDER, TARGET
+from pyovn.diagnostics.reach.exchange import sent_on_link
+from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT
 from pyovn.diagnostics.reach.values import OUTPORT
-from pyovn.diagnostics.reach.walk import SetWalk, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.lexer import quote
 from pyovn.northd.problems.dhcp import is_served
-from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP, UDP
+from pyovn.packet.address import link_local
+from pyovn.packet.flow import TCP, UDP
 from pyovn.schemas import nb
 
 _METADATA, _METADATA6 = "169.254.169.254", 0xFE80 << 112 | 0xA9FEA9FE
 _HTTP = PacketKind(TCP, CLIENT_PORT, 80)
-_DHCP_REQUESTS = {
-    False: (PortAddress(0xFFFFFFFF, False, -1, 0xFFFFFFFFFFFF), PacketKind(UDP, 68, 67)),
-    True: (PortAddress(0xFF02 << 112 | 0x10002, True, -1, 0x333300010002), PacketKind(UDP, 546, 547)),
-}
-"""The destination and the ports of a client's first message, for IPv4 (False) and IPv6 (True)."""
 
 
 def about_service(question: Question, service: str) -> Answer:
@@ -124,23 +118,14 @@ def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str |
         return Cause(f"a DHCP option for {options.cidr} is missing or invalid; `pyovn problems` names it", decided)
     if options.options.get("dhcpv6_stateless") == "true":
         return Cause(f"DHCPv6 for {options.cidr} is stateless, and no router of OVN advertises the prefix", decided, certain=False)
-    return next(_losses(question, port, *_DHCP_REQUESTS[ipv6], port), offered)
+    return next(_losses(question, port, *DHCP_REQUESTS[ipv6], port), offered)
 
 
 def _losses(question: Question, port: LogicalPort, target: PortAddress, kind: PacketKind, receiver: LogicalPort) -> Iterator[Cause]:
     """The cause if a request from the unspecified or the link-local address, or OVN's reply to it, does not arrive at `receiver`."""
     network, mac = question.network, mac_in(port.addresses)
-    link_local = 0xFE80 << 112 | (mac >> 24 ^ 0x020000) << 40 | 0xFFFE << 24 | mac & 0xFFFFFF
-    sender = Party(network, SENDER, {0: PartyMember(port, PortAddress(link_local if target.ipv6 else 0, target.ipv6, -1, mac))})
-    server = Party(network, TARGET, {1: PartyMember(None, target)})
-    box = sender.everybody, server.everybody, 1 << kind.number, 1 << kind.source_port, 1 << kind.port
-    packets = entering(network.datapath(port.datapath), sender.port, sender.host, [box])
-    source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if target.ipv6 else (slot.NW_SRC, slot.NW_DST)
-    fields = packets.fields
-    fields[slot.ETH_SRC], fields[slot.ETH_DST], fields[slot.ETH_TYPE] = mac, target.mac, ETH_IPV6 if target.ipv6 else ETH_IPV4
-    fields[source], fields[destination], fields[slot.NW_PROTO], fields[slot.NW_TTL] = sender.ip, target.ip, kind.number, 64
-    fields[slot.TP_SRC], fields[slot.TP_DST], fields[slot.TCP_FLAGS] = kind.source_port, kind.port, 0x02 if kind.number == TCP else 0
-    walk = SetWalk(WalkContext(network, sender, server, tracing=True), [packets])
+    client = PartyMember(port, PortAddress(link_local(mac) if target.ipv6 else 0, target.ipv6, -1, mac))
+    walk = sent_on_link(network, [client], target, kind.box(ipv6=target.ipv6), tracing=True)
     if any(network.port_at(last.fields[OUTPORT]) is receiver for last in walk.delivered):
         return
     steps = tables_passed(network, walk.lost[0]) if walk.lost else ()
@@ -148,7 +133,8 @@ def _losses(question: Question, port: LogicalPort, target: PortAddress, kind: Pa
         acl = acl_behind(question, step)
         if acl and acl.row.action in ("drop", "reject"):
             yield _by_acl(question, port, acl, target, kind)
-    yield Cause(f"{place(packets.datapath)} does not answer {kind}" + (f": it is lost in {steps[-1].stage_name}" if steps else ""))
+    switch = network.datapath(port.datapath)
+    yield Cause(f"{place(switch)} does not answer {kind}" + (f": it is lost in {steps[-1].stage_name}" if steps else ""))
 
 
 def _by_acl(question: Question, port: LogicalPort, acl: HeldAcl, target: PortAddress, kind: PacketKind) -> Cause:

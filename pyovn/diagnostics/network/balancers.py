@@ -9,6 +9,7 @@ from typing import NamedTuple
 from pyovn.diagnostics.network.addresses import PROTOCOLS, parse_address
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.logical.templates import expand_templates
 from pyovn.packet.address import parse_ipv4
 from pyovn.schemas import nb, sb
@@ -64,17 +65,12 @@ def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, 
     """The `hairpin_snat_ip` settings for each VIP of a switch that has any."""
     attached, sources_by_vip = balancers_of(network, switch), dict[int, list[HairpinSource]]()
     for balancer in network.northbound.where(nb.LoadBalancer):
-        if balancer.uuid in attached:
-            sources = filter(None, map(parse_address, LoadBalancerOptions.hairpin_snat_ip(balancer.options).split()))
-            if source := next((each for each in sources if each.ipv6 == ipv6), None):
-                vips = ((parse_address(without_port(vip)), _port_of(vip)) for vip, _ in vips_of(network, balancer))
-                protocol = PROTOCOLS[balancer.protocol or "tcp"]
-                for vip, port in ((vip.ip, port) for vip, port in vips if vip and vip.ipv6 == ipv6):
-                    sources_by_vip.setdefault(vip, []).append(HairpinSource(protocol if port else 0, port, source.ip))
+        if balancer.uuid not in attached:
+            continue
+        sources = filter(None, map(parse_address, LoadBalancerOptions.hairpin_snat_ip(balancer.options).split()))
+        if source := next((each for each in sources if each.ipv6 == ipv6), None):
+            protocol = PROTOCOLS[balancer.protocol or "tcp"]
+            for text, _ in vips_of(network, balancer):
+                if (vip := parse_endpoint(text.strip())) and vip.ipv6 == ipv6:
+                    sources_by_vip.setdefault(vip.address, []).append(HairpinSource(protocol if vip.port else 0, vip.port, source.ip))
     return sources_by_vip
-
-
-def _port_of(vip: str) -> int:
-    """The port of a VIP; 0 if it has none."""
-    port = vip.strip().rpartition(":")[2]
-    return int(port) if port.isdecimal() and len(port) <= 5 and parse_address(vip.strip()) is None else 0

@@ -27,10 +27,8 @@ def external_addresses(network: ReadNetwork) -> dict[str, list[str]]:
     """Maps each external NAT address to the datapaths of the routers that have rules for it."""
     by_address: dict[str, list[str]] = {}
     rules = {row.uuid: row for rows in _inward_rules(network).values() for row in rows}
-    routers: dict[str, Sequence[str]] = (
-        {row.uuid: row.nat for row in network.northbound.where(nb.LogicalRouter, columns="nat")} if rules else {}
-    )
     if rules:
+        routers: dict[str, Sequence[str]] = {row.uuid: row.nat for row in network.northbound.where(nb.LogicalRouter, columns="nat")}
         for row in network.southbound.where(sb.DatapathBinding):
             for uuid in rules.keys() & routers.get(DatapathIds.logical_router(row.external_ids), ()):
                 by_address.setdefault(plain_address(rules[uuid].external_ip), []).append(row.uuid)
@@ -93,8 +91,9 @@ def router_port_for(network: ReadNetwork, address: PortAddress) -> list[str]:
     ports = sorted((own.ip != address.ip, name) for name, own in router_addresses(network) if own.covers(address))
     names = [name for _, name in ports]
     if len(ports) > 1 and ports[0][0] and str(address) in balanced(network):
-        owners = _balancers_by_address(network)[str(address)]
-        names.sort(key=lambda name: owners.isdisjoint(_balancers_by_router_port(network).get(name, ())))
+        routers = (each for each in translating(network, str(address)) if network.datapath(each).is_router)
+        serving = {port.name for router in routers for port in network.ports(router)}
+        names.sort(key=lambda name: name not in serving)
     return names[:1]
 
 
@@ -108,17 +107,6 @@ def _balancers_by_address(network: ReadNetwork) -> dict[str, set[str]]:
         for vip, _ in vips_of(network, row):
             by_address.setdefault(without_port(vip), set()).update(owners)
     return by_address
-
-
-@remembered
-def _balancers_by_router_port(network: ReadNetwork) -> dict[str, set[str]]:
-    """The uuids of the load balancers and groups of each port's router."""
-    names = {row.uuid: row.name for row in network.northbound.where(nb.LogicalRouterPort, columns="name networks")}
-    found: dict[str, set[str]] = {}
-    for router in network.northbound.where(nb.LogicalRouter, columns="ports load_balancer load_balancer_group"):
-        attached: set[str] = {*router.load_balancer, *router.load_balancer_group}
-        found |= {names[port]: attached for port in router.ports if port in names}
-    return found
 
 
 @remembered

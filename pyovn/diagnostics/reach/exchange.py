@@ -3,7 +3,7 @@ receive."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import NamedTuple
 
@@ -40,12 +40,11 @@ from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of,
 from pyovn.diagnostics.reach.walk import SetWalk, Step, WalkContext
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP, UDP
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
 
 EFFECTS = (assignments, lookups, neighbors, output, tracking)
 """Importing these modules registers the implementations of the actions."""
 TTL = 64
-_BROADCAST, _DHCP_SERVER, _DHCP_CLIENT = 0xFFFFFFFF, 67, 68
 _VARYING = {slot.NW_PROTO: BitSource(PROTOCOL, 8), slot.TP_SRC: BitSource(SOURCE_PORT, 16), slot.TP_DST: BitSource(PORT, 16)}
 _SYN, _SYN_ACK = (bits_of(Tabulated(PROTOCOL, 12, dict.fromkeys(range(256), 0) | {TCP: flags})) for flags in (0x02, 0x12))
 
@@ -101,6 +100,20 @@ class Sending(Value, frozen=True):
 
 def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
     """Send the first packet of each connection in `traffic`. All senders must be on the same switch."""
+    packets = _first_packets(context, traffic)
+    return _send(context, packets, partial(_at_target, context, packets))
+
+
+def sent_on_link(network: ReadNetwork, clients: list[PartyMember], server: PortAddress, traffic: Box, *, tracing: bool = False) -> SetWalk:
+    """Send requests from VMs of one switch straight to a server's MAC address."""
+    parties = Party(network, SENDER, dict(enumerate(clients, 1))), Party(network, TARGET, {0: PartyMember(None, server)})
+    context = WalkContext(network, *parties, tracing=tracing)
+    packets = _first_packets(context, [traffic])
+    packets.fields[slot.ETH_DST] = server.mac
+    return SetWalk(context, [packets])
+
+
+def _first_packets(context: WalkContext, traffic: list[Box]) -> PacketSet:
     sender, target = context.sender, context.receiver
     port, boxes = next(iter(sender.members.values())).port, [(sender.everybody, target.everybody, *box[PROTOCOL:]) for box in traffic]
     assert port is not None
@@ -113,7 +126,7 @@ def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
     for at, origin in _VARYING.items():
         values = spread(traffic, origin.dimension)
         packets.fields[at] = lowest(values) if values > 0 and values.bit_count() == 1 else bits_of(origin)
-    return _send(context, _with_headers(packets, sender.mac, _SYN, ipv6=sender.ipv6), partial(_at_target, context, packets))
+    return _with_headers(packets, sender.mac, _SYN, ipv6=sender.ipv6)
 
 
 def replies(context: WalkContext, arrival: PacketSet) -> Iterator[Sending]:
@@ -149,22 +162,6 @@ def routed_in(context: WalkContext, left: PacketSet, localnet: LogicalPort, mac:
     packets.fields[: slot.REG0], packets.connections, packets.choices = left.fields[: slot.REG0], left.connections, left.choices
     packets.fields[slot.ETH_SRC], packets.fields[slot.ETH_DST] = UNKNOWN_MAC, mac
     return _forward(context, packets, packets.destination, partial(_at_target, context, packets))
-
-
-def unanswered_dhcp(network: ReadNetwork, clients: Sequence[PartyMember]) -> list[PartyMember]:
-    """The VMs whose DHCP discovery gets no reply from OVN. All must be on the same switch, and have the address 0.0.0.0."""
-    sender = Party(network, SENDER, dict(enumerate(clients, 1)))
-    everybody = Party(network, TARGET, {0: PartyMember(None, PortAddress(_BROADCAST, False, -1))})
-    assert clients[0].port is not None
-    boxes = [(sender.everybody, everybody.everybody, 1 << UDP, 1 << _DHCP_CLIENT, 1 << _DHCP_SERVER)]
-    packets = entering(network.datapath(clients[0].port.datapath), sender.port, sender.host, boxes)
-    fields = packets.fields
-    fields[slot.ETH_DST], fields[slot.NW_DST], fields[slot.NW_PROTO] = (1 << 48) - 1, _BROADCAST, UDP
-    fields[slot.TP_SRC], fields[slot.TP_DST] = _DHCP_CLIENT, _DHCP_SERVER
-    walk = SetWalk(WalkContext(network, sender, everybody), [_with_headers(packets, sender.mac, 0, ipv6=False)])
-    offers = (last for last in walk.delivered if last.fields[slot.TP_DST] == _DHCP_CLIENT)
-    answered = spread([box for last in offers for box in equal(last.fields[OUTPORT], sender.port, last.boxes)[0]], SENDER)
-    return [client for element, client in sender.members.items() if not answered >> element & 1]
 
 
 def understood(request: PacketSet, reply: PacketSet) -> Divided:
