@@ -14,15 +14,16 @@ from pyovn.diagnostics.explain.doubts import reasons_to_doubt
 from pyovn.diagnostics.network.addresses import PRIVATE, text_of
 from pyovn.diagnostics.network.endpoints import owners
 from pyovn.diagnostics.network.prefixes import subnets
+from pyovn.diagnostics.network.view import OUTWARD
 from pyovn.diagnostics.outside.routers import knows_all_routes, physical_routers, possible_route, stated_machines, tenant_subnets
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach.exchange import Sending, Stray, replies, routed_in, understood
 from pyovn.diagnostics.reach.origins import Tabulated
 from pyovn.diagnostics.reach.packets import PacketSet
-from pyovn.diagnostics.reach.physical import next_hops
+from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import Box, divide, subtract
-from pyovn.diagnostics.reach.values import OUTPORT, bits_of, cases, equal, within
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT, bits_of, cases, equal, within
 from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.packet import slot
 
@@ -44,18 +45,20 @@ def routed_back(stray: Stray, *, needs_reply: bool = True) -> RoutedBack:
     tries_segments = needs_reply or not network.localnet_at(left.fields[OUTPORT])
     if tries_segments:
         found.possible.extend(_for_other_machines(stray))
-    own, (routed, translated) = _untranslated(stray, left.boxes)[0], _untranslated(stray, _for_physical_router(stray))
+    routed, translated = _untranslated(stray, _for_physical_router(stray))
     if context.answering:
         # A reply for the request's NAT address may return to the logical router that has that address.
         found.possible.extend(translated)
     for (switch, is_direct), macs in _possible_routes(stray).items():
-        if is_direct and not tries_segments:
-            continue
-        boxes = divide(own if is_direct else routed, receiver.dimension, sum(1 << at for at in macs))[0]
-        followed = _with_known_replies(stray, switch, boxes) if is_direct else boxes
-        failing = _failing(stray._replace(left=left.copy(followed)), switch, macs, needs_reply=needs_reply and is_direct)
-        found.possible.extend(subtract(boxes, failing))
-        found.failing.extend([] if is_direct else failing)
+        receivers = sum(1 << at for at in macs)
+        if not is_direct:
+            boxes = divide(routed, receiver.dimension, receivers)[0]
+            found.failing.extend(failing := _failing(stray, boxes, switch, macs, needs_reply=False))
+            found.possible.extend(subtract(boxes, failing))
+        elif tries_segments:
+            boxes = _untranslated(stray, divide(left.boxes, receiver.dimension, receivers)[0])[0]
+            followed = _with_known_replies(stray, switch, boxes) if needs_reply else []
+            found.possible.extend(subtract(boxes, _failing(stray, followed, switch, macs, needs_reply=True)))
     return found
 
 
@@ -65,12 +68,16 @@ def _untranslated(stray: Stray, boxes: list[Box]) -> tuple[list[Box], list[Box]]
 
 
 def _for_other_machines(stray: Stray) -> Iterator[Box]:
-    """The packets for a stated machine, and those that were translated for a VM on a physical network."""
+    """The packets for a machine outside that is behind another port, and those that were translated for a VM on a physical network."""
     context, _, left = stray
-    network, receiver = context.network, context.receiver
-    if machines := stated_machines(network):
-        placed = sum(1 << at for at, member in receiver.members.items() if not member.port and str(member.address) in machines)
-        yield from divide(left.boxes, receiver.dimension, placed)[0]
+    network, receiver, machines = context.network, context.receiver, stated_machines(context.network)
+
+    def is_outside(member: PartyMember) -> bool:
+        if member.port is None:
+            return str(member.address) in machines
+        return context.answering and member.port.kind in OUTWARD and not member.is_internet
+
+    yield from divide(left.boxes, receiver.dimension, sum(1 << at for at, member in receiver.members.items() if is_outside(member)))[0]
     for ip, boxes in cases(left.destination, _untranslated(stray, left.boxes)[1]):
         if any(network.localnets(port.datapath) for port in owners(network, text_of(ip, ipv6=left.ipv6))):
             yield from boxes
@@ -80,7 +87,12 @@ def _for_physical_router(stray: Stray) -> list[Box]:
     """The packets that a physical router gets, rather than a machine in the subnet that they leave by."""
     network, left, switch = stray.context.network, stray.left, stray.left.datapath.uuid
     near, far = within(left.destination, subnets((own for _, own in network.routers(switch)), ipv6=left.ipv6).ranges(), left.boxes)
-    return left.boxes if near and next_hops(network, left) & {hop.ip for hop in physical_routers(network, switch)} else far
+    if near:
+        for hop in physical_routers(network, switch):
+            learned = (network.mac_bindings(port.name).get((hop.ip, hop.ipv6)) for port, _ in network.routers(switch))
+            if any(address == hop.ip for address, _ in left.assumed) or any(mac == left.fields[slot.ETH_DST] for mac in learned):
+                return left.boxes
+    return far
 
 
 def _possible_routes(stray: Stray) -> dict[tuple[str, bool], dict[int, int | None]]:
@@ -105,18 +117,18 @@ def _with_known_replies(stray: Stray, switch: str, boxes: list[Box]) -> list[Box
     return in_networks(left.destination, tenant_subnets(context.network, switch), in_networks(left.destination, PRIVATE, boxes)[0])[0]
 
 
-def _failing(stray: Stray, switch: str, macs: dict[int, int | None], *, needs_reply: bool) -> list[Box]:
+def _failing(stray: Stray, boxes: list[Box], switch: str, macs: dict[int, int | None], *, needs_reply: bool) -> list[Box]:
     """The requests that certainly fail if a physical router sends them to their receivers' next hops on a switch."""
     context, dimension = replace(stray.context, on_hosts=False), stray.context.receiver.dimension
     known = {at: mac for at, mac in macs.items() if mac is not None}
-    boxes = divide(stray.left.boxes, dimension, sum(1 << at for at in known))[0]
+    boxes = divide(boxes, dimension, sum(1 << at for at in known))[0]
     if context.answering or not boxes:
         return []
     mac = min(known.values()) if len(set(known.values())) == 1 else bits_of(Tabulated(dimension, 48, known))
     possible: list[Box] = []
     for port in physical_ports(context.network)[switch]:
         request = routed_in(context, stray.left.copy(boxes), port, mac)
-        possible += _uncertain(context, request, tried=switch)
+        possible += _uncertain(context, request)
         for arrival in request.arrivals:
             possible += _answered(context, stray.sent, arrival) if needs_reply else arrival.boxes
     return subtract(boxes, possible)
@@ -130,12 +142,17 @@ def _answered(context: WalkContext, sent: PacketSet, arrival: PacketSet) -> Iter
             yield from understood(sent, reply)[0]
 
 
-def _uncertain(context: WalkContext, sending: Sending, tried: str = "") -> Iterator[Box]:
-    """The packets whose outcome is unknown for a further reason. Those that need the route to the switch `tried` again are in a loop."""
+def _uncertain(context: WalkContext, sending: Sending) -> Iterator[Box]:
+    """The packets whose outcome is unknown for a further reason."""
     network, journey = context.network, sending.journey(is_request=not context.answering)
     yield from (box for _, boxes in duplicates_on(network, journey) for box in boxes)
     yield from (box for reason in reasons_to_doubt(network, journey) for box in reason.boxes)
     for stray in sending.strays():
-        routed = sum(1 << at for (switch, _), macs in _possible_routes(stray).items() if switch != tried for at in macs)
-        unrouted = divide(_untranslated(stray, stray.left.boxes)[0], context.receiver.dimension, routed)[1]
-        yield from subtract(stray.left.boxes, unrouted) if network.localnet_at(stray.left.fields[OUTPORT]) else stray.left.boxes
+        outport = stray.left.fields[OUTPORT]
+        if context.answering and network.localnet_at(outport):
+            yield from routed_back(stray).possible
+        elif outport == sending.packets.fields[INPORT]:
+            # A request that leaves where it has entered, with the same destination, is in a routing loop.
+            yield from _untranslated(stray, stray.left.boxes)[1]
+        else:
+            yield from stray.left.boxes

@@ -122,7 +122,7 @@ def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:
     network.
     """
     context, _, packets = stray
-    network, receiver = context.network, context.receiver
+    network = context.network
     for number, boxes in cases(packets.fields[OUTPORT], packets.boxes):
         port = network.port_at(number)
         if port is not None and port.kind in PHYSICAL:
