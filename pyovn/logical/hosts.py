@@ -1,4 +1,4 @@
-"""The rules by which ovn-controller connects hosts. The diagnostics call them too, so this module imports nothing of the daemon."""
+"""The rules by which the daemons connect and use hosts. The diagnostics call them too, so this module imports nothing of a daemon."""
 
 from __future__ import annotations
 
@@ -64,3 +64,8 @@ class Member(NamedTuple):
 def by_preference(members: Iterable[Member]) -> tuple[Member, ...]:
     """The order in which members become active. Among those of equal priority, the one whose name sorts last is preferred."""
     return tuple(sorted(members, reverse=True))
+
+
+def is_distributed_nat(kind: str, logical_port: str | None, external_mac: str | None) -> bool:
+    """Whether a NAT rule is configured to apply on its VM's host, and not on the gateway chassis."""
+    return kind == "dnat_and_snat" and bool(logical_port and external_mac)

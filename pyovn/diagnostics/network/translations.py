@@ -16,6 +16,7 @@ from pyovn.diagnostics.network.routes import router_addresses
 from pyovn.diagnostics.network.view import ReadNetwork, datapath_of
 from pyovn.diagnostics.trace.network import Datapath
 from pyovn.logical.actions.learned import parse_endpoint
+from pyovn.logical.hosts import is_distributed_nat
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import DatapathIds
 
@@ -222,8 +223,8 @@ def external_macs(network: ReadNetwork) -> list[int]:
 @remembered
 def floating_addresses(network: ReadNetwork) -> list[PortAddress | None]:
     """The external address of each distributed floating IP."""
-    rows = network.northbound.where(nb.NAT, "type", "dnat_and_snat", columns="external_ip external_mac")
-    return [parse_address(row.external_ip) for row in rows if present(row.external_mac)]
+    rows = network.northbound.where(nb.NAT, "type", "dnat_and_snat", columns="type external_ip logical_port external_mac")
+    return [parse_address(row.external_ip) for row in rows if is_distributed_nat(row.type, row.logical_port, row.external_mac)]
 
 
 class FloatingIp(NamedTuple):
@@ -245,7 +246,7 @@ def distributed_addresses(network: ReadNetwork, router: str) -> list[FloatingIp]
     routers = network.northbound.where(nb.LogicalRouter, "_uuid", owner, columns="nat") if owner else []
     found = []
     for row in network.northbound.among(nb.NAT, "_uuid", [uuid for each in routers for uuid in each.nat]):
-        inner = parse_address(row.logical_ip)
-        outer = addresses_in(tuple(f"{mac} {row.external_ip}" for mac in present(row.external_mac)))
-        found += [FloatingIp(inner, outer[0], port, row.uuid) for port in present(row.logical_port)] if inner and outer else []
+        if is_distributed_nat(row.type, row.logical_port, row.external_mac) and (inner := parse_address(row.logical_ip)):
+            for outer in addresses_in((f"{row.external_mac} {row.external_ip}",)):
+                found.append(FloatingIp(inner, outer, row.logical_port or "", row.uuid))
     return found

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from pyovn.logical.hosts import is_distributed_nat
 from pyovn.northd.addresses import Network, parse_mac, parse_network
 from pyovn.northd.router.force_snat import REASONS, named_addresses
 from pyovn.northd.router.networks import in_network
@@ -73,7 +74,7 @@ class Nat:
     @property
     def own_mac(self) -> str | None:
         """The `external_mac` of a rule that is configured as distributed, even if `is_central` overrides that; otherwise None."""
-        distributed = self.port is not None and self.kind == "dnat_and_snat" and self.logical_port
+        distributed = self.port is not None and is_distributed_nat(self.kind, self.logical_port, self.external_mac)
         return self.external_mac if distributed else None
 
     @property
@@ -196,7 +197,7 @@ def _macs(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 def _distributed(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
     found = nat(db, ref)
-    if found is not None and found.kind == "dnat_and_snat" and found.logical_port and found.external_mac:
+    if found is not None and is_distributed_nat(found.kind, found.logical_port, found.external_mac):
         yield found.router, True
 
 
