@@ -16,7 +16,7 @@ from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.segments import crossings
 from pyovn.diagnostics.network.words import place
-from pyovn.diagnostics.outside.facts import missing_routes
+from pyovn.diagnostics.outside.facts import FactKind, missing_routes
 from pyovn.diagnostics.outside.gateway_bridge import node_of
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.northd.pipeline import Stage
@@ -56,7 +56,7 @@ def depends(question: Question) -> Iterator[str]:
 def assumed_routes(question: Question) -> Iterator[str]:
     """The routes that a *no* assumes, or assumes to be absent."""
     for leg in question.legs:
-        yield from (fact.sentence for fact in leg.facts if leg.arrived and fact.key[0] == "guest route" and not fact.is_known)
+        yield from (fact.sentence for fact in leg.facts if leg.arrived and fact.kind is FactKind.GUEST_ROUTE and not fact.is_known)
         if (
             leg.resolved
             and not leg.arrived

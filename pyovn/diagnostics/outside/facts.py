@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from typing import NamedTuple
 
 from pyovn.diagnostics.network.addresses import address_of, is_within
@@ -20,11 +21,25 @@ from pyovn.diagnostics.outside.segments import Segment, ports_of_machine, segmen
 from pyovn.diagnostics.trace.network import LogicalPort
 
 
+class FactKind(Enum):
+    MACHINE = auto()
+    ROUTE = auto()
+    ZONE_ROUTE = auto()
+    GUEST_ROUTE = auto()
+    PHYSICAL_ROUTE = auto()
+    LISTENER = auto()
+    RUNNING = auto()
+    STATIC_ADDRESS = auto()
+    ADVERTISEMENTS = auto()
+    SEGMENT = auto()
+
+
 class Fact(NamedTuple):
     """A statement that must be true for some traffic to pass."""
 
-    key: tuple[object, ...]
-    """The kind of statement and its subjects. It does not contain the names of ports, which a change may replace."""
+    kind: FactKind
+    subject: object
+    """The addresses or other values that tell two facts of a kind apart. The sentence may also have names that a change replaces."""
     sentence: str
     """The statement as a noun phrase."""
     is_known: bool = False
@@ -34,36 +49,37 @@ class Fact(NamedTuple):
     segment: Segment | None = None
     """The segment onto which a physical router sends the packets."""
 
+    @property
+    def key(self) -> tuple[FactKind, object]:
+        return self.kind, self.subject
+
 
 def machine_behind(network: ReadNetwork, address: str, port: LogicalPort, *, is_implied: bool = False) -> Fact:
     if port.kind in MACHINES:
-        return Fact(
-            ("machine", address, port.name),
-            f"that {port.name} has the address {address}, or forwards to it",
-            address in guest_addresses(network, port),
-        )
+        sentence = f"that {port.name} has the address {address}, or forwards to it"
+        return Fact(FactKind.MACHINE, (address, port.name), sentence, address in guest_addresses(network, port))
     machine = stated_machines(network).get(address)
     is_known = address in INTERNET.addresses or (machine is not None and port in ports_of_machine(network, machine))
     is_known |= bool(stated_routers(network, port.datapath)) and address in map(str, external_gateways(network, port.datapath))
     is_known |= any(zone.port == port.name and is_within(address, prefix) for zone in network.outside.zone for prefix in zone.prefixes)
     where = network.segment(port) if port.kind == "localnet" else port.name
-    return Fact(("machine", address, where), f"a machine with the address {address} behind {port.name}", is_known, is_implied)
+    return Fact(FactKind.MACHINE, (address, where), f"a machine with the address {address} behind {port.name}", is_known, is_implied)
 
 
 def route_inward(network: ReadNetwork, destination: str, via: str, port: LogicalPort) -> Fact:
     """That the machines behind a port send the packets for a destination to an OVN router."""
     if port.kind == "remote":
         sentence = f"a route to {destination} in another availability zone"
-        return Fact(("zone route", destination), sentence, replies_symmetrically(network, port), is_implied=True)
+        return Fact(FactKind.ZONE_ROUTE, destination, sentence, replies_symmetrically(network, port), is_implied=True)
     routes = (route for router in stated_routers(network, port.datapath) for route in router.routes)
     is_known = any(route.via == via and is_within(destination, route.prefix) for route in routes)
-    return Fact(("route", destination, via), f"a route to {destination} via {via} outside", is_known)
+    return Fact(FactKind.ROUTE, (destination, via), f"a route to {destination} via {via} outside", is_known)
 
 
 def physical_route(router: Router, route: PhysicalRoute, *, is_known: bool) -> Fact:
     subject = f"route to {route.prefix.with_length} via {route.via}" if route.via else f"interface {route.source.with_length}"
-    key = "physical route", route.source, route.prefix, route.via
-    return Fact(key, f"the {subject} of the physical router {router.name}", is_known, segment=route.segment)
+    key = route.source, route.prefix, route.via
+    return Fact(FactKind.PHYSICAL_ROUTE, key, f"the {subject} of the physical router {router.name}", is_known, segment=route.segment)
 
 
 def missing_routes(network: ReadNetwork, port: LogicalPort) -> str:

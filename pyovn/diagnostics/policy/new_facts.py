@@ -10,7 +10,7 @@ from pyovn.diagnostics.explain.survey import Reachability
 from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
 from pyovn.diagnostics.network.words import place
-from pyovn.diagnostics.outside.facts import Fact
+from pyovn.diagnostics.outside.facts import Fact, FactKind
 from pyovn.diagnostics.outside.guests import advertised
 from pyovn.diagnostics.outside.segments import ports_on_segment
 from pyovn.diagnostics.reach.space import intersect, to_others
@@ -18,7 +18,7 @@ from pyovn.diagnostics.reach.used_facts import UsedFact
 from pyovn.diagnostics.reach.values import INPORT
 from pyovn.diagnostics.trace.network import LogicalPort
 
-_FOR_EACH_VM = ("route", "zone route", "static address")
+_FOR_EACH_VM = (FactKind.ROUTE, FactKind.ZONE_ROUTE, FactKind.STATIC_ADDRESS)
 """The kinds of facts that every new member of a group brings with it. They count only for traffic that passes before the change."""
 
 
@@ -32,18 +32,18 @@ def new_facts(
     old, new = networks
     true = {fact.key for part in before for fact, _ in _facts(old, old, part, up)}
     passing = [box for part in before for box in part.answered]
-    has_backends = any(key[0] == "listener" for key in true)
+    has_backends = any(kind is FactKind.LISTENER for kind, _ in true)
     for part in after:
         for fact, boxes in _facts(new, old, part, up):
-            if fact.is_known or fact.key in true or (fact.key[0] == "listener" and not has_backends):
+            if fact.is_known or fact.key in true or (fact.kind is FactKind.LISTENER and not has_backends):
                 continue
-            boxes = intersect(boxes, passing) if fact.key[0] in _FOR_EACH_VM else boxes
+            boxes = intersect(boxes, passing) if fact.kind in _FOR_EACH_VM else boxes
             if to_others(part.without_node_ports(intersect(boxes, part.answered))):
                 yield fact
     kept = set(map(new.segment, _localnets(new, after)))
     for port in _localnets(old, before):
         if len(old.localnets(port.datapath)) > 1 and old.segment(port) not in kept:
-            yield Fact(("segment", port.name), f"other segments to replace the physical network and VLAN of {port.name}")
+            yield Fact(FactKind.SEGMENT, port.name, f"other segments to replace the physical network and VLAN of {port.name}")
 
 
 def _localnets(network: ReadNetwork, parts: list[Reachability]) -> Iterator[LogicalPort]:
@@ -64,11 +64,11 @@ def _facts(network: ReadNetwork, today: ReadNetwork, part: Reachability, up: Col
         port, guest = network.port(name), network.guests.get(name)
         if l4_port:
             ports.update(present(port))
-            yield Fact(("listener", l4_port), f"{name} to listen on port {l4_port}", bool(guest and l4_port in guest.listens)), boxes
+            yield Fact(FactKind.LISTENER, l4_port, f"{name} to listen on port {l4_port}", bool(guest and l4_port in guest.listens)), boxes
         if up and port and not port.kind:
-            yield Fact(("running", name), f"{name}, whose port is not up", name in up), boxes
+            yield Fact(FactKind.RUNNING, name, f"{name}, whose port is not up", name in up), boxes
     for name in sorted(without_lease(network, ports)):
-        yield Fact(("static address", name), f"a static address in {name}, which would get no DHCP reply"), part.answered
+        yield Fact(FactKind.STATIC_ADDRESS, name, f"a static address in {name}, which would get no DHCP reply"), part.answered
     for passage in part.passages:
         for sending in passage.sendings:
             if sending.arrivals:
@@ -76,4 +76,4 @@ def _facts(network: ReadNetwork, today: ReadNetwork, part: Reachability, up: Col
                 is_routed = sent.ipv6 and sending.next_hop != sent.destination and network.kind_at(sent.fields[INPORT]) not in OUTWARD
                 if is_routed and advertised(today, switch.uuid) not in (set(), advertised(network, switch.uuid)):
                     sentence = f"the VMs of {place(switch)} to work with other router advertisements, or none"
-                    yield Fact(("advertisements", switch.uuid), sentence), part.answered
+                    yield Fact(FactKind.ADVERTISEMENTS, switch.uuid, sentence), part.answered

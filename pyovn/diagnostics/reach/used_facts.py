@@ -11,7 +11,7 @@ from pyovn.diagnostics.network.endpoints import ips_of
 from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.view import OUTWARD
 from pyovn.diagnostics.network.words import place
-from pyovn.diagnostics.outside.facts import Fact, machine_behind, route_inward
+from pyovn.diagnostics.outside.facts import Fact, FactKind, machine_behind, route_inward
 from pyovn.diagnostics.reach.exchange import Sending
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import TARGET, Box, divide
@@ -45,8 +45,8 @@ def _of_sender(context: WalkContext, sending: Sending, boxes: list[Box]) -> Iter
     if port is None or port.kind not in OUTWARD:
         if router:
             sentence = f"a route of the VMs of {place(sent.datapath)} via {router}, although their subnet has another router"
-            yield Fact(("guest route", sent.datapath.name, router), sentence, not sending.is_guessed, not sending.is_guessed), boxes
-
+            is_known = not sending.is_guessed
+            yield Fact(FactKind.GUEST_ROUTE, (sent.datapath.name, router), sentence, is_known, is_implied=is_known), boxes
         return
     if not context.answering:
         for address, some in _addresses(sent, sent.source, boxes):
