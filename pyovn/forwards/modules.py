@@ -63,8 +63,7 @@ _WITHIN_DIAGNOSTICS = {
     ("reach", "network"): ("addresses balancers hosts links memory ranges rows"),
     ("reach", "outside"): ("inward leases"),
     ("why", "policy"): (
-        "assumptions claims consequences dependencies difference expectations exposure gate gateways leases preview "
-        "unusual upstream watched witness"
+        "consequences dependencies difference expectations exposure gate gateways leases preview unusual upstream watched witness"
     ),
     ("why", "checks"): ("contested duplicates health_checks"),
     ("why", "network"): ("endpoints groups stages words"),

@@ -31,7 +31,11 @@ class FactKind(Enum):
     RUNNING = auto()
     STATIC_ADDRESS = auto()
     ADVERTISEMENTS = auto()
+    ARP_REPLY = auto()
+    PLAIN_ADDRESS = auto()
     SEGMENT = auto()
+    FAMILY = auto()
+    VM_ADDRESS = auto()
 
 
 class Fact(NamedTuple):

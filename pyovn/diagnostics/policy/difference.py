@@ -24,7 +24,7 @@ from pyovn.diagnostics.policy.unusual import only_in
 from pyovn.diagnostics.policy.witness import Exposed
 from pyovn.diagnostics.reach import forging
 from pyovn.diagnostics.reach.conjuncts import conjuncts
-from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, Box, subtract, tidy
+from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, Box, subtract, subtract_similar, tidy
 from pyovn.diagnostics.reach.traffic import ALL, with_ports
 from pyovn.ovsdb.change import Change
 from pyovn.schemas import sb
@@ -262,17 +262,21 @@ def _protocol_of(match: str) -> str | None:
 
 
 def _ordinary(parts: list[Pair]) -> dict[str, dict[Reachability, list[Box]]]:
-    lost = {before: _less(before.answered, after.answered) for before, after in parts}
-    gained = {after: _less(after.answered, before.answered) for before, after in parts}
+    lost = {before: subtract_similar(before.answered, after.answered) for before, after in parts}
+    gained = {after: subtract_similar(after.answered, before.answered) for before, after in parts}
     # A VM that moves to another logical switch is analyzed in two batches, so cancel losses against the gains of all batches.
     all_lost, all_gained = ([box for boxes in side.values() for box in boxes] for side in (lost, gained))
     return {
         "lost": {part: subtract(boxes, all_gained) if boxes else [] for part, boxes in lost.items()},
         "gained": {part: subtract(boxes, all_lost + part.at_risk) if boxes else [] for part, boxes in gained.items()},
-        "only sometimes": {after: _less(_less(after.answered, after.reliable), before.at_risk) for before, after in parts},
-        "now always": {after: _less(_less(after.reliable, before.reliable), gained[after]) for before, after in parts},
-        "gained one way": {after: _less(after.one_way, before.arrives) for before, after in parts},
-        "lost one way": {before: _less(before.one_way, after.arrives) for before, after in parts},
+        "only sometimes": {
+            after: subtract_similar(subtract_similar(after.answered, after.reliable), before.at_risk) for before, after in parts
+        },
+        "now always": {
+            after: subtract_similar(subtract_similar(after.reliable, before.reliable), gained[after]) for before, after in parts
+        },
+        "gained one way": {after: subtract_similar(after.one_way, before.arrives) for before, after in parts},
+        "lost one way": {before: subtract_similar(before.one_way, after.arrives) for before, after in parts},
     }
 
 
@@ -288,7 +292,7 @@ def _moved(parts: list[Pair]) -> dict[tuple[bool, Landing], dict[Reachability, l
     for is_loss, (own, other) in ((True, sides), (False, sides[::-1])):
         for landing, by_part in own.items():
             known = [box for boxes in other.get(landing, {}).values() for box in boxes]
-            moved[is_loss, landing] = {part: rest for part, boxes in by_part.items() if (rest := tidy(_less(boxes, known)))}
+            moved[is_loss, landing] = {part: rest for part, boxes in by_part.items() if (rest := tidy(subtract_similar(boxes, known)))}
     return moved
 
 
@@ -302,9 +306,3 @@ def _portions(groups: list[EndGroup], keys: list[str]) -> list[list[EndSet]]:
     """Split the keys into batches. Each batch is a pair of endpoint sets, for before and after."""
     some = (keys[at : at + AT_ONCE] for at in range(0, len(keys), AT_ONCE))
     return [[ends_in({key: group[key] for key in few if key in group}) for group in groups] for few in some]
-
-
-def _less(boxes: list[Box], others: list[Box]) -> list[Box]:
-    """`subtract` for sets that have most of their `Box` values in common."""
-    common = set(others)
-    return subtract([box for box in boxes if box not in common], others)

@@ -18,7 +18,7 @@ from pyovn.diagnostics.explain.unknown import is_stranger, may_be_outside, revie
 from pyovn.diagnostics.network.addresses import PortAddress, parse_address
 from pyovn.diagnostics.network.endpoints import INTERNET, NEIGHBOR, End, end_of, is_shared_with_host
 from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.groups import OUTSIDE, EndGroup, ends_in, find_groups, grouped
+from pyovn.diagnostics.network.groups import OUTSIDE, EndGroup, EndSet, ends_in, find_groups, grouped
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.ranges import Undecidable
 from pyovn.diagnostics.network.routes import vms_on_routes
@@ -119,6 +119,23 @@ def groups_of(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
     """The senders and the targets of an expectation. Raises `Unclear`."""
     groups = list(find_groups(network, expected.source, expected.destination, not expected.must))
     return [grouped(end for end in ends_in(group) if end.key not in keys) for group, keys in zip(groups, expected.left_out)] or groups
+
+
+def ends_of(network: ReadNetwork, expected: Expectation) -> list[EndSet]:
+    """The senders and the targets of an expectation. Empty if its names cannot be resolved."""
+    try:
+        return list(map(ends_in, groups_of(network, expected)))
+    except Unclear:
+        return []
+
+
+def parts_of(network: ReadNetwork, expected: Expectation, *, on_hosts: bool = False) -> list[Reachability]:
+    """The traffic of a `must` line. Empty if its names cannot be resolved."""
+    try:
+        senders, targets = groups_of(network, expected)
+        return survey(network, senders, targets, SurveyTerms(expected.traffic, on_hosts))
+    except Unclear:
+        return []
 
 
 @remembered

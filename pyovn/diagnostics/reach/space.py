@@ -136,6 +136,12 @@ def subtract(boxes: list[Box], others: Iterable[Box]) -> list[Box]:
     return boxes
 
 
+def subtract_similar(boxes: list[Box], others: list[Box]) -> list[Box]:
+    """`subtract` for sets that have most of their `Box` values in common."""
+    common = set(others)
+    return subtract([box for box in boxes if box not in common], others)
+
+
 def intersect(boxes: list[Box], others: Iterable[Box]) -> list[Box]:
     """The packets of the first set that are also in the second."""
     return subtract(boxes, subtract(boxes, others))

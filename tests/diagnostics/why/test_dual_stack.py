@@ -55,7 +55,7 @@ def test_ipv4_floating_ip_does_not_hide_the_ipv6_address(net):
     type_in(net, FLOATING_IP)
     assert why(net, "2001:db8:7::7 vm1").status == YES
     refused = gate(net, "must internet vm1 tcp/22", "acl-add web to-lport 1 'ip6 && tcp.dst == 22' drop")
-    assert refused.status == 1 and "it would pass only by IPv4" in refused.err
+    assert refused.status == 1 and "it would lose its path by IPv6" in refused.err
 
 
 @pytest.mark.parametrize("commands", [PROVIDER_VM, TENANT], ids=["provider network", "another tenant"])

@@ -254,7 +254,7 @@ GROUP = (
         ),
         (BALANCED, "vm1 10.0.9.9 tcp/443", "--may-exist lb-add lb 10.0.9.9:443 10.0.2.2:81", "vm2 to listen on port 81"),
         (BALANCED, "vm1 10.0.9.9 tcp/443", "--may-exist lb-add lb 10.0.9.9:443 10.0.2.2:80,10.0.1.3:80", ""),
-        (DUAL, "vm1 vm3", "acl-add web to-lport 9 ip4 drop", "only by IPv6"),
+        (DUAL, "vm1 vm3", "acl-add web to-lport 9 ip4 drop", "lose its path by IPv4"),
         ("", "vm1 vm3", f"{DUAL} -- acl-add web to-lport 9 ip6 drop", ""),
         ("lrp-set-gateway-chassis r1-outside node1 5", "vm1 internet", "lrp-set-gateway-chassis r1-outside node2 4", ""),
         ("lrp-set-gateway-chassis r1-outside node1 5", "vm1 internet", "lrp-set-gateway-chassis r1-outside node2 5", "new gateway host"),

@@ -28,6 +28,15 @@ def two_subnets(lab):
     return lab
 
 
+def test_second_owner_of_an_address_does_not_matter_to_traffic_that_stays_off_physical_networks(lab):
+    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3")
+    lab.vm("c", "red", address="10.0.1.3")
+    claim = "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.77"
+    assert not commits(lab, "must internet 172.16.0.22", claim)
+    assert commits(lab, "must a 172.16.0.22", claim)
+    assert passes(lab, "a", "172.16.0.22")
+
+
 def test_vm_in_a_subnet_without_an_ovn_router_and_the_internet_reach_each_other(two_subnets):
     assert answers(two_subnets, "q", "internet") == answers(two_subnets, "internet", "q") == {YES}
 
