@@ -6,8 +6,8 @@ column that is not listed is never mistaken for harmless.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import product
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain, product
 from typing import Any
 
 from pyovn.core.value import Value
@@ -16,7 +16,7 @@ from pyovn.diagnostics.network.addresses import addresses_in
 from pyovn.diagnostics.network.links import distances
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork, datapath_of
 from pyovn.diagnostics.outside.zones import all_remote_ports
-from pyovn.diagnostics.policy.gateways import adds_standbys, centralized_with, keeps_active_chassis, members_by_port, removes_standbys
+from pyovn.diagnostics.policy.gateways import moved_ports
 from pyovn.diagnostics.policy.leases import fits_switch, is_equivalent, offers
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import defaults_of, table_schema
@@ -47,8 +47,11 @@ any.
 
 _LEASE = "its VMs get different DHCP replies, or none, when their leases expire"
 _GATEWAY = "the new gateway host must be up and connected to the physical network"
+_STANDBY = "the standby hosts that it has afterwards must be up and connected to the physical network"
 _ANY_HOST = "only one host may have its VM's interface"
 _KEY = "other availability zones that share it must use the tunnel key {new}"
+_UNEXAMINED = "the effect of {key} is not examined"
+_IC = "ovn-ic must keep the routes and ports between the availability zones although {key} changes"
 _READ_BY_IC = "options:ic-", "other_config:interconn-", "options:interconn-"
 """The prefixes of the keys by which ovn-ic decides what to share with other availability zones."""
 NEEDS = {
@@ -82,7 +85,7 @@ NOT_CUTTING_OFF = "activation-strategy hostname mcast_flood mcast_flood_reports 
 """The options of a switch port that cannot block its unicast traffic. `activation-strategy` applies only during a migration, and
 `twin/features.py` reports the paths through such a port.
 """
-BINDING = ("name", "type", "parent_name", "options:iface-id-ver")
+BINDING = ("name", "type", "parent_name", "options:iface-id-ver", "options:requested-chassis")
 """The columns and keys of a switch port by which a host finds its interface."""
 OWN_ADDRESSES = ("addresses", "dynamic_addresses", "networks")
 """The address columns. Adding an address is harmless, so only a removal is reported."""
@@ -101,13 +104,21 @@ class Dependency(Value, frozen=True):
     """The ports that lose their traffic if the condition does not hold, where they are known."""
 
 
-def dependencies(after: Store, southbound: Store, network: ReadNetwork, changes: Sequence[Change]) -> list[Dependency]:
+def dependencies(after: Store, network: ReadNetwork, changes: Sequence[Change]) -> list[Dependency]:
     """The dependencies of `changes`. `after` is the northbound database with these changes applied, and `network` is its network."""
-    found = [each for change in _by_name(changes) for each in _of_columns(after, southbound, network, change)]
-    found += [each for change in _by_name(changes) for each in _of_way_out(after, change)]
-    found += [each for change in changes for each in _of_health_checks(network, change)]
-    found += [each for change in _by_name(changes) for each in _of_offers(after, change)]
-    found += _of_nested_ports(after, network, list(_by_name(changes)))
+    found: list[Dependency] = []
+    unbound = set()
+    for change in _by_name(changes):
+        own = list(_of_columns(after, network, change))
+        found += chain(own, _of_way_out(after, change), _of_health_checks(network, change), _of_offers(after, change))
+        may_unbind = any(each.ports and each.column in BINDING and each.sentence != _ANY_HOST for each in own)
+        if isinstance(old := change.old, nb.LogicalSwitchPort) and (may_unbind or network.port(old.name) is None):
+            unbound.add(old.name)
+    if unbound:
+        for row in after.rows(nb.LogicalSwitchPort).values():
+            if row.parent_name in unbound:
+                sentence = f"its parent {row.parent_name} must stay bound to a host"
+                found.append(Dependency(PORT, row.name, "parent_name", sentence, (row.name,)))
     found += [each for change in changes for each in _of_tunnel_key(after, change)]
     return sorted(set(found), key=lambda each: (each.table, each.row, each.column, each.sentence))
 
@@ -122,7 +133,7 @@ def _name(row: Any) -> str:
     return str(next(filter(None, (getattr(row, column, "") for column in ("name", "ip_prefix", "external_ip", "cidr"))), row.uuid[:8]))
 
 
-def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: Change) -> Iterator[Dependency]:
+def _of_columns(after: Store, network: ReadNetwork, change: Change) -> Iterator[Dependency]:
     table, row = change.table.__table__, change.new or change.old
     if table in FOLLOWED and change.new is None:
         return
@@ -136,32 +147,38 @@ def _of_columns(after: Store, southbound: Store, network: ReadNetwork, change: C
             yield Dependency(table, _name(row), "", "its effect is not examined")
         return
     for key, old, new in _changed(change):
-        column, need = key.partition(":")[0], NEEDS.get((table, key)) or NEEDS.get((table, ""))
-        if not {key, column}.isdisjoint(("external_ids", *FOLLOWED.get(table, "").split())) or _is_harmless(change, key, old, new):
-            continue
-        if removes_standbys(after, southbound, change, key):
-            yield Dependency(table, _name(row), key, "the removed standby gateway can no longer take over")
-            continue
-        if need == _GATEWAY and keeps_active_chassis(after, southbound, row):
-            yield Dependency(table, _name(row), key, "its standby hosts must be up and connected to the physical network")
-            continue
-        if key.startswith(_READ_BY_IC):
-            sentence = f"ovn-ic must keep the routes and ports between the availability zones although {key} changes"
-            yield Dependency(table, _name(row), key, sentence, _connected_ports_of_other_zones(network, row))
-            continue
-        need = _ANY_HOST if key == "options:requested-chassis" and table == PORT and not new else need
-        sentence = need.format(old=_shown(old), new=_shown(new)) if need else f"the effect of {key} is not examined"
-        is_critical = (need or table == PORT) and not (
-            adds_standbys(after, key, old, new) or _keeps_vms_connected(after, network, change, key)
-        )
-        ports = set(_ports(after, row)) if is_critical else set()
-        if need == _GATEWAY:
-            ports |= centralized_with(after, ports)
-        if need == _KEY:
-            # Another zone may send its replies by a shared switch or router that the requests do not cross.
-            shared = (each for each in _with_same_key(after, row) if any(map(network.remote_ports, _datapaths_of(network, each))))
-            ports = {port for each in shared for port in _connected_ports_of_other_zones(network, each)}
-        yield Dependency(table, _name(row), key, sentence, tuple(sorted(ports)))
+        is_followed = not {key, key.partition(":")[0]}.isdisjoint(("external_ids", *FOLLOWED.get(table, "").split()))
+        if not is_followed and not _is_harmless(change, key, old, new):
+            need, ports = _requirement(after, network, change, key)
+            yield Dependency(table, _name(row), key, need.format(key=key, old=_shown(old), new=_shown(new)), tuple(sorted(ports)))
+
+
+def _requirement(after: Store, network: ReadNetwork, change: Change, key: str) -> tuple[str, set[str]]:
+    """The pattern of the sentence for a changed column or key, and the ports that depend on it."""
+    table, row = change.table.__table__, change.new
+    need = NEEDS.get((table, key)) or NEEDS.get((table, ""), _UNEXAMINED)
+    if key.startswith(_READ_BY_IC):
+        return _IC, _ports_of_other_zones(network, _datapaths_of(network, [row]))
+    if need == _KEY:
+        # Another zone may send its replies by a shared switch or router that the requests do not cross.
+        shared = list(filter(network.remote_ports, _datapaths_of(network, _with_same_key(after, row))))
+        return need, _ports_of_other_zones(network, shared) if shared else set()
+    if need == _GATEWAY:
+        moved = moved_ports(after, network, change, key)
+        return need if moved else _STANDBY, moved
+    if (
+        isinstance(row, nb.LogicalSwitchPort)
+        and key == "options:requested-chassis"
+        and not SwitchPortOptions.requested_chassis(row.options)
+    ):
+        need = _ANY_HOST
+    if (need == _UNEXAMINED and table != PORT) or _keeps_vms_connected(after, network, change, key):
+        return need, set()
+    if isinstance(row, nb.DHCPOptions):
+        return need, {
+            port.name for port in after.rows(nb.LogicalSwitchPort).values() if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)
+        }
+    return need, {row.name} if isinstance(row, nb.LogicalSwitchPort | nb.LogicalRouterPort) else set()
 
 
 def _changed(change: Change) -> Iterator[tuple[str, Any, Any]]:
@@ -238,18 +255,6 @@ def _shown(value: Any) -> str:
     return (", ".join(value) if isinstance(value, tuple) else str(value or "")) or "none"
 
 
-def _ports(after: Store, row: Any) -> Iterable[str]:
-    """The ports that depend on a row."""
-    routers, switches = after.rows(nb.LogicalRouterPort).values(), after.rows(nb.LogicalSwitchPort).values()
-    if isinstance(row, nb.LogicalSwitchPort | nb.LogicalRouterPort):
-        return [row.name]
-    if isinstance(row, nb.LogicalRouter):
-        return [port.name for port in routers if port.uuid in row.ports]
-    if isinstance(row, nb.DHCPOptions):
-        return [port.name for port in switches if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)]
-    return members_by_port(after, row)
-
-
 def _with_same_key(after: Store, row: Any) -> list[Any]:
     """A row, and the other switches that request its tunnel key if it is a switch. It is undefined which of them gets the key."""
     key = SwitchConfig.requested_tnl_key(row.other_config) if isinstance(row, nb.LogicalSwitch) else None
@@ -257,16 +262,17 @@ def _with_same_key(after: Store, row: Any) -> list[Any]:
     return [row, *(each for each in switches if each.uuid != row.uuid and SwitchConfig.requested_tnl_key(each.other_config) == key)]
 
 
-def _connected_ports_of_other_zones(network: ReadNetwork, row: Any) -> tuple[str, ...]:
-    """The ports of other availability zones to which links lead from a switch, router or router port; all of them for any other row."""
-    connected = {each for uuid in _datapaths_of(network, row) for each in distances(network, uuid)}
-    return tuple(port.name for port in all_remote_ports(network) if not connected or port.datapath in connected)
+def _ports_of_other_zones(network: ReadNetwork, datapaths: list[str]) -> set[str]:
+    """The ports of other availability zones to which links lead from some datapaths. Without a datapath, all of them."""
+    connected = {each for uuid in datapaths for each in distances(network, uuid)}
+    return {port.name for port in all_remote_ports(network) if not connected or port.datapath in connected}
 
 
-def _datapaths_of(network: ReadNetwork, row: Any) -> list[str]:
-    own = network.port(row.name) if isinstance(row, nb.LogicalRouterPort) else None
-    datapaths = map(datapath_of, network.southbound.where(sb.DatapathBinding))
-    return [own.datapath] if own else [each.uuid for each in datapaths if each.northbound == row.uuid]
+def _datapaths_of(network: ReadNetwork, rows: list[Any]) -> list[str]:
+    """The datapaths of some switches and routers, or that of a router port."""
+    own = network.port(rows[0].name) if isinstance(rows[0], nb.LogicalRouterPort) else None
+    datapaths, uuids = map(datapath_of, network.southbound.where(sb.DatapathBinding)), {row.uuid for row in rows}
+    return [own.datapath] if own else [each.uuid for each in datapaths if each.northbound in uuids]
 
 
 def _of_health_checks(network: ReadNetwork, change: Change) -> Iterator[Dependency]:
@@ -292,25 +298,6 @@ def _of_offers(after: Store, change: Change) -> Iterator[Dependency]:
         for was, now in product(known.intersection(listed), offers(new, row) - known):
             if was.mac == now.mac:
                 yield Dependency(PORT, new.name, "addresses", f"DHCP offers its VM {now} instead of {was}", (new.name,))
-
-
-def _of_nested_ports(after: Store, network: ReadNetwork, changes: Sequence[Change]) -> Iterator[Dependency]:
-    """The nested ports whose parent may lose its host. They are bound only as long as it is."""
-    unbound = {each.old.name for each in changes if isinstance(each.old, nb.LogicalSwitchPort) and _may_unbind(network, each)}
-    if unbound:
-        for row in after.rows(nb.LogicalSwitchPort).values():
-            if row.parent_name in unbound:
-                yield Dependency(PORT, row.name, "parent_name", f"its parent {row.parent_name} must stay bound to a host", (row.name,))
-
-
-def _may_unbind(network: ReadNetwork, change: Change) -> bool:
-    """Whether a host may release a switch port because of its change."""
-    row: Any = change.new or change.old
-    if change.new is None:
-        return network.port(row.name) is None
-    keys = {key for key, _, _ in _changed(change)}
-    is_moved = "options:requested-chassis" in keys and SwitchPortOptions.requested_chassis in row.options
-    return not keys.isdisjoint(BINDING) or (is_moved and not _keeps_host(network, change.old, row))
 
 
 def _of_tunnel_key(after: Store, change: Change) -> Iterator[Dependency]:

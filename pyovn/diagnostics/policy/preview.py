@@ -98,7 +98,7 @@ class Preview:
 
     def dependencies(self) -> list[Dependency]:
         """The requirements of the transactions that the logical flows do not show."""
-        found = dependencies(*self.stores, ReadNetwork(*self._compiled), self.northbound)
+        found = dependencies(self.stores[0], ReadNetwork(*self._compiled), self.northbound)
         if self._may_be_upstream:
             found += misread(*self.networks(), self.northbound)
         if self._own_before != self._own_after and not self._is_upstream:
