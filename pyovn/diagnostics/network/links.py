@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from pyovn.diagnostics.network.addresses import addresses_in
 from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.memory import remembered
@@ -23,11 +25,11 @@ def links(network: ReadNetwork) -> dict[str, set[str]]:
     return linked
 
 
-def distances(network: ReadNetwork, datapath: str) -> dict[str, int]:
+def distances(network: ReadNetwork, datapath: str, avoiding: Collection[str] = ()) -> dict[str, int]:
     """The number of links from a datapath to each datapath that it is connected to."""
     distance, queue, linked = {datapath: 0}, [datapath], links(network)
     for current in queue:
-        new = [other for other in linked.get(current, ()) if other not in distance]
+        new = [other for other in linked.get(current, ()) if other not in distance and other not in avoiding]
         distance |= dict.fromkeys(new, distance[current] + 1)
         queue += new
     return distance

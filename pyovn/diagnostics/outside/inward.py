@@ -1,25 +1,26 @@
-"""The addresses that an external router may send to each OVN router on a physical network.
+"""The routes that the model's physical routers may have into the logical network.
 
-The databases do not show an external router's routes. Besides the user's, it may have one for every address that an OVN router takes in,
-except for the private addresses that SNAT hides from it.
+Until a physical router is complete, it may have a route for every address that an OVN router or a VM takes in, except for the private
+addresses that SNAT hides from it.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import product
 from typing import NamedTuple, TypeVar
 
-from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, parse_address
+from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, mac_in, parse_address
 from pyovn.diagnostics.network.balancers import vips_of, without_port
 from pyovn.diagnostics.network.fetch import present
-from pyovn.diagnostics.network.links import links
+from pyovn.diagnostics.network.links import distances, links
 from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, subnets, union
+from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, subnets, union
 from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, exactly
-from pyovn.diagnostics.network.view import PAIRED, ReadNetwork
-from pyovn.diagnostics.outside.routers import routed_to, stated_routers
+from pyovn.diagnostics.network.view import MACHINES, PAIRED, ReadNetwork
+from pyovn.diagnostics.outside.routers import knows_all_routes, routed_to, routes_onto, stated_routers
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.ovsdb.row import Table
@@ -33,14 +34,8 @@ _COLUMNS: dict[type[Table], str] = {
     nb.LogicalRouterPort: "name networks",
 }
 _OUTPORT = re.compile(r'\s*outport *== *"([^"]*)"\s*')
-
-
-class _Snat(NamedTuple):
-    """An SNAT rule that applies to all destinations."""
-
-    sources: RangeSet
-    port: str
-    """The router port to which the rule is limited. Empty for any port."""
+_UNROUTED = {ipv6: subnets(map(parse_address, ("169.254.0.0/16", "fe80::/10")), ipv6=ipv6) | MULTICAST[ipv6] for ipv6 in (False, True)}
+"""The link-local and multicast addresses, keyed by whether they are IPv6."""
 
 
 class _Router(NamedTuple):
@@ -50,7 +45,17 @@ class _Router(NamedTuple):
     networks: dict[str, RangeSet]
     """The subnets of each port."""
     nat: list[nb.NAT]
-    snat: list[_Snat]
+    snat: list[tuple[RangeSet, str]]
+    """The sources of each SNAT rule that applies to all destinations, and the port to which it is limited, if any."""
+    routes: list[tuple[PortAddress, nb.LogicalRouterStaticRoute]]
+    """The static routes with their destinations. A route by source has all destinations."""
+
+
+def forwarded_between(network: ReadNetwork, source: str, target: str, ipv6: bool) -> RangeSet:
+    """The destinations for which physical routers may forward packets from one logical switch to another."""
+    if not knows_all_routes(network, source):
+        return ANY_ADDRESS[ipv6]
+    return subnets((route.prefix for router in network.outside.router for route in routes_onto(network, router, target)), ipv6=ipv6)
 
 
 @remembered
@@ -75,13 +80,10 @@ def tenant_of(network: ReadNetwork, datapath: str, ipv6: bool) -> tuple[frozense
     The second set is empty unless they have a single router without routing policies.
     """
     island = _islands(network).get(datapath, frozenset())
-    routers = [router for each in island if (router := _router(network, each, ipv6))]
+    routers = _routers(network, island, ipv6=ipv6)
     if len(routers) != 1 or routers[0].row.policies or network.southbound.where(sb.LearnedRoute):
         return island, NOTHING
-    routes = _rows(network, nb.LogicalRouterStaticRoute, routers[0].row.static_routes)
-    if any("src-ip" in present(row.policy) for row in routes):
-        return island, NOTHING
-    routed = subnets((prefix for row in routes if (prefix := parse_address(row.ip_prefix)) and prefix.mask), ipv6=ipv6)
+    routed = subnets((prefix for prefix, row in routers[0].routes if prefix.mask or row.policy == "src-ip"), ipv6=ipv6)
     inner = _ports_off_physical_networks(network)
     kept, others = (union(some for name, some in routers[0].networks.items() if (name in inner) == each) for each in (True, False))
     return island, kept - others - routed
@@ -97,29 +99,34 @@ def _ports_off_physical_networks(network: ReadNetwork) -> set[str]:
 
 def routed_to_vm(network: ReadNetwork, port: LogicalPort, *, ipv6: bool) -> RangeSet:
     """The prefixes of the static routes whose next hop is a VM, except for default routes."""
-    prefixes = _prefixes_by_next_hop(network, port.datapath)
+    prefixes = _prefixes_by_next_hop(network, port.datapath, ipv6)
     return subnets((prefix for own in addresses_in(port.addresses) for prefix in prefixes.get(str(own), ())), ipv6=ipv6)
 
 
-def routes_into_vm(network: ReadNetwork, switch: str, port: LogicalPort, *, ipv6: bool) -> Iterator[tuple[int, RangeSet]]:
-    """Like `routes_into`, for the prefixes that are routed to one VM."""
-    if routed := routed_to_vm(network, port, ipv6=ipv6):
+def routes_with_vms(
+    network: ReadNetwork, switch: str, vms: Mapping[str, RangeSet], next_hops: Iterable[str], *, ipv6: bool
+) -> dict[int, RangeSet]:
+    """Like `routes_into`, with the routes to the addresses of some VMs, and to the prefixes that are routed to the ports in `next_hops`."""
+    routes = defaultdict(RangeSet, routes_into(network, switch, ipv6))
+    for port in network.ports(switch):
+        if port.name in vms and port.kind in MACHINES:
+            routes[mac_in(port.addresses)] |= routed_to(network, switch, ipv6) | vms[port.name] - _UNROUTED[ipv6]
+    for port in filter(None, map(network.port, next_hops)):
         islands = {_islands(network)[side.datapath] for side, _ in network.routers(port.datapath)}
         for (side, own), island in product(network.routers(switch), islands):
             if side.datapath in island and own.ipv6 == ipv6:
-                yield own.mac, routed - _behind(network, island, ipv6)[1]
+                routes[own.mac] |= routed_to_vm(network, port, ipv6=ipv6) - _behind(network, island, ipv6)[1]
+    return routes
 
 
 @remembered
-def _prefixes_by_next_hop(network: ReadNetwork, switch: str) -> dict[str, list[PortAddress]]:
+def _prefixes_by_next_hop(network: ReadNetwork, switch: str, ipv6: bool) -> dict[str, list[PortAddress]]:
     """The prefixes of the destination routes of a switch's routers, without default routes."""
-    owners = (network.datapath(port.datapath).northbound for port, _ in network.routers(switch))
-    routes = [uuid for router in _rows(network, nb.LogicalRouter, list(set(owners))) for uuid in router.static_routes]
     found: dict[str, list[PortAddress]] = {}
-    for row in _rows(network, nb.LogicalRouterStaticRoute, routes):
-        prefix, hop = parse_address(row.ip_prefix), parse_address(row.nexthop)
-        if prefix and prefix.mask and hop and "src-ip" not in present(row.policy):
-            found.setdefault(str(hop), []).append(prefix)
+    for router in _routers(network, {port.datapath for port, _ in network.routers(switch)}, ipv6=ipv6):
+        for prefix, row in router.routes:
+            if prefix.mask:
+                found.setdefault(str(parse_address(row.nexthop)), []).append(prefix)
     return found
 
 
@@ -127,14 +134,15 @@ def _taken_in(network: ReadNetwork, router: _Router, port: LogicalPort, switch: 
     """The destinations that an external router may send to a router port. Those that would only be routed out again are left out."""
     own, known = _hosts(addresses_in(port.addresses), ipv6=ipv6), routed_to(network, switch, ipv6)
     connected = union(some for name, some in router.networks.items() if name != port.name)
-    routed, vips = _routed_inward(network, router, port, ipv6=ipv6), _vips(network, tuple(router.row.load_balancer), ipv6)
+    routed = _routed_inward(network, router, port, ipv6=ipv6)
+    vips = _vips(network, tuple(router.row.load_balancer), ipv6) | _grouped_vips(network, ipv6)
     found = own | _hosts((parse_address(row.external_ip) for row in router.nat), ipv6=ipv6)
-    found |= (connected | routed | vips) & known | _grouped_vips(network, ipv6) & known
+    found |= (connected | routed | vips) & known
     # Without an address of this family, the port cannot be the next hop of a route.
     if not own:
         return found
     is_gateway = port.kind == "l3gateway" or PortOptions.chassis_redirect_port in port.options
-    hidden = union(rule.sources for rule in router.snat if rule.port in ("", port.name) or not is_gateway)
+    hidden = union(sources for sources, name in router.snat if name in ("", port.name) or not is_gateway)
     inside, translated = _behind(network, _islands(network)[port.datapath], ipv6) if routed else (connected, NOTHING)
     # A subnet behind another router, such as a peer, is also hidden if that router has SNAT for it.
     found |= (connected | (routed & inside) - translated) - hidden
@@ -147,12 +155,16 @@ def _routed_inward(network: ReadNetwork, router: _Router, port: LogicalPort, *, 
     if any(row.action == "reroute" for row in _rows(network, nb.LogicalRouterPolicy, router.row.policies)):
         return ANY_ADDRESS[ipv6]
     prefixes, on_link = [], addresses_in(port.addresses)
-    for row in _rows(network, nb.LogicalRouterStaticRoute, router.row.static_routes):
-        prefix, hop, ports = parse_address(row.ip_prefix), parse_address(row.nexthop), present(row.output_port)
-        is_outward = port.name in ports if ports else hop is None or any(own.covers(hop) for own in on_link)
-        if prefix and not is_outward:
-            prefixes.append(PortAddress(0, prefix.ipv6, 0) if "src-ip" in present(row.policy) else prefix)
+    for prefix, row in router.routes:
+        hop = parse_address(row.nexthop)
+        is_outward = row.output_port == port.name if row.output_port is not None else hop is None or any(own.covers(hop) for own in on_link)
+        if not is_outward:
+            prefixes.append(prefix)
     return subnets(prefixes, ipv6=ipv6)
+
+
+def _routers(network: ReadNetwork, datapaths: Iterable[str], *, ipv6: bool) -> list[_Router]:
+    return [router for datapath in datapaths if (router := _router(network, datapath, ipv6))]
 
 
 @remembered
@@ -163,10 +175,14 @@ def _router(network: ReadNetwork, datapath: str, ipv6: bool) -> _Router | None:
         return None
     ports, nat = _rows(network, nb.LogicalRouterPort, row.ports), _rows(network, nb.NAT, row.nat)
     networks = {port.name: subnets(map(parse_address, port.networks), ipv6=ipv6) for port in ports}
-    return _Router(row, networks, nat, list(_snat_rules(network, nat, networks, ipv6=ipv6)))
+    routes = []
+    for route in _rows(network, nb.LogicalRouterStaticRoute, row.static_routes):
+        if prefix := parse_address(route.ip_prefix):
+            routes.append((PortAddress(0, prefix.ipv6, 0) if route.policy == "src-ip" else prefix, route))
+    return _Router(row, networks, nat, list(_snat_rules(network, nat, networks, ipv6=ipv6)), routes)
 
 
-def _snat_rules(network: ReadNetwork, nat: list[nb.NAT], networks: dict[str, RangeSet], *, ipv6: bool) -> Iterator[_Snat]:
+def _snat_rules(network: ReadNetwork, nat: list[nb.NAT], networks: dict[str, RangeSet], *, ipv6: bool) -> Iterator[tuple[RangeSet, str]]:
     for row in nat:
         external = parse_address(row.external_ip)
         if row.type != "snat" or external is None or external.ipv6 != ipv6:
@@ -178,28 +194,25 @@ def _snat_rules(network: ReadNetwork, nat: list[nb.NAT], networks: dict[str, Ran
         # Of several distributed gateway ports, a rule belongs to the one in whose subnet its external address is.
         near = (network.port(name) for name, some in networks.items() if some.has(external.ip))
         named = named or [port.name for port in near if port and PortOptions.chassis_redirect_port in port.options]
-        yield _Snat(subnets([parse_address(row.logical_ip)], ipv6=ipv6), named[0] if named else "")
+        yield subnets([parse_address(row.logical_ip)], ipv6=ipv6), named[0] if named else ""
 
 
 @remembered
 def _islands(network: ReadNetwork) -> dict[str, frozenset[str]]:
     """For each linked datapath, all that it is linked to without crossing a switch with a physical network."""
-    linked, physical, found = links(network), physical_ports(network), dict[str, frozenset[str]]()
-    for first in linked:
+    physical, found = physical_ports(network), dict[str, frozenset[str]]()
+    for first in links(network):
         if first not in found and first not in physical:
-            island, frontier = set[str](), {first}
-            while frontier:
-                island |= frontier
-                frontier = {other for each in frontier for other in linked.get(each, ()) if other not in island and other not in physical}
-            found |= dict.fromkeys(island, frozenset(island))
+            island = frozenset(distances(network, first, avoiding=physical))
+            found |= dict.fromkeys(island, island)
     return found
 
 
 @remembered
 def _behind(network: ReadNetwork, island: frozenset[str], ipv6: bool) -> tuple[RangeSet, RangeSet]:
     """The subnets of the routers among some datapaths, and the sources of their SNAT rules."""
-    routers = [router for datapath in island if (router := _router(network, datapath, ipv6))]
-    return union(some for each in routers for some in each.networks.values()), union(rule.sources for each in routers for rule in each.snat)
+    routers = _routers(network, island, ipv6=ipv6)
+    return union(some for each in routers for some in each.networks.values()), union(some for each in routers for some, _ in each.snat)
 
 
 @remembered

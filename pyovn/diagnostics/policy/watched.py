@@ -31,7 +31,7 @@ from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, exactly
 from pyovn.diagnostics.network.translations import balanced, external_addresses, translating
 from pyovn.diagnostics.network.view import MACHINES, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.inward import routed_to_vm, tenant_of
-from pyovn.diagnostics.outside.segments import physical_ports
+from pyovn.diagnostics.outside.segments import physical_ports, ports_on_segment
 from pyovn.diagnostics.reach.forging import Watch
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet.address import link_local, parse_mac
@@ -215,12 +215,7 @@ def _near(network: ReadNetwork, ports: Iterable[LogicalPort]) -> frozenset[str]:
     seen = set(switches)
     for switch in switches:
         joined = {peer.datapath for peer in network.peers(switch) if not network.datapath(peer.datapath).is_router}
-        joined |= {other for port in network.localnets(switch) for other in _on_segment(network, network.segment(port))}
+        joined |= {other.datapath for port in network.localnets(switch) for other in ports_on_segment(network, network.segment(port))}
         switches += joined - seen
         seen |= joined
     return frozenset(seen)
-
-
-@remembered
-def _on_segment(network: ReadNetwork, segment: tuple[str, int]) -> set[str]:
-    return {switch for switch, ports in physical_ports(network).items() if segment in map(network.segment, ports)}

@@ -12,14 +12,13 @@ from functools import lru_cache
 from itertools import groupby
 from typing import Any, NamedTuple
 
-from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, mac_in, parse_address
+from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, mac_in
 from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, subnets
+from pyovn.diagnostics.network.prefixes import ANY_ADDRESS
 from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, Undecidable, exactly
 from pyovn.diagnostics.network.translations import distributed_addresses
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, OUTWARD, PAIRED, ReadNetwork
-from pyovn.diagnostics.outside.inward import routes_into, routes_into_vm
-from pyovn.diagnostics.outside.routers import knows_all_routes, routed_to, routes_onto
+from pyovn.diagnostics.outside.inward import forwarded_between, routes_with_vms
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach import exchange, headers
 from pyovn.diagnostics.reach.conjuncts import KEPT
@@ -45,8 +44,6 @@ MAX_STEPS = 20_000_000
 IPV6_FRAGMENT = 44
 EQUAL_PRIORITY = "which of two ACLs, policies or other flows with the same priority applies is undefined"
 OUTSIDE_ROUTER = "a router outside may send it back in"
-_UNROUTED = {ipv6: subnets(map(parse_address, ("169.254.0.0/16", "fe80::/10")), ipv6=ipv6) | MULTICAST[ipv6] for ipv6 in (False, True)}
-"""The link-local and multicast addresses, keyed by whether they are IPv6."""
 
 
 class Spoofer(NamedTuple):
@@ -317,11 +314,7 @@ class Attack:
 
     def _routed(self, packets: PacketSet, port: LogicalPort, entry: LogicalPort, boxes: list[Box]) -> Iterator[PacketSet]:
         """Packets that have left by `port`, as a physical router may send them to `entry`."""
-        if knows_all_routes(self.network, port.datapath):
-            prefixes = (
-                route.prefix for router in self.network.outside.router for route in routes_onto(self.network, router, entry.datapath)
-            )
-            boxes = within(packets.destination, subnets(prefixes, ipv6=packets.ipv6).ranges(), boxes)[0]
+        boxes = within(packets.destination, forwarded_between(self.network, port.datapath, entry.datapath, packets.ipv6).ranges(), boxes)[0]
         for listener, routable in self._routes(entry.datapath).items():
             if routed := within(packets.destination, routable, boxes)[0]:
                 again = self._entering(packets, entry, routed)
@@ -375,14 +368,7 @@ class Attack:
 
 def routes_toward(network: ReadNetwork, switch: str, watch: Watch) -> dict[int, RangeSet]:
     """For each MAC address of a switch, the destinations that an external router may send there and that may lead to a watched port."""
-    routes, known = dict(routes_into(network, switch, watch.ipv6)), routed_to(network, switch, watch.ipv6)
-    for port in network.ports(switch):
-        if port.name in watch.ports and port.kind in MACHINES:
-            mac = mac_in(port.addresses)
-            routes[mac] = routes.get(mac, NOTHING) | known | watch.ports[port.name] - _UNROUTED[watch.ipv6]
-    for port in filter(None, map(network.port, watch.next_hops)):
-        for mac, prefixes in routes_into_vm(network, switch, port, ipv6=watch.ipv6):
-            routes[mac] = routes.get(mac, NOTHING) | prefixes
+    routes = routes_with_vms(network, switch, watch.ports, watch.next_hops, ipv6=watch.ipv6)
     return {mac: some for mac in sorted(routes) if (some := routes[mac] & watch.destinations)}
 
 

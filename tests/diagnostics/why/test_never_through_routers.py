@@ -12,6 +12,8 @@ from tests.diagnostics.why.test_routed_addresses import DROP, SEPARATE_UPLINK
 NO_SNAT = "lr-nat-del r2"
 SNAT = f"{NO_SNAT} -- --id=@n create NAT type=snat external_ip=172.16.0.11 logical_ip=10.0.2.0/24 {{}} -- add Logical_Router r2 nat @n"
 VIP = "lb-add vip {}:80 10.0.2.2:80 -- lr-lb-add r2 vip"
+GROUPED_VIP = """--id=@l create Load_Balancer 'vips:"{}:80"="10.0.2.2:80"' -- --id=@g create Load_Balancer_Group name=g load_balancer=@l
+-- add Logical_Router r2 load_balancer_group @g"""
 GATEWAY_ROUTER = "clear Logical_Router_Port r2-outside gateway_chassis ha_chassis_group -- set Logical_Router r2 options:chassis=node2"
 ULA = """add Logical_Router_Port r2-blue networks '"fd00:2::1/64"' -- lsp-set-addresses b '02:00:00:00:02:02 10.0.2.2 fd00:2::2'
 -- lsp-set-port-security b -- lsp-set-port-security a -- add Logical_Router_Port r1-red networks '"fd00:1::1/64"'
@@ -37,6 +39,8 @@ CASES = {
     "a floating IP in a second private subnet": ("lr-nat-add r2 dnat_and_snat 192.168.9.9 10.0.2.2", "b", UNCLEAR),
     "a distributed floating IP": ("lr-nat-add r2 dnat_and_snat 203.0.113.9 10.0.2.2 b 02:00:00:00:00:22", "b", UNCLEAR),
     "a VIP in a second private subnet": (VIP.format("192.168.9.9"), "b", UNCLEAR),
+    "a group's VIP in a second private subnet": (GROUPED_VIP.format("192.168.9.9"), "b", UNCLEAR),
+    "a group's VIP behind SNAT": (GROUPED_VIP.format("10.0.2.100"), "b", OK),
     "a VIP behind SNAT": (VIP.format("10.0.2.100"), "b", OK),
     "a cluster IP": (f"{VIP.format('10.96.0.10')} -- {GATEWAY_ROUTER}", "b", OK),
     "no SNAT": (NO_SNAT, "b", UNCLEAR),
