@@ -12,19 +12,21 @@ from functools import lru_cache
 from itertools import groupby
 from typing import Any, NamedTuple
 
+from pyovn.diagnostics.catalogue.hosts import runs_controller
+from pyovn.diagnostics.catalogue.upstream import NAMED, optional_groups, runs_upstream
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, mac_in
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS
 from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, Undecidable, exactly
 from pyovn.diagnostics.network.translations import distributed_addresses
-from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, OUTWARD, PAIRED, ReadNetwork
+from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.outside.inward import forwarded_between, routes_with_vms
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach import exchange, headers
 from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flows import TableId
 from pyovn.diagnostics.reach.headers import DESTINATION, DIMENSIONS, ETH_DST, ETH_SRC, IP_DST, IP_SRC
-from pyovn.diagnostics.reach.matches import match_predicate
+from pyovn.diagnostics.reach.matches import empty_groups, match_predicate
 from pyovn.diagnostics.reach.output import on_wire
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.parties import Party, PartyMember
@@ -35,6 +37,7 @@ from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, merged
 from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import Range, contains
 from pyovn.logical.tables import Pipeline
+from pyovn.ovsdb.row import replace as row_with
 from pyovn.packet import slot
 from pyovn.schemas import sb
 
@@ -43,6 +46,7 @@ MAX_STEPS = 20_000_000
 """The analysis is abandoned after this many steps, which take several minutes."""
 IPV6_FRAGMENT = 44
 EQUAL_PRIORITY = "which of two ACLs, policies or other flows with the same priority applies is undefined"
+MIXED_FLEET = "an ACL with an empty port group applies only on the hosts with pyovn's ovn-controller, and the packet's host is unknown"
 OUTSIDE_ROUTER = "a router outside may send it back in"
 
 
@@ -142,6 +146,8 @@ class ForgedWalk(SetWalk):
             for flow in rivals:
                 if taken - {flow.actions} and "^" not in flow.match:
                     self._try_again(flow, packets, before, left)
+                if "@" in flow.match:
+                    self._try_as_pyovn(flow, packets, before)
                 rest = self._try(flow, packets, left) if left else left
                 if rest is not left and len(taken) < 2:
                     taken.add(flow.actions)
@@ -157,6 +163,17 @@ class ForgedWalk(SetWalk):
             doubtful.doubt = doubtful.doubt or EQUAL_PRIORITY
             self._try(flow, doubtful, contested)
 
+    def _try_as_pyovn(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> None:
+        """Apply a flow that only upstream's hosts ignore to the packets on an unknown host, which `match_predicate` counts among those."""
+        empty = empty_groups(self.network, packets.datapath.key, optional_groups(flow.match))
+        if empty and _is_mixed_fleet(self.network):
+            doubtful = packets.copy(within(packets.fields[HOST], [(ANY_HOST, NO_HOST)], boxes)[0])
+            doubtful.doubt = doubtful.doubt or MIXED_FLEET
+            # In quotes, an empty group is the name of a port that does not exist.
+            match = NAMED.sub(lambda name: f'"{name[0]}"' if name[1] == "@" and name[2] in empty else name[0], flow.match)
+            if doubtful.boxes:
+                self._try(row_with(flow, match=match), doubtful, doubtful.boxes)
+
     def _split(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> Divided:
         """Like `SetWalk._split`, but flows cannot match the L4 ports of fragments, unless they read the ports from conntrack."""
         if not _tests_transport(flow.match):
@@ -169,6 +186,11 @@ class ForgedWalk(SetWalk):
             more, less = super()._split(flow, _as_fragment(packets, is_later=bool(is_later)), some) if some else ([], [])
             inside, outside = inside + more, outside + less
         return (tidy(inside), tidy(outside)) if inside else ([], boxes)
+
+
+@remembered
+def _is_mixed_fleet(network: ReadNetwork) -> bool:
+    return len({runs_upstream(row) for row in network.southbound.where(sb.Chassis) if runs_controller(row)}) > 1
 
 
 @lru_cache(maxsize=KEPT)
