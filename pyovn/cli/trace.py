@@ -145,9 +145,8 @@ def answer(
     request: Request, line: Options, env: Mapping[str, str], *, err: Writer, connect: Connect, open_switch: OpenSwitch | None
 ) -> str:
     """The output for a request."""
-    from dataclasses import replace
-
     from pyovn.cli.why.servers import fetch_through
+    from pyovn.core.value import replace
     from pyovn.diagnostics.trace.network import Network
     from pyovn.diagnostics.trace.request import answer as trace
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias, TypeVar
 
+from pyovn.core.value import Value
 from pyovn.diagnostics.trace.names import Names
 from pyovn.diagnostics.trace.network import Datapath, LogicalFlow, LogicalPort, Network
 from pyovn.diagnostics.trace.tree import Kind, Node
@@ -31,8 +32,7 @@ MAX_DEPTH = 4096 // 16
 """The maximum depth of nested table lookups, after which the trace reports a loop."""
 
 
-@dataclass(frozen=True, slots=True)
-class Assumptions:
+class Assumptions(Value, frozen=True):
     """The user's assumptions about state that no database has."""
 
     ct_states: tuple[int, ...] = ()

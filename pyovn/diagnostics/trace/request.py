@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass, field
 
+from pyovn.core.value import Value
 from pyovn.diagnostics.trace import fields, lookups, output, packets, tracking
 from pyovn.diagnostics.trace.engine import INPORT, Assumptions, Step, Trace, enter, pipeline_title
 from pyovn.diagnostics.trace.names import Names
@@ -22,15 +22,14 @@ SIMULATED = (fields, lookups, output, packets, tracking)
 """Importing these modules registers the simulations of the actions."""
 
 
-@dataclass(frozen=True, slots=True)
-class Request:
+class Request(Value, frozen=True):
     """The packet to trace, its datapath, the assumptions and the output formats."""
 
     microflow: str
     datapath: str = ""
     """The name or UUID of the datapath. If it is empty, the datapath of the microflow's `inport` is used."""
     forms: tuple[str, ...] = ("detailed",)
-    assumptions: Assumptions = field(default_factory=Assumptions)
+    assumptions: Assumptions = Assumptions()
     friendly_names: bool = True
     rules: Callable[[str], list[str]] | None = None
     rows: Callable[[str, str], Iterable[str]] | None = None
@@ -99,8 +98,7 @@ def _start(trace: Trace, datapath: Datapath, packet: PacketFields, root: Node) -
     enter(step, step.add_node(Kind.PIPELINE, pipeline_title(step, datapath, Pipeline.INGRESS)), datapath, Pipeline.INGRESS, packet)
 
 
-@dataclass(frozen=True, slots=True)
-class Fate:
+class Fate(Value, frozen=True):
     """The outcome of a trace: the ports by which packets leave the network, with those packets, and the packets that `ovn-controller`
     buffers."""
 
