@@ -232,7 +232,7 @@ def main() -> None:
         table = TABLES[name]
         command = f"bench/{table.command} {table.sizes[asked.small]}".strip()
         results[name] = measure(command, asked)
-        method = f"Commit `{commit}`, {asked.rounds} rounds of `{command}`{' on an idle machine' if asked.write else ''}"
+        method = f"Commit `{commit}`, {asked.rounds} runs of `{command}`{' on an idle machine' if asked.write else ''}"
         text = f"{manual_table(table, results[name])}\n{method}: {conditions(Path(os.environ['PYOVN_REFERENCE']))}\n"
         print(text, flush=True)
         if asked.write:
