@@ -176,7 +176,9 @@ def extensions() -> list[Extension]:
         libraries.append((files, name))
     # CI sets the level 0, because it only looks for code that mypyc compiles wrongly.
     level = os.environ.get("PYOVN_OPT_LEVEL", "2")
-    return mypycify([file for files, _ in libraries for file in files], separate=libraries, opt_level=level, debug_level="0")
+    # The other modules are not compiled, and `make lint` checks them. A type error that mypy sees in one must not fail an installation.
+    arguments = ["--follow-imports=silent", *(file for files, _ in libraries for file in files)]
+    return mypycify(arguments, separate=libraries, opt_level=level, debug_level="0")
 
 
 setup(
