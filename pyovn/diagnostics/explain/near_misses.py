@@ -113,7 +113,8 @@ def _by_port_group(question: Question, leg: Leg, step: TraceStep, condition: str
     """The reason if a condition fails because a port group is empty, or because of the way in which hosts see port groups."""
     titles = {name: describe(nb.PortGroup, name, {}) or f"port group {name}" for name in re.findall(r"@([\w.]+)", condition)}
     if titles and _holds(question, leg, step, condition, on_one_host=True):
-        return f"{called(leg.port)} is on another host, and a host knows only its own members of {some_of(list(titles.values()))}"
+        groups = some_of(list(titles.values()))
+        return f"{called(leg.port)} is on another host, and a host knows only its own members of {groups}; ovn-trace does not show this"
     if titles and not question.southbound.among(sb.PortGroup, "name", [f"{step.datapath.key}_{name}" for name in titles]):
         return f"{some_of(list(titles.values()))} has no member on this switch"
     empty = empty_groups(question.network, step.datapath.key, optional_groups(condition))

@@ -262,4 +262,7 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
         return Unclear(f"{text} is a {kind}; name one of its VMs, or ask about all of them with `pyovn why --from` and `--to`")
     near = nearest(text, {*(row.name for row in rows), *ports_by_machine(network), *groups, *switches, INTERNET.key}, 0.6)
     advice = f"did you mean {' or '.join(near)}?" if near else "`ovn-nbctl show` lists the ports"
+    if any(row.type == "remote" for row in rows):
+        advice += " " if near else ". "
+        advice += "If it is in another availability zone or on another Kubernetes node, use the databases there"
     return Unclear(f"there is no port, VM or address {text}; {advice}")

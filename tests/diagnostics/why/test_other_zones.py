@@ -384,3 +384,7 @@ def test_replies_through_a_transit_router_are_unknown_and_need_its_tunnel_key(zo
     for row in ("Logical_Router between", "Logical_Router_Port r1-web"):
         outcome = gate(zones, "must vm1 10.0.7.5", f"--dry-run set {row} options:requested-tnl-key=99")
         assert outcome.status == ("between" in row), outcome.err
+
+
+def test_unknown_name_may_be_in_another_availability_zone(zones):
+    assert "If it is in another availability zone" in zones.sh("node1", "pyovn why shop/app vm1").err
