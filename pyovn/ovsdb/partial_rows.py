@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import repeat
 from typing import Any, NoReturn, TypeVar
 
-from pyovn.ovsdb.row import Table, column_default, make
+from pyovn.ovsdb.row import Table, column_type, default_of, make
 
 T = TypeVar("T", bound=Table)
 
@@ -29,7 +29,7 @@ def typed_rows(table: type[T], rows: Sequence[Mapping[str, Any]]) -> list[T]:
         if name not in rows[0]:
             columns.append(repeat(_NotFetched()))
             continue
-        values, default = [row[name] for row in rows], column_default(table, name)
+        values, default = [row[name] for row in rows], default_of(column_type(table, name))
         if isinstance(default, tuple):
             values = [tuple(value) if type(value) is list else (value,) for value in values]
         elif default is None or values[0] == []:

@@ -262,10 +262,9 @@ def defaults_of(table: type[Table]) -> dict[str, Any]:
     return {name: default_of(column.type) for name, column in table_schema(table).columns.items()}
 
 
-@cache
-def column_default(table: type[Table], name: str) -> Any:
-    """The default value of a declared table's column. Unlike `defaults_of`, this parses only one annotation."""
-    return default_of(_declared(table.__module__, table.__annotations__[name])[0])
+def column_type(table: type[Table], name: str) -> Type:
+    """The type of a declared table's column. Unlike `table_schema`, this parses only one annotation."""
+    return _declared(table.__module__, table.__annotations__[name])[0]
 
 
 def default_of(type_: Type) -> Any:

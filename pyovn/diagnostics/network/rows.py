@@ -9,7 +9,7 @@ from typing import Any, TypeAlias, TypeVar
 from pyovn import forward
 from pyovn.diagnostics.network.fetch import Fetch, elements
 from pyovn.diagnostics.network.memory import ResultCache
-from pyovn.ovsdb.row import Table, table_schema
+from pyovn.ovsdb.row import Table, column_type
 from pyovn.schemas import sb
 
 T = TypeVar("T", bound=Table)
@@ -58,7 +58,7 @@ def _conditions(table: type[Table], column: str, values: list[Any]) -> list[list
         return [[]]
     if column == "_uuid":
         return [[column, "==", ["uuid", value]] for value in values]
-    kind = table_schema(table).columns[column].type
+    kind = column_type(table, column)
     if kind.is_map:
         return [[column, "includes", ["map", [list(pair)]]] for pair in values]
     function, is_empty = "==" if kind.max == 1 else "includes", [column, "==", ["set", []]]
@@ -94,6 +94,10 @@ class FetchedRows:
         lookups = self._by(table, column, columns)
         missing = [] if lookups.is_complete else [value for value in values if value not in lookups.found]
         if not missing:
+            return lookups
+        usual = self._lookups[table].get((column, None))
+        if usual and usual.found.keys() >= set(missing) and set(usual.columns) >= set(lookups.columns):
+            lookups.found |= {value: dict(usual.found[value]) for value in missing}
             return lookups
         lookups.requests += 1
         size = len(missing) + (len(lookups.found) if lookups.requests > FEW else 0)

@@ -199,13 +199,16 @@ class ReadNetwork:
         """The ports of a datapath, or those of one type, sorted by name."""
         return [port for row in self.bindings(datapath) if kind in (None, row.type) and (port := self.port(row.logical_port))]
 
+    def prefetch_links(self) -> None:
+        """Fetch all ports that link datapaths. Many single look-ups would fetch the whole table, most of whose rows are VMs."""
+        for rows in self.southbound.prefetch(sb.PortBinding, "type", PAIRED).found.values():
+            self.southbound.note(sb.PortBinding, "logical_port", rows.values())
+
     def peers(self, datapath: str) -> list[LogicalPort]:
         """The ports of other datapaths that are linked to this one."""
         sides = [port for port in self.ports(datapath) if PortOptions.peer in port.options]
         if len(sides) > MANY:
-            # So many look-ups would fetch the whole table, most of whose rows are VMs.
-            for rows in self.southbound.prefetch(sb.PortBinding, "type", PAIRED).found.values():
-                self.southbound.note(sb.PortBinding, "logical_port", rows.values())
+            self.prefetch_links()
         self.southbound.prefetch(sb.PortBinding, "logical_port", [PortOptions.peer(port.options) for port in sides])
         return list(filter(None, map(self.peer, sides)))
 

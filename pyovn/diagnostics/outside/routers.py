@@ -16,13 +16,14 @@ from pyovn.diagnostics.network.links import has_gateway, own_addresses
 from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, PUBLIC, subnets
 from pyovn.diagnostics.network.ranges import RangeSet
+from pyovn.diagnostics.network.rows import FEW
 from pyovn.diagnostics.network.translations import external_addresses, translating
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.leases import ON_LINK, leases
 from pyovn.diagnostics.outside.model import Interface, Machine, Router
 from pyovn.diagnostics.outside.segments import Segment, physical_ports, toward_outside
 from pyovn.diagnostics.trace.network import LogicalPort
-from pyovn.schemas import nb
+from pyovn.schemas import nb, sb
 
 T = TypeVar("T")
 _DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
@@ -214,7 +215,16 @@ def possible_route(network: ReadNetwork, address: PortAddress, port: LogicalPort
 def _uplinks(network: ReadNetwork, datapath: str) -> list[tuple[str, PortAddress]]:
     """The addresses of a datapath's routers on the nearest physical networks, with their switches."""
     inside, outside = toward_outside(network, datapath)
+    if len(outside) > FEW:
+        _prefetch_uplinks(network)
     return [(switch, own) for switch in outside for port, own in network.routers(switch) if port.datapath in inside]
+
+
+@remembered
+def _prefetch_uplinks(network: ReadNetwork) -> None:
+    """Saves two requests for each switch with a physical network, of which ovn-kubernetes has one for each node."""
+    network.southbound.prefetch(sb.PortBinding, "datapath", physical_ports(network))
+    network.prefetch_links()
 
 
 class PhysicalPath(NamedTuple):

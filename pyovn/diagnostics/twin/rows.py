@@ -23,6 +23,7 @@ from pyovn.schemas.sb_settings import FlowIds, PortOptions
 T = TypeVar("T", bound=Table)
 
 _OUTPUT = re.compile(r'outport = "([^"]*)"; output;')
+_UNICAST_MAC = re.compile(r"eth\.(?:src|dst) == \{?(\w[02468ace](?::\w\w){5})")
 _WHOLE = (sb.SBGlobal, sb.Meter, sb.MeterBand, sb.DHCPOptions, sb.DHCPv6Options, sb.ACLID)
 _APPLIES = "applies_empty_port_groups"
 _OF_DATAPATH = (sb.PortBinding, sb.MulticastGroup, sb.MACBinding, sb.StaticMACBinding)
@@ -36,13 +37,13 @@ class _Copy:
     """The rows that have been fetched so far."""
 
     def __init__(self, fetch: Fetch) -> None:
-        self._fetch = fetch
+        self.fetch = fetch
         self.rows: dict[str, Table] = {}
 
     def read(self, table: type[T], column: str = "", values: Iterable[object] = ("",), function: str = "==") -> list[T]:
         """The rows in which a column has one of the values; all rows without a column."""
         conditions = [[column, function, value] if column else [] for value in values]
-        found = self._fetch(table, conditions, ("_uuid", *table.__columns__)) if conditions else []
+        found = self.fetch(table, conditions, ("_uuid", *table.__columns__)) if conditions else []
         return [row for rows in found for row in rows]
 
     def keep(self, rows: list[T]) -> list[T]:
@@ -70,9 +71,10 @@ def copy_southbound(fetch: Fetch, datapaths: Collection[str], hosts: Collection[
     for own_table in _OF_DATAPATH:
         copy.take(own_table, "datapath", _references(datapaths))
     groups = {row.uuid for row in copy.take(sb.LogicalDPGroup, "datapaths", _references(datapaths), "includes")}
-    flows = copy.take(sb.LogicalFlow, "logical_datapath", _references(datapaths))
+    gone = _remove_other_routers(copy)
+    flows = [flow for datapath in sorted(datapaths) for flow in _copy_flows(copy, datapath, gone.get(datapath, set()))]
     flows += copy.take(sb.LogicalFlow, "logical_dp_group", _references(groups))
-    _copy_sets(copy, _without_other_routers(copy, flows), variables, keys)
+    _copy_sets(copy, flows, variables, keys)
     for balancer in copy.read(sb.LoadBalancer):
         users = {*balancer.datapaths, balancer.datapath_group, balancer.ls_datapath_group, balancer.lr_datapath_group}
         if not users.isdisjoint({*groups, *datapaths}):
@@ -87,31 +89,42 @@ def copy_southbound(fetch: Fetch, datapaths: Collection[str], hosts: Collection[
     return _database_of(copy.rows)
 
 
-def _without_other_routers(copy: _Copy, flows: list[sb.LogicalFlow]) -> list[sb.LogicalFlow]:
-    """Remove the ports that lead to datapaths outside the copy, and the flows that exist only for these ports. Returns the other flows.
-
-    A provider switch has such a port for each tenant.
+def _remove_other_routers(copy: _Copy) -> dict[str, set[str]]:
+    """Remove the ports that lead to datapaths outside the copy, of which a provider switch has one for each tenant. Returns their names
+    by switch.
     """
     ports = {row.logical_port: row for row in copy.rows.values() if isinstance(row, sb.PortBinding)}
     switches = {row.uuid for row in copy.rows.values() if isinstance(row, sb.DatapathBinding) and not datapath_of(row).is_router}
-    sides = (row for row in ports.values() if row.type in PAIRED and row.datapath in switches)
-    gone = {row.logical_port for row in sides if PortOptions.peer(row.options) not in ports}
-    for name in gone:
-        del copy.rows[ports[name].uuid]
-    # The flows of a port have the same stage hint as the one that sends its frames to it.
-    hints = {_origin(flow) for flow in flows if (output := _OUTPUT.fullmatch(flow.actions)) and output[1] in gone}
+    gone: dict[str, set[str]] = {}
+    for row in ports.values():
+        if row.type in PAIRED and row.datapath in switches and PortOptions.peer(row.options) not in ports:
+            gone.setdefault(row.datapath, set()).add(row.logical_port)
+            del copy.rows[row.uuid]
+    return gone
+
+
+def _copy_flows(copy: _Copy, datapath: str, gone: set[str]) -> list[sb.LogicalFlow]:
+    """Copy a datapath's own flows, except for those that exist only for the ports that are `gone`."""
+    if not gone:
+        return copy.take(sb.LogicalFlow, "logical_datapath", _references([datapath]))
+    (flows,) = copy.fetch(sb.LogicalFlow, [["logical_datapath", "==", ["uuid", datapath]]], ("_uuid", "match", "actions", "external_ids"))
+    # A port's flows have the stage hint of the one that sends its frames to it. Those without a hint match its MAC address.
+    hints, macs = set[str](), set[str]()
     for flow in flows:
-        if _origin(flow) in hints and all(_origin(flow)):
-            del copy.rows[flow.uuid]
-    return [flow for flow in flows if flow.uuid in copy.rows]
+        if (output := _OUTPUT.fullmatch(flow.actions)) and output[1] in gone:
+            hints.add(FlowIds.stage_hint(flow.external_ids))
+            macs.update(_UNICAST_MAC.findall(flow.match))
+    used = []
+    for flow in flows:
+        hint = FlowIds.stage_hint(flow.external_ids)
+        is_used = hint not in hints if hint else macs.isdisjoint(_UNICAST_MAC.findall(flow.match))
+        if is_used:
+            used.append(flow.uuid)
+    return copy.take(sb.LogicalFlow, "_uuid", _references(used))
 
 
 def idle_port(host: str) -> str:
     return f"idle-{host}"
-
-
-def _origin(flow: sb.LogicalFlow) -> tuple[str | None, str]:
-    return flow.logical_datapath, FlowIds.stage_hint(flow.external_ids)
 
 
 def _copy_sets(copy: _Copy, flows: list[sb.LogicalFlow], variables: list[sb.ChassisTemplateVar], keys: list[int]) -> None:

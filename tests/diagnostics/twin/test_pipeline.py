@@ -77,6 +77,9 @@ def test_copy_leaves_out_the_other_tenant(tenants, monkeypatch):
     names = {table: set(copies[0].tables[table].rows.values()) for table in ("Datapath_Binding", "Port_Binding")}
     assert {row.external_ids["name"] for row in names["Datapath_Binding"]} == {"red", "r1", "outside"}
     assert {row.logical_port for row in names["Port_Binding"]}.isdisjoint({"b", "outside-r2"})
+    macs = {row.logical_port: row.mac[0].split()[0] for row in tenants.rows(sb.PortBinding) if row.mac}
+    matches = " ".join(row.match for row in copies[0].tables["Logical_Flow"].rows.values())
+    assert f"eth.src == {{{macs['r1-outside']}" in matches and f"eth.src == {{{macs['r2-outside']}" not in matches
 
 
 @pytest.mark.parametrize(
