@@ -112,7 +112,7 @@ TABLES = {
 }
 IN_README = (
     ("One TCP stream on one host, eBPF against Linux routing (Gbit/s)", "one-host", "tcp"),
-    ("A packet that matches no cached flow, against Open vSwitch (µs of CPU)", "slow-path", MISS),
+    ("A cache miss in a burst of packets, against Open vSwitch (µs of CPU)", "slow-path", MISS),
     ("Compiling 1,000 tenants, against OVN (s)", "cloud", COMPILATION),
 )
 """The title, table and row of each figure. The README shows the table's first two columns."""
