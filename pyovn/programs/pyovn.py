@@ -34,7 +34,7 @@ COMMANDS = {
     "graph": ("pyovn.programs.subcommands.graph:main", "draw the logical network and the hosts as text or SVG"),
 }
 """For each command: its function, which takes the arguments and returns the exit status, and its description."""
-READING = ("why", "check", "problems", "preview", "doctor", "map", "graph")
+READING = ("why", "check", "outside", "problems", "preview", "doctor", "map", "graph")
 """The commands that only read, and look for the databases of other installations."""
 
 

@@ -1,5 +1,8 @@
 """The tools find the databases of other installations. Each is a mock: a directory with its files."""
 
+import subprocess
+import sys
+
 import pytest
 
 from pyovn.cli.tls_variable import tls_words
@@ -36,3 +39,16 @@ def test_microovn_has_remotes_a_switch_and_a_client_certificate(tmp_path):
 @pytest.mark.parametrize("variable", ["OVN_RUNDIR", "OVN_NB_DB", "OVN_SB_DB"])
 def test_choice_of_the_user_is_kept(tmp_path, variable):
     assert settings_with(tmp_path, KOLLA, **{variable: "chosen"}) == {}
+
+
+@pytest.mark.parametrize("command", ["why a b", "outside"])
+def test_command_connects_to_the_databases_that_were_found(tmp_path, command):
+    program = f"""
+from pyovn.programs import pyovn
+from pyovn.programs.client import installations
+installations.installed_settings = lambda env: {{"OVN_RUNDIR": "{tmp_path}/found"}}
+pyovn.run({command.split()})
+"""
+    env = dict.fromkeys(("OVN_RUNDIR", "OVS_RUNDIR"), str(tmp_path))
+    done = subprocess.run([sys.executable, "-c", program], env=env, capture_output=True, text=True, timeout=60, check=False)
+    assert "found/ovnnb_db.sock" in done.stderr
