@@ -19,7 +19,7 @@ from pyovn import forward
 from pyovn.controller import stopwatches
 from pyovn.controller.binding.additional import companion_operations
 from pyovn.controller.binding.claims import Claims
-from pyovn.controller.binding.ha import NewSessions, bfd_operations
+from pyovn.controller.binding.ha import Outages, bfd_operations
 from pyovn.controller.binding.ports import CLAIMED, NO_PORT, UNBOUND, UNMARKED, Binding, Marked, binding_operation
 from pyovn.controller.binding.progress import Progress
 from pyovn.controller.binding.unbound import Collisions
@@ -115,7 +115,7 @@ class Controller:
         and ports be removed from the bridge.
         """
         self._claims = Claims(self.db)
-        self._new_sessions = NewSessions(self.db)
+        self._outages = Outages(self.db)
         self.ownership = Ownership(self.db)
         self._leaving = False
         self._bridge = ""
@@ -214,7 +214,7 @@ class Controller:
         if self._leaving:
             self._leave()
             return False
-        self._new_sessions.follow(now)
+        self._outages.follow(now)
         self._log_problems()
         if self.ownership.rival or foreign_version(self.db) is not None:
             if self._may_write_network(now):
@@ -230,7 +230,7 @@ class Controller:
         if self._is_computing or self.desk.is_behind:
             return self._now
         desk = self.desk.due() if self.switch.connected else NEVER
-        others = (self.progress, self._claims, self._new_sessions, self.ownership, self.zones.grace, self.sb, self.ovs)
+        others = (self.progress, self._claims, self._outages, self.ownership, self.zones.grace, self.sb, self.ovs)
         return min(self.switch.due(), desk, *(other.due(self._now) for other in others))
 
     def take(self) -> list[object]:

@@ -107,10 +107,10 @@ class Ready(NamedTuple):
     """The datapath and the tunnel key that the flows are for. They may change when the port is recreated."""
 
 
-class StartingSession(NamedTuple):
-    """Records that the BFD session with a chassis has had no time to come up. Its key is the chassis's UUID."""
+class LastingOutage(NamedTuple):
+    """Records that the BFD session with a chassis has been down for longer than its start takes."""
 
-    until_s: float
+    chassis_name: str
 
 
 class SwitchAway(NamedTuple):

@@ -43,7 +43,7 @@ from pyovn.schemas.sb_settings import ChassisReports, PortOptions
 from pyovn.schemas.setting import fault
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 
-BFD_KEYS = ChassisReports.ovn_tunnels_down, ChassisReports.ovn_tunnels_starting
+BFD_KEYS = ChassisReports.ovn_tunnels_down, ChassisReports.ovn_tunnels_newly_down
 """The keys in `Chassis_Private.external_ids` that list, for `pyovn why`, the chassis to which BFD is down, separated by commas. They
 are not listed as problems, because BFD is normally down during startup.
 """

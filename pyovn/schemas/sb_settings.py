@@ -279,8 +279,8 @@ class ChassisReports(Settings, of="Chassis_Private.external_ids"):
     ovn_tunnels_down = Text("ovn-tunnels-down", "names of chassis, separated by commas", readers=("pyovn",), only_here=True)
     """The chassis to which this host's tunnels are down according to BFD, for `pyovn why`."""
 
-    ovn_tunnels_starting = Text("ovn-tunnels-starting", "names of chassis, separated by commas", readers=("pyovn",), only_here=True)
-    """Those of `ovn-tunnels-down` whose BFD sessions are new, and may still come up."""
+    ovn_tunnels_newly_down = Text("ovn-tunnels-newly-down", "names of chassis, separated by commas", readers=("pyovn",), only_here=True)
+    """Those of `ovn-tunnels-down` that have been down for only a few seconds. Their BFD sessions may merely be starting."""
 
 
 class HAChassisIds(Settings, of="HA_Chassis.external_ids"):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.controller.facts import CONDITIONAL, SWITCH, Conditional, Fact, Ready, StartingSession, SwitchAway, is_copied
+from pyovn.controller.facts import CONDITIONAL, SWITCH, Conditional, Fact, LastingOutage, Ready, SwitchAway, is_copied
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.interfaces import TUNNELS_TO, ofport, parse_tunnel_id
 from pyovn.controller.network import network_option
@@ -18,7 +18,7 @@ from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports, GlobalOptio
 from pyovn.schemas.vswitch_settings import BFDConfig, PortIds
 
 START_S = 5.0
-"""The time that a new BFD session gets to come up. Until then, its ends send only one packet a second."""
+"""The time that a BFD session gets to come up, for example after a restart. Until then, its ends send one packet a second."""
 TIMINGS = {
     BFDConfig.min_rx: GlobalOptions.bfd_min_rx,
     BFDConfig.decay_min_rx: GlobalOptions.bfd_decay_min_rx,
@@ -140,59 +140,59 @@ def is_alive(db: Engine, chassis: str) -> bool:
     """Whether a BFD session with the chassis is up on any tunnel. False while ovs-vswitchd is disconnected, because the
     state is unknown.
     """
-    return not db.get(SwitchAway, SWITCH) and any(row.bfd_status.get("state") == "up" for row in _interfaces_to(db, chassis))
-
-
-def _interfaces_to(db: Engine, chassis: str) -> Iterator[vswitch.Interface]:
+    if db.get(SwitchAway, SWITCH):
+        return False
     row = db.get(sb.Chassis, chassis)
     for tunnel in TUNNELS_TO(db, row.name) if row else ():
-        for uuid in db.find(vswitch.Interface, "ofport", tunnel.ofport):
-            interface = db.get(vswitch.Interface, uuid)
-            if interface and interface.type == tunnel.type:
-                yield interface
+        for interface in db.find(vswitch.Interface, "ofport", tunnel.ofport):
+            state = db.get(vswitch.Interface, interface)
+            if state and state.type == tunnel.type and state.bfd_status.get("state") == "up":
+                return True
+    return False
 
 
-def _peer(db: Engine, chassis: str) -> Iterator[str]:
-    yield chassis
+def _bfd_down(db: Engine, chassis: str) -> Iterator[str]:
+    row = db.get(sb.Chassis, chassis)
+    if row and not is_alive(db, chassis) and not db.get(SwitchAway, SWITCH) and TUNNELS_TO(db, row.name):
+        yield row.name
 
 
-_PEERS = each((SESSIONS, _peer))
+def _reports(db: Engine, name: str) -> Iterator[tuple[str, str]]:
+    yield ChassisReports.ovn_tunnels_down, name
+    if not db.get(LastingOutage, name):
+        yield ChassisReports.ovn_tunnels_newly_down, name
 
 
-class NewSessions:
-    """Keeps a `StartingSession` for each new BFD session for `START_S`."""
+_DOWN = each((SESSIONS, _bfd_down))
+BFD_DOWN = index((_DOWN, _reports))
+"""The names of the chassis to which BFD is down, by the key under which the host reports them."""
+
+
+class Outages:
+    """Keeps a `LastingOutage` for each BFD session that has been down for `START_S`."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
-        self._starting: dict[str, StartingSession] = {}
+        self._deadlines: dict[str, float] = {}
 
     def follow(self, now: float) -> None:
-        """Call this before BFD is enabled on the tunnels."""
-        facts = []
-        for chassis in self._db.take(_PEERS).gained:
-            if not any(row.bfd for row in _interfaces_to(self._db, chassis)):
-                earlier, self._starting[chassis] = self._starting.get(chassis), StartingSession(now + START_S)
-                facts.append(Fact(StartingSession, chassis, earlier, self._starting[chassis]))
-        for chassis, session in list(self._starting.items()):
-            if session.until_s <= now:
-                facts.append(Fact(StartingSession, chassis, self._starting.pop(chassis), None))
+        db, facts, down = self._db, [], self._db.take(_DOWN)
+        for name in down.lost:
+            self._deadlines.pop(name, None)
+            if outage := db.get(LastingOutage, name):
+                facts.append(Fact(LastingOutage, name, outage, None))
+        self._deadlines |= dict.fromkeys(down.gained, now + START_S)
+        for name, deadline in list(self._deadlines.items()):
+            if deadline <= now:
+                del self._deadlines[name]
+                facts.append(Fact(LastingOutage, name, db.get(LastingOutage, name), LastingOutage(name)))
         if facts:
-            self._db.feed(facts)
+            db.feed(facts)
 
     def due(self, now: float) -> float:
-        return min((session.until_s for session in self._starting.values() if session.until_s > now), default=NEVER)
+        return min((deadline for deadline in self._deadlines.values() if deadline > now), default=NEVER)
 
 
-def _bfd_down(db: Engine, chassis: str) -> Iterator[tuple[str, str]]:
-    row = db.get(sb.Chassis, chassis)
-    if row and not is_alive(db, chassis) and not db.get(SwitchAway, SWITCH) and TUNNELS_TO(db, row.name):
-        yield ChassisReports.ovn_tunnels_down, row.name
-        if db.get(StartingSession, chassis):
-            yield ChassisReports.ovn_tunnels_starting, row.name
-
-
-BFD_DOWN = index((SESSIONS, _bfd_down))
-"""The names of the chassis to which BFD is down, by the key under which the host reports them."""
 """Under the key "", the names of the chassis whose required BFD session is not up."""
 
 

@@ -46,8 +46,8 @@ def is_bfd_down(network: ReadNetwork, near: Host, far: Host) -> bool:
     return _is_reported(network, near, far, ChassisReports.ovn_tunnels_down)
 
 
-def is_bfd_starting(network: ReadNetwork, near: Host, far: Host) -> bool:
-    return _is_reported(network, near, far, ChassisReports.ovn_tunnels_starting)
+def is_bfd_newly_down(network: ReadNetwork, near: Host, far: Host) -> bool:
+    return _is_reported(network, near, far, ChassisReports.ovn_tunnels_newly_down)
 
 
 def _is_reported(network: ReadNetwork, near: Host, far: Host, key: str) -> bool:

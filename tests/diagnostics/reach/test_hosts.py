@@ -21,7 +21,7 @@ def test_tunnel_is_down_if_either_of_its_hosts_reports_that_bfd_is_down(reporter
     assert answer.startswith("no") and "BFD is down on the tunnel" in answer
 
 
-def test_answer_is_unknown_until_a_new_bfd_session_has_had_time_to_come_up():
+def test_answer_is_unknown_until_a_bfd_session_has_had_time_to_come_up():
     net, question = in_lab(), "pyovn why vm1 vm2 icmp"
     net.must("node2", "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.168.0.22")
     net.must("node1", "ovn-nbctl --wait=hv lrp-set-gateway-chassis r1-outside node2")
@@ -29,5 +29,9 @@ def test_answer_is_unknown_until_a_new_bfd_session_has_had_time_to_come_up():
     assert answer.startswith("unknown: BFD is down") and "ask again" in answer
     net.wait(START_S + 0.1)
     assert net.sh("node1", question).out.startswith("no: BFD is down")
-    net.must("node1", "ovn-ctl restart_controller")
-    assert net.sh("node1", question).out.startswith("no: BFD is down")
+    net.must("node2", "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.168.0.2")
+    net.wait(START_S)
+    assert net.sh("node1", question).out.startswith("yes")
+    net.must("node2", "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.168.0.22")
+    net.wait(START_S - 0.5)
+    assert net.sh("node1", question).out.startswith("unknown: BFD is down")

@@ -17,7 +17,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.endpoints import owners
 from pyovn.diagnostics.network.fetch import present
-from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_bfd_down, is_bfd_starting, is_mapped
+from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_bfd_down, is_bfd_newly_down, is_mapped
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, on_host
 from pyovn.diagnostics.reach.physical import is_vxlan
@@ -186,7 +186,7 @@ def _tunnel(question: Question, near: int, far: int) -> Iterator[Cause]:
         ends = " and ".join(f"{host.title} ({some_of(sorted(host.ips))})" for host in (first, second))
         types = "/".join(sorted(first.types))
         fact = f"BFD is down on the tunnel between {ends}: a host is down, its address is wrong, or a firewall drops {types}"
-        is_starting = is_bfd_starting(network, first, second)
-        yield Cause(fact, Row("Chassis", second.title, "encaps"), (on_host("ovs-appctl bfd/show", first.title),), certain=not is_starting)
-        if is_starting:
-            yield Cause("the BFD session is new, and may still come up; ask again in a few seconds", certain=False)
+        is_recent = is_bfd_newly_down(network, first, second)
+        yield Cause(fact, Row("Chassis", second.title, "encaps"), (on_host("ovs-appctl bfd/show", first.title),), certain=not is_recent)
+        if is_recent:
+            yield Cause("the BFD session may merely be starting; ask again in a few seconds", certain=False)
