@@ -64,9 +64,26 @@ def _search(store: Store, table: type[T], condition: list[Any]) -> list[T]:
     column, function, value = condition[0], condition[1], plain(condition[2])
     if column == "_uuid":
         return [rows[value]] if value in rows else []
-    if function == "includes":
-        return [row for row in rows.values() if value in getattr(row, column)]
-    return list(store.find(table, column, value))
+    if function == "==" and not isinstance(value, list | dict):
+        return list(store.find(table, column, value))
+    return list(filter(_selector(condition), rows.values()))
+
+
+def _selector(condition: list[Any]) -> Callable[[Table], bool]:
+    """The test of whether a row meets a condition with `==` or `includes`, whose value is an atom, a set or a map."""
+    if not condition:
+        return lambda row: True
+    column, wanted = "uuid" if condition[0] == "_uuid" else condition[0], _as_set(plain(condition[2]))
+    if condition[1] == "==":
+        return lambda row: _as_set(getattr(row, column)) == wanted
+    return lambda row: _as_set(getattr(row, column)) >= wanted
+
+
+def _as_set(value: Any) -> set[Any]:
+    """The pairs of a map, the elements of a set, or any other value if there is one."""
+    if isinstance(value, dict):
+        return set(value.items())
+    return set(value if isinstance(value, list | tuple) else present(value))
 
 
 def elements(row: Table, column: str) -> tuple[Any, ...]:
@@ -98,7 +115,8 @@ def undone(fetch: Fetch, changes: Iterable[Change]) -> Fetch:
     def fetch_old(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
         old, results = changed.get(table, {}), []
         for condition, rows in zip(conditions, fetch(table, conditions, columns)):
-            earlier = [row for row in old.values() if row and (not condition or plain(condition[2]) in elements(row, condition[0]))]
+            is_selected = _selector(condition)
+            earlier = [row for row in old.values() if row and is_selected(row)]
             results.append([row for row in rows if row.uuid not in old] + earlier)
         return results
 

@@ -5,7 +5,7 @@ import random
 import pytest
 
 from pyovn.cli.why import servers
-from pyovn.diagnostics.network.fetch import MANY_CONDITIONS, fetch_in
+from pyovn.diagnostics.network.fetch import MANY_CONDITIONS, fetch_in, undone
 from pyovn.diagnostics.network.memory import ROWS_PER_ENTRY, ResultCache, RowListCache
 from pyovn.diagnostics.network.rows import FEW, MANY, FetchedRows
 from pyovn.lab import load
@@ -39,6 +39,40 @@ def counting(store):
         return fetch(table, conditions, columns)
 
     return FetchedRows(counted, {TABLE: "name protocol"}, ResultCache()), requests
+
+
+@pytest.mark.parametrize(
+    ("condition", "names"),
+    [
+        ([], "a b c"),
+        (["protocol", "==", "udp"], "b"),
+        (["protocol", "==", ["set", []]], "a"),
+        (["protocol", "includes", "tcp"], "c"),
+        (["selection_fields", "==", ["set", []]], "a"),
+        (["selection_fields", "==", ["set", ["ip_src", "ip_dst"]]], "c"),
+        (["selection_fields", "includes", "ip_src"], "b c"),
+        (["options", "==", ["map", []]], "a"),
+        (["options", "includes", ["map", [["reject", "true"]]]], "b c"),
+        (["options", "includes", ["map", [["reject", "false"]]]], ""),
+    ],
+    ids=str,
+)
+def test_conditions_select_rows_in_a_store_and_among_deleted_rows(condition, names):
+    store = Local(empty_database())
+    rows = [
+        {"name": "a"},
+        {"name": "b", "protocol": "udp", "selection_fields": ("ip_src",), "options": {"reject": "true"}},
+        {"name": "c", "protocol": "tcp", "selection_fields": ("ip_dst", "ip_src"), "options": {"event": "true", "reject": "true"}},
+    ]
+
+    def selected(fetch):
+        return sorted(row.name for row in fetch(TABLE, [condition], ("_uuid", "name"))[0])
+
+    commit(store, *(Insert(TABLE, row) for row in rows))
+    assert selected(fetch_in(store)) == names.split()
+    store.take_changes()
+    commit(store, Delete(TABLE, []))
+    assert selected(undone(fetch_in(store), store.take_changes())) == names.split()
 
 
 @pytest.mark.parametrize("capacity", [0, 50, 1000])

@@ -88,6 +88,7 @@ def test_every_diagnostic_command_reads_database_files(tmp_path, capsys, damage,
     for command, status, said in (
         (lambda: why.main([*files, "--no-hosts", "web3", "db2", "tcp/5432"]), 1, "ACL to-lport 1001 of port group sg"),
         (lambda: why.check([*files, "--no-hosts", "--well-behaved", str(tmp_path / "expected")]), 0, "1 of 1 hold"),
+        (lambda: why.check([*files, "--well-behaved", str(tmp_path / "expected")]), 0, "1 of 1 hold"),
         (lambda: graph.main(files), 0, "switch web"),
         (lambda: run_nbctl("problems"), 0, ""),
         (lambda: run_nbctl("--preview", "lsp-del", "db2"), 0, "lost"),
