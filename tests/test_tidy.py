@@ -27,9 +27,10 @@ MAX_FOLDERS = 4
 
 LAYERS = (
     ("core",), ("packet", "ebpf"), ("vswitch.datapath.ebpf.program",), ("ovsdb",), ("runtime",), ("schemas",), ("query",),
-    ("query.edits",), ("openflow",), ("logical",), ("diagnostics.catalogue", "diagnostics.network.rows"),
-    ("northd", "controller", "vswitch", "vswitch.ipsec", "interconnect", "vtep", "diagnostics.trace"),
-    ("diagnostics.outside.model",), ("diagnostics.network",), ("diagnostics.outside",), ("diagnostics.reach",),
+    ("query.edits",), ("openflow",), ("logical",), ("catalogue",),
+    ("northd", "controller", "vswitch", "vswitch.ipsec", "interconnect", "vtep", "diagnostics.database"),
+    ("diagnostics.network", "diagnostics.trace"), ("diagnostics.clouds",), ("diagnostics.endpoints",), ("diagnostics.outside",),
+    ("diagnostics.reach",),
     ("diagnostics.twin",), ("diagnostics.checks",), ("diagnostics.explain", "diagnostics.picture"), ("diagnostics.policy",),
     ("diagnostics.map", "diagnostics.observe", "diagnostics.doctor"),
     ("cli", "diagnostics.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"), ("programs",),
@@ -41,10 +42,6 @@ modules from any row.
 """
 PART_OF = {"vswitch.datapath.ebpf": "vswitch.host", "vswitch.datapath.module": "vswitch.host"}
 """The userspace parts of the eBPF and kernel module datapaths use the operating system, so they belong to the layer of `vswitch.host`."""
-PART_OF["diagnostics.clouds"] = "diagnostics.network"
-"""The adapters read the network, whose look-up of names asks them."""
-PART_OF |= dict.fromkeys(("diagnostics.network.fetch", "diagnostics.network.memory"), "diagnostics.network.rows")
-"""ovn-trace uses the cache of rows too."""
 KERNEL_CODE = "pyovn/vswitch/datapath/ebpf/program/"
 
 LEVEL = {package: level for level, row in enumerate(LAYERS) for package in row}

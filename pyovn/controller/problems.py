@@ -7,6 +7,9 @@ from collections.abc import Iterator
 from shlex import quote
 from typing import NamedTuple
 
+from pyovn.catalogue.ports import request_fix
+from pyovn.catalogue.reports import KEYS as REPORT_KEYS
+from pyovn.catalogue.reports import Report, encode
 from pyovn.controller.binding.ha import BFD_DOWN, sessions_of
 from pyovn.controller.binding.local_datapaths import datapath_name, is_local, port_ref
 from pyovn.controller.binding.ports import VIF, is_here, place_here
@@ -30,9 +33,6 @@ from pyovn.controller.host.settings import (
 )
 from pyovn.controller.network import foreign_version, is_encrypted
 from pyovn.controller.routing import PARTS, is_contested
-from pyovn.diagnostics.catalogue.ports import request_fix
-from pyovn.diagnostics.catalogue.reports import KEYS as REPORT_KEYS
-from pyovn.diagnostics.catalogue.reports import Report, encode
 from pyovn.logical.hosts import TUNNEL_TYPES, listed
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid

@@ -1,7 +1,8 @@
 """The tools that explain a network. They work with pyovn's daemons and with upstream's, and change no configuration.
 
 - `trace/` follows one packet through the logical flows (`ovn-trace`).
-- `network/` reads the databases, and `outside/` models the world beyond them.
+- `database/` reads rows, `network/` makes switches, routers and hosts of them, and `endpoints/` resolves the names that users type.
+- `clouds/` knows the names and commands of each cloud, and `outside/` models the world beyond the databases.
 - `reach/` follows sets of packets. `explain/` turns its results into answers, and `policy/` into checks and previews.
 - `twin/` runs one connection through the real `ovn-controller` and switch, on a copy of some hosts.
 - `picture/` draws a network, and `map/` serves it to a browser.

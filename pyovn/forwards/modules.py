@@ -60,13 +60,18 @@ _INTO_FOLDERS = {
     ("pyovn.programs", "client"): "appctl_complete",
 }
 _WITHIN_DIAGNOSTICS = {
-    ("reach", "network"): ("addresses balancers hosts links memory ranges rows"),
+    ("reach", "network"): "addresses balancers hosts links ranges",
+    ("reach", "database"): "memory rows",
+    ("network", "database"): "fetch memory rows",
+    ("network", "endpoints"): "groups names routes translations",
+    ("clouds", "endpoints"): "problems",
+    ("why", "endpoints"): "groups",
     ("reach", "outside"): ("inward leases"),
     ("why", "policy"): (
         "consequences dependencies difference expectations exposure gate gateways leases preview unusual upstream watched witness"
     ),
     ("why", "checks"): ("contested duplicates health_checks"),
-    ("why", "network"): ("endpoints groups stages words"),
+    ("why", "network"): "stages words",
     ("why", "reach"): ("steps"),
 }
 MOVED = {
@@ -75,17 +80,20 @@ MOVED = {
         for (old, new), names in _WITHIN_DIAGNOSTICS.items()
         for name in names.split()
     },
+    "pyovn.diagnostics.network.endpoints": "pyovn.diagnostics.endpoints.lookup",
+    "pyovn.diagnostics.why.endpoints": "pyovn.diagnostics.endpoints.lookup",
+    "pyovn.diagnostics.outside.model": "pyovn.diagnostics.network.outside_model",
     "pyovn.diagnostics.doctor.peers": "pyovn.diagnostics.doctor.routing",
-    "pyovn.diagnostics.checks.vm_mac": "pyovn.diagnostics.catalogue.ports",
-    "pyovn.diagnostics.why.vm_mac": "pyovn.diagnostics.catalogue.ports",
+    "pyovn.diagnostics.checks.vm_mac": "pyovn.catalogue.ports",
+    "pyovn.diagnostics.why.vm_mac": "pyovn.catalogue.ports",
     "pyovn.diagnostics.outside.inner_networks": "pyovn.diagnostics.outside.places",
     "pyovn.diagnostics.reach.network": "pyovn.diagnostics.network.view",
     "pyovn.diagnostics.reach.outside": "pyovn.diagnostics.outside.segments",
-    "pyovn.diagnostics.reach.store": "pyovn.diagnostics.network.fetch",
+    "pyovn.diagnostics.reach.store": "pyovn.diagnostics.database.fetch",
     "pyovn.diagnostics.why.behind_vms": "pyovn.diagnostics.outside.guests",
     "pyovn.diagnostics.why.entry": "pyovn.diagnostics.outside.machines",
     "pyovn.diagnostics.why.inner_networks": "pyovn.diagnostics.outside.places",
-    "pyovn.diagnostics.why.next_hops": "pyovn.diagnostics.network.routes",
+    "pyovn.diagnostics.why.next_hops": "pyovn.diagnostics.endpoints.routes",
     **{f"{top}.{name}": f"{top}.{folder}.{name}" for (top, folder), names in _INTO_FOLDERS.items() for name in names.split()},
     "pyovn.logical.alike": "pyovn.logical.match_cache",
     "pyovn.logical.stand_ins": "pyovn.logical.placeholders",
@@ -108,6 +116,7 @@ _DIAGNOSTICS = ("doctor", "map", "monitoring", "observe", "picture", "reach", "t
 MOVED_PACKAGES = {
     **{f"pyovn.{name}": f"pyovn.diagnostics.{name}" for name in _DIAGNOSTICS},
     "pyovn.diagnostics.why": "pyovn.diagnostics.explain",
+    "pyovn.diagnostics.catalogue": "pyovn.catalogue",
     "pyovn.containers": "pyovn.cli.containers",
     "pyovn.edits": "pyovn.query.edits",
     "pyovn.ipsec": "pyovn.vswitch.ipsec",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from sys import _getframe
 from typing import NamedTuple
 
-from pyovn.diagnostics.catalogue.fault import northbound_fix
+from pyovn.catalogue.fault import northbound_fix
 from pyovn.northd.pipeline import Stage
 
 NEXT = "next;"

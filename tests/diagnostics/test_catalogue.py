@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from pyovn.diagnostics.catalogue.reports import Report, decode, encode
+from pyovn.catalogue.reports import Report, decode, encode
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.report import examine
 from tests.diagnostics.doctor.test_report import LabSystem

@@ -62,7 +62,7 @@ class Finding:
 def _examine(nb: Rows, *, is_for_people: bool) -> tuple[list[Finding], bool]:
     """All findings, and whether the southbound database's rows of the hosts were examined too."""
     from pyovn.cli.copies import scratch, selected, whole_tables
-    from pyovn.diagnostics.clouds.problems import with_owners_fixes, with_readable_names
+    from pyovn.diagnostics.endpoints.problems import with_owners_fixes, with_readable_names
     from pyovn.northd.northd import Northd
     from pyovn.northd.problems.finder import shown
     from pyovn.schemas import nb as northbound

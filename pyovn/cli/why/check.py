@@ -10,10 +10,10 @@ from pyovn.cli.why.invocation import NO, NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, W
 from pyovn.cli.why.readable import readable_table
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_lines
+from pyovn.diagnostics.database.fetch import typed
 from pyovn.diagnostics.network import view
-from pyovn.diagnostics.network.fetch import typed
+from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.outside.model import DEFAULTS, Outside
 from pyovn.diagnostics.policy.expectations import FAILED, OK, UNCLEAR, CheckResult, Expectation, check, parse_expectations
 from pyovn.diagnostics.reach.passage import take_southbound
 

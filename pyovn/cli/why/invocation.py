@@ -19,10 +19,10 @@ if TYPE_CHECKING:
     from types import ModuleType
 
     from pyovn.cli.client import Client, Connect, Writer
+    from pyovn.diagnostics.database.fetch import Fetch
     from pyovn.diagnostics.doctor.system import System
-    from pyovn.diagnostics.network.fetch import Fetch
+    from pyovn.diagnostics.network.outside_model import Outside
     from pyovn.diagnostics.network.view import ReadNetwork
-    from pyovn.diagnostics.outside.model import Outside
     from pyovn.diagnostics.policy.preview import Preview
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.client.local import Local
@@ -134,7 +134,7 @@ class QuestionRun:
 
     def network(self) -> ReadNetwork:
         """The network model, read from the northbound and southbound databases or their files."""
-        from pyovn.diagnostics.network.fetch import typed
+        from pyovn.diagnostics.database.fetch import typed
         from pyovn.diagnostics.network.view import ReadNetwork
 
         if self._is_compiled_here():
@@ -147,7 +147,7 @@ class QuestionRun:
     def outside(self) -> Outside:
         """The user's entries for the model of the outside."""
         reach_packages()
-        from pyovn.diagnostics.outside.model import DEFAULTS
+        from pyovn.diagnostics.network.outside_model import DEFAULTS
 
         if "outside" in self.options and self._outside is None:
             from pyovn.diagnostics.outside.file import parse_outside
@@ -174,7 +174,7 @@ class QuestionRun:
 
     def _of_file(self, database: str) -> Fetch:
         reach_packages()
-        from pyovn.diagnostics.network.fetch import fetch_in
+        from pyovn.diagnostics.database.fetch import fetch_in
         from pyovn.schemas import nb, sb
 
         schema = nb if database == NORTHBOUND else sb

@@ -19,8 +19,8 @@ from pyovn.core.printable import printable
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.listing import TrafficLine
 from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.outside_model import Outside
 from pyovn.diagnostics.outside.file import parse_outside
-from pyovn.diagnostics.outside.model import Outside
 from pyovn.diagnostics.policy.consequences import UNCHANGED, Consequences, FlowChange, consequences
 from pyovn.diagnostics.policy.dependencies import Dependency
 from pyovn.diagnostics.policy.difference import TrafficChange

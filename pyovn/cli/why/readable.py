@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, TypeVar
 
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
+from pyovn.diagnostics.endpoints.names import readable_names, renamed
 from pyovn.diagnostics.explain.result import Answer, Hop
-from pyovn.diagnostics.network.names import readable_names, renamed
 from pyovn.diagnostics.network.view import ReadNetwork
 
 if TYPE_CHECKING:

@@ -9,11 +9,11 @@ from pyovn.cli.why.invocation import NO, WRONG, YES
 from pyovn.cli.why.readable import readable_answer, readable_table
 from pyovn.cli.why.text import answer_lines, as_json, as_text, table_lines
 from pyovn.core.value import replace
+from pyovn.diagnostics.endpoints.groups import is_name, single_end
+from pyovn.diagnostics.endpoints.lookup import namesakes
 from pyovn.diagnostics.explain.answer import decide, is_one_kind, traffic_of
 from pyovn.diagnostics.explain.question import Question, kind_of
-from pyovn.diagnostics.network.endpoints import namesakes
 from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.groups import is_name, single_end
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import is_complete
 from pyovn.ovsdb.partial_rows import typed_rows

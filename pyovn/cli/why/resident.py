@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 from pyovn.cli.why.replies import about_pair
+from pyovn.diagnostics.database.fetch import Fetch, fetch_in
+from pyovn.diagnostics.database.memory import KEPT_ROWS, RowListCache
 from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.fetch import Fetch, fetch_in
-from pyovn.diagnostics.network.memory import KEPT_ROWS, RowListCache
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.ovsdb.store import Store
 

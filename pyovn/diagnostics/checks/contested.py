@@ -10,13 +10,14 @@ from collections import Counter
 from collections.abc import Iterator
 from itertools import chain
 
-from pyovn.diagnostics.catalogue.addresses import SHARED, Owner, rivals, two_owners
+from pyovn.catalogue.addresses import SHARED, Owner, rivals, two_owners
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import plain_address
+from pyovn.diagnostics.endpoints.translations import FloatingIp, distributed_addresses, external_macs
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, mac_in, macs_in, parse_address
-from pyovn.diagnostics.network.endpoints import plain_address
 from pyovn.diagnostics.network.links import has_gateway
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import subnets
-from pyovn.diagnostics.network.translations import FloatingIp, distributed_addresses, external_macs
 from pyovn.diagnostics.network.view import ReadNetwork, datapath_of
 from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.outside.segments import Segment, physical_ports
@@ -24,7 +25,6 @@ from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.physical import attachments
 from pyovn.diagnostics.reach.steps import Doubt, is_gateway_port
 from pyovn.diagnostics.reach.values import equal
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.northd.vip_sets import set_name
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac

@@ -11,16 +11,16 @@ from functools import lru_cache
 from itertools import combinations
 from typing import NamedTuple
 
-from pyovn.diagnostics.catalogue.addresses import Holder, duplicate_fault
-from pyovn.diagnostics.catalogue.fault import Fault
+from pyovn.catalogue.addresses import Holder, duplicate_fault
+from pyovn.catalogue.fault import Fault
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import addresses_in, mac_in, macs_in, text_of
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import PAIRED, ReadNetwork
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import OUTPORT, equal, within
 from pyovn.diagnostics.reach.walk import Step
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import merge
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, parse_address
 from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.northd.port_mappings import parse_mapping
 
 

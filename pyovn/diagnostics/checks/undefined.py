@@ -5,9 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from pyovn.diagnostics.catalogue.upstream import Difference, runs_upstream
+from pyovn.catalogue.upstream import Difference, runs_upstream
 from pyovn.diagnostics.checks.contested import contested_addresses
-from pyovn.diagnostics.network.fetch import present
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.stages import ACL_EVAL, stage_named
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import place
@@ -17,7 +18,6 @@ from pyovn.diagnostics.reach.space import intersect
 from pyovn.diagnostics.reach.steps import Doubt, marked_ports
 from pyovn.diagnostics.reach.ties import decision_of
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig, FlowIds

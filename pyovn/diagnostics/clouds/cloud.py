@@ -7,10 +7,10 @@ from typing import TypeAlias
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.clouds.needs import Allow, Need
-from pyovn.diagnostics.network.fetch import elements
+from pyovn.diagnostics.database.fetch import elements
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import CIDR, Command, any_address, cidr_note, command, notes_of
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 

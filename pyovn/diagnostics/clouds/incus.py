@@ -10,10 +10,10 @@ from collections.abc import Iterable
 
 from pyovn.diagnostics.clouds import needs
 from pyovn.diagnostics.clouds.cloud import Cloud, Fix, Ids, address_match, causing, placeholder_notes, port_groups, with_port
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import Command, called, command
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 

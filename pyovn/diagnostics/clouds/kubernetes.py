@@ -20,11 +20,11 @@ from pyovn.diagnostics.clouds.cloud import (
     prefix,
     with_port,
 )
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import addresses_in, is_private
 from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import CIDR, Command, command
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.lexer import quote
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb

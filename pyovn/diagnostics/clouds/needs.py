@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from pyovn.diagnostics.catalogue.fault import Need as Need
-from pyovn.diagnostics.catalogue.fault import Rebind as Rebind
-from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.catalogue.fault import Need as Need
+from pyovn.catalogue.fault import Rebind as Rebind
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.schemas import nb
 
 

@@ -7,11 +7,11 @@ from collections.abc import Iterable
 from pyovn.core.listing import counted, some_of
 from pyovn.diagnostics.clouds import needs
 from pyovn.diagnostics.clouds.cloud import Cloud, Fix, Ids, address_match, causing, ids_of, placeholder_notes, port_groups, prefix
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import is_within
 from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import Command, called
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 

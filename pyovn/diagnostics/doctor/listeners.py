@@ -10,9 +10,9 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
+from pyovn.catalogue.hosts import Host
 from pyovn.core.listing import some_of
 from pyovn.core.remote import RemoteError, parse_remote
-from pyovn.diagnostics.catalogue.hosts import Host
 from pyovn.diagnostics.doctor.daemons import are_all_behind
 from pyovn.diagnostics.doctor.node import RELAY, SERVERS, SOUTHBOUND, Node
 from pyovn.diagnostics.doctor.redundancy import conflicting_cluster

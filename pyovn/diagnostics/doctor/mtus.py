@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from functools import cache, partial
 from typing import NamedTuple
 
-from pyovn.diagnostics.catalogue.tunnels import small_mtu
+from pyovn.catalogue.tunnels import small_mtu
 from pyovn.diagnostics.doctor.guests import Guest, guests, tunneled_guests
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, uplinks_of, wire_vlan

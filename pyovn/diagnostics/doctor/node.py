@@ -9,11 +9,11 @@ from datetime import datetime
 from functools import cached_property, partial
 from typing import Any, TypeVar
 
+from pyovn.catalogue.hosts import Host, hosts_of
 from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
-from pyovn.diagnostics.catalogue.hosts import Host, hosts_of
+from pyovn.diagnostics.database.fetch import Fetch, typed
+from pyovn.diagnostics.database.rows import FetchedRows
 from pyovn.diagnostics.doctor.system import THIS_HOST, CannotCheck, Device, IpObject, System
-from pyovn.diagnostics.network.fetch import Fetch, typed
-from pyovn.diagnostics.network.rows import FetchedRows
 from pyovn.logical.hosts import listed
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, parse_cluster_status
 from pyovn.ovsdb.row import Table

@@ -9,7 +9,7 @@ from pyovn.diagnostics.clouds.cloud import Cloud
 from pyovn.diagnostics.clouds.known import display_name, owner_of
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
-from pyovn.diagnostics.network.names import distinct_names, name_in_dns, names_by_address, renamed, words_in
+from pyovn.diagnostics.endpoints.names import distinct_names, name_in_dns, names_by_address, renamed, words_in
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import Command
 from pyovn.schemas import nb, sb

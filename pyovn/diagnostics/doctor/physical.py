@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Collection, Iterator
 
+from pyovn.catalogue.hosts import mapping_fix, missing_bridge, unmapped
 from pyovn.core.listing import counted, some_of
 from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES
-from pyovn.diagnostics.catalogue.hosts import mapping_fix, missing_bridge, unmapped
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, Node
 from pyovn.diagnostics.doctor.routing import bridged_redirects, floating_ips, routed_switches
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer, Note, finding_of

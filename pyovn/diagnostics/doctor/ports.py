@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from pyovn.catalogue.placement import changed_hostname
+from pyovn.catalogue.ports import Port, interface_fix, requested_elsewhere, unplugged, wrong_mac, wrong_version
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.catalogue.placement import changed_hostname
-from pyovn.diagnostics.catalogue.ports import Port, interface_fix, requested_elsewhere, unplugged, wrong_mac, wrong_version
 from pyovn.diagnostics.clouds.known import is_left_plugged
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Finding, Note, finding_of

@@ -12,8 +12,8 @@ from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.physical import bridge_vlan, mapped_bridges, network_of, stale, uplinks_of, wire_vlan
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, UDP_PORTS, blocked, overhead, remote_of, route_of, tunnels, underlay_device
+from pyovn.diagnostics.endpoints.lookup import plain_address
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in
-from pyovn.diagnostics.network.endpoints import plain_address
 from pyovn.diagnostics.network.words import command
 from pyovn.packet import ethernet, icmp4, ipv4
 from pyovn.packet.address import parse_mac

@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
-from pyovn.diagnostics.catalogue.hosts import Host, runs_controller
+from pyovn.catalogue.hosts import Host, runs_controller
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.network.addresses import addresses_in
 from pyovn.diagnostics.reach.walk import RESIDENT

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol, TypeAlias
 
-from pyovn.diagnostics.catalogue.fault import Fault
-from pyovn.diagnostics.network.fetch import PlainFetch
+from pyovn.catalogue.fault import Fault
+from pyovn.diagnostics.database.fetch import PlainFetch
 
 IpObject: TypeAlias = dict[str, Any]
 """A device or route, as `ip -j` describes it."""

@@ -5,12 +5,12 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Iterator
 
+from pyovn.catalogue.fault import Column, Kind
+from pyovn.catalogue.hosts import Host
+from pyovn.catalogue.placement import GATEWAYS, Gateway, without_host
+from pyovn.catalogue.ports import Port, without_remote_host
+from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, obstacles, tunnel_fault, tunnel_overhead
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.catalogue.fault import Column, Kind
-from pyovn.diagnostics.catalogue.hosts import Host
-from pyovn.diagnostics.catalogue.placement import GATEWAYS, Gateway, without_host
-from pyovn.diagnostics.catalogue.ports import Port, without_remote_host
-from pyovn.diagnostics.catalogue.tunnels import large_datapath_key, large_port_key, obstacles, tunnel_fault, tunnel_overhead
 from pyovn.diagnostics.doctor.node import UNREGISTERED, Node
 from pyovn.diagnostics.doctor.routing import needed_peers
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, IpObject, Note, failure_of, finding_of

@@ -6,17 +6,8 @@ import re
 from collections.abc import Sequence
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.explain.causes.machines import duplicate_addresses
-from pyovn.diagnostics.explain.causes.ordered import causes
-from pyovn.diagnostics.explain.causes.owners import with_safe_fix
-from pyovn.diagnostics.explain.depends import assumed_routes, depends, used_tunnels, used_uplinks
-from pyovn.diagnostics.explain.doubts import Reason, reasons_to_doubt
-from pyovn.diagnostics.explain.notes import doubts, notes
-from pyovn.diagnostics.explain.packet_trace import packet_traces
-from pyovn.diagnostics.explain.path import hops
-from pyovn.diagnostics.explain.question import Question, kind_of
-from pyovn.diagnostics.explain.result import NOT_ALWAYS, OTHER_ZONE, PERHAPS_NOT_ALWAYS, Answer, Cause
-from pyovn.diagnostics.network.endpoints import (
+from pyovn.diagnostics.database.fetch import Fetch, present
+from pyovn.diagnostics.endpoints.lookup import (
     INTERNET,
     End,
     check_compiled,
@@ -27,9 +18,18 @@ from pyovn.diagnostics.network.endpoints import (
     sending_port,
     unknown_name,
 )
+from pyovn.diagnostics.endpoints.translations import aliases, as_target, is_inside_address
+from pyovn.diagnostics.explain.causes.machines import duplicate_addresses
+from pyovn.diagnostics.explain.causes.ordered import causes
+from pyovn.diagnostics.explain.causes.owners import with_safe_fix
+from pyovn.diagnostics.explain.depends import assumed_routes, depends, used_tunnels, used_uplinks
+from pyovn.diagnostics.explain.doubts import Reason, reasons_to_doubt
+from pyovn.diagnostics.explain.notes import doubts, notes
+from pyovn.diagnostics.explain.packet_trace import packet_traces
+from pyovn.diagnostics.explain.path import hops
+from pyovn.diagnostics.explain.question import Question, kind_of
+from pyovn.diagnostics.explain.result import NOT_ALWAYS, OTHER_ZONE, PERHAPS_NOT_ALWAYS, Answer, Cause
 from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.fetch import Fetch, present
-from pyovn.diagnostics.network.translations import aliases, as_target, is_inside_address
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import as_ovn_sees
 from pyovn.diagnostics.outside.machines import ways_in

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.explain.causes.hosts import tunnels, uplink_hosts
 from pyovn.diagnostics.explain.causes.mac_bindings import used_bindings
 from pyovn.diagnostics.explain.causes.owners import balancer_title, nat_title
@@ -18,7 +19,6 @@ from pyovn.diagnostics.explain.segments import crossings
 from pyovn.diagnostics.network.words import place
 from pyovn.diagnostics.outside.facts import FactKind, missing_routes
 from pyovn.diagnostics.outside.gateway_bridge import node_of
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.northd.pipeline import Stage
 from pyovn.ovsdb.row import Table
 from pyovn.packet.address import format_mac

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.explain.question import PacketKind
 from pyovn.diagnostics.network.addresses import PortAddress, mac_in
 from pyovn.diagnostics.network.view import ReadNetwork
@@ -12,7 +13,6 @@ from pyovn.diagnostics.reach.exchange import sent_on_link
 from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.space import SENDER, spread
 from pyovn.diagnostics.reach.values import OUTPORT, equal
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 from pyovn.packet.flow import UDP
 

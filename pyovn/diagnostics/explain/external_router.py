@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.duplicates import duplicates_on
+from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.explain.doubts import reasons_to_doubt
 from pyovn.diagnostics.network.addresses import PRIVATE, text_of
-from pyovn.diagnostics.network.endpoints import owners
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.view import OUTWARD
 from pyovn.diagnostics.outside.routers import knows_all_routes, physical_routers, possible_route, stated_machines, tenant_subnets

@@ -10,16 +10,16 @@ from operator import or_
 from typing import Protocol, TypeVar
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.endpoints.groups import find_groups, grouped, machines_on
+from pyovn.diagnostics.endpoints.lookup import End
+from pyovn.diagnostics.endpoints.translations import aliases
 from pyovn.diagnostics.explain.answer import explain
 from pyovn.diagnostics.explain.notes import outdated, used_by
 from pyovn.diagnostics.explain.question import PacketKind, Question, kind_of
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.explain.unknown import reviewed
-from pyovn.diagnostics.network.endpoints import End
-from pyovn.diagnostics.network.groups import find_groups, grouped, machines_on
 from pyovn.diagnostics.network.hosts import behind
-from pyovn.diagnostics.network.translations import aliases
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
 from pyovn.diagnostics.network.words import called, in_order
 from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, members, subtract, to_others

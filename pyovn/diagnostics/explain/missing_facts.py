@@ -9,15 +9,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import INTERNET, owners
+from pyovn.diagnostics.endpoints.routes import published_prefixes
+from pyovn.diagnostics.endpoints.translations import balanced
 from pyovn.diagnostics.explain.segments import crossings, switch_outputs
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, address_of, addresses_in, parse_address, text_of
-from pyovn.diagnostics.network.endpoints import INTERNET, owners
 from pyovn.diagnostics.network.hosts import is_mapped
 from pyovn.diagnostics.network.links import has_gateway, own_addresses
 from pyovn.diagnostics.network.prefixes import PUBLIC, subnets
 from pyovn.diagnostics.network.ranges import exactly
-from pyovn.diagnostics.network.routes import published_prefixes
-from pyovn.diagnostics.network.translations import balanced
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import called, place
 from pyovn.diagnostics.outside.facts import missing_place, missing_routes, replies_symmetrically
@@ -33,7 +34,6 @@ from pyovn.diagnostics.reach.space import Box, intersect, subtract
 from pyovn.diagnostics.reach.steps import Doubt, router_ports
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases, cut, equal, within
 from pyovn.diagnostics.reach.walk import Step
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 
 _INTERNET = {ipv6: subnets(map(parse_address, INTERNET.addresses), ipv6=ipv6).ranges() for ipv6 in (False, True)}

@@ -6,14 +6,14 @@ import re
 from collections.abc import Iterator
 from enum import IntEnum
 
+from pyovn.catalogue.upstream import Difference, optional_groups
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.catalogue.upstream import Difference, optional_groups
 from pyovn.diagnostics.clouds.cloud import port_groups
 from pyovn.diagnostics.clouds.known import describe
+from pyovn.diagnostics.endpoints.lookup import INTERNET
 from pyovn.diagnostics.explain.causes.permissions import HeldAcl, acl_behind
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.network.endpoints import INTERNET
 from pyovn.diagnostics.network.hosts import may_run_upstream
 from pyovn.diagnostics.network.stages import ACL_ACTION, ACL_EVAL
 from pyovn.diagnostics.network.view import ANY_HOST

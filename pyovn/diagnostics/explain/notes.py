@@ -4,23 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
 
+from pyovn.catalogue.reports import decode
+from pyovn.catalogue.tunnels import small_mtu, tunnel_overhead
 from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
-from pyovn.diagnostics.catalogue.reports import decode
-from pyovn.diagnostics.catalogue.tunnels import small_mtu, tunnel_overhead
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End
 from pyovn.diagnostics.explain.causes.hosts import own_tunnel, tunnels
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path
 from pyovn.diagnostics.explain.dhcp import without_lease
 from pyovn.diagnostics.explain.near_misses import near_miss
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.network.endpoints import INTERNET, End
 from pyovn.diagnostics.network.hosts import behind, is_compiled
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
 from pyovn.diagnostics.network.words import in_order, nbctl
 from pyovn.diagnostics.outside.machines import stated_ports
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterPortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds

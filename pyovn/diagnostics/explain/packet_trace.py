@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import cast
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.network.addresses import text_of
 from pyovn.diagnostics.network.stages import stage_named
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
@@ -16,7 +17,6 @@ from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.used_facts import used_facts
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, number_at, number_in, read
 from pyovn.diagnostics.reach.walk import MAX_HOPS, Step, WalkContext, is_forwarding
-from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.logical.symbols import SYMBOLS
 from pyovn.northd.pipeline import Stage
 from pyovn.packet.flow import PacketFields

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from itertools import groupby
 
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Hop
 from pyovn.diagnostics.network.view import MACHINES
 from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas.sb_settings import PortOptions
 
 

@@ -8,17 +8,17 @@ from ipaddress import IPv4Interface, IPv6Interface, ip_interface
 from typing import Literal, TypeVar
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.database.fetch import elements
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
+from pyovn.diagnostics.database.rows import FetchedRows
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End, guest_addresses, owners
+from pyovn.diagnostics.endpoints.translations import translating
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.network.addresses import is_private, parse_address
-from pyovn.diagnostics.network.endpoints import INTERNET, End, guest_addresses, owners
-from pyovn.diagnostics.network.fetch import elements
-from pyovn.diagnostics.network.rows import FetchedRows
-from pyovn.diagnostics.network.translations import translating
 from pyovn.diagnostics.network.view import NORTHBOUND, ReadNetwork
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowest
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NAMES, as_echo, with_ports
-from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.packet.flow import ICMP
 from pyovn.schemas import nb, vswitch
 

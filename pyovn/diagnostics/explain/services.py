@@ -6,6 +6,10 @@ from collections.abc import Iterator
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Allow, EnableDhcp
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.groups import single_end
+from pyovn.diagnostics.endpoints.lookup import End, ips_of
+from pyovn.diagnostics.endpoints.names import addresses_of_record, dns_rows
 from pyovn.diagnostics.explain.answer import decide
 from pyovn.diagnostics.explain.causes.machines import is_plugged_here, port_faults
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path, with_safe_fix
@@ -17,17 +21,13 @@ from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import PacketKind, Question
 from pyovn.diagnostics.explain.result import Answer, Cause, Hop, Row
 from pyovn.diagnostics.network.addresses import PortAddress, is_within, mac_in
-from pyovn.diagnostics.network.endpoints import End, ips_of
 from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.groups import single_end
-from pyovn.diagnostics.network.names import addresses_of_record, dns_rows
 from pyovn.diagnostics.network.words import any_address, called, nbctl, place
 from pyovn.diagnostics.outside.leases import routing_tables
 from pyovn.diagnostics.reach.exchange import sent_on_link
 from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT
 from pyovn.diagnostics.reach.values import OUTPORT
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.lexer import quote
 from pyovn.northd.problems.dhcp import is_served
 from pyovn.packet.address import link_local

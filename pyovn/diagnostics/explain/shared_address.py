@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.diagnostics.endpoints.lookup import is_shared_with_host
+from pyovn.diagnostics.endpoints.translations import node_ports
 from pyovn.diagnostics.network.addresses import addresses_in
-from pyovn.diagnostics.network.endpoints import is_shared_with_host
-from pyovn.diagnostics.network.translations import node_ports
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.outside.gateway_bridge import local_services, node_of

@@ -7,12 +7,13 @@ from functools import cached_property
 from itertools import product
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.groups import OUTSIDE, EndGroup, EndSet, ends_in
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End, check_sender, is_one_vm, sending_port
+from pyovn.diagnostics.endpoints.translations import aliases, is_inside_address, node_ports
 from pyovn.diagnostics.explain.question import PacketKind
 from pyovn.diagnostics.network.addresses import text_of
-from pyovn.diagnostics.network.endpoints import INTERNET, End, check_sender, is_one_vm, sending_port
-from pyovn.diagnostics.network.groups import OUTSIDE, EndGroup, EndSet, ends_in
-from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.translations import aliases, is_inside_address, node_ports
 from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import bridged_sender, node_of
 from pyovn.diagnostics.outside.machines import stated_ports, ways_in
@@ -25,7 +26,6 @@ from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NO_PORT, as_traffic
 from pyovn.diagnostics.reach.used_facts import UsedFact, used_facts
 from pyovn.diagnostics.reach.values import OUTPORT, cases
 from pyovn.diagnostics.reach.walk import Visits, WalkContext
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.lexer import quote
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac

@@ -5,6 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import chain
 
+from pyovn.diagnostics.database.fetch import elements, present
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End, guest_addresses, owners
+from pyovn.diagnostics.endpoints.translations import (
+    external_macs,
+    is_inside_address,
+    translated_to,
+    translating,
+)
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import (
@@ -16,15 +25,7 @@ from pyovn.diagnostics.network.addresses import (
     macs_in,
     text_of,
 )
-from pyovn.diagnostics.network.endpoints import INTERNET, End, guest_addresses, owners
-from pyovn.diagnostics.network.fetch import elements, present
 from pyovn.diagnostics.network.links import links
-from pyovn.diagnostics.network.translations import (
-    external_macs,
-    is_inside_address,
-    translated_to,
-    translating,
-)
 from pyovn.diagnostics.network.view import MACHINES, NO_HOST, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.outside.machines import addresses_elsewhere
@@ -33,7 +34,6 @@ from pyovn.diagnostics.outside.segments import joined, l2_segment, physical_port
 from pyovn.diagnostics.reach.parties import member_of
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT
 from pyovn.diagnostics.reach.values import HOST
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.twin.connection import Connection, NextHop
 from pyovn.diagnostics.twin.machine import Attachment, Identity
 from pyovn.diagnostics.twin.packets import Packet

@@ -7,6 +7,8 @@ from typing import TypeAlias
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.duplicates import duplicates_on
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End, ips_of
+from pyovn.diagnostics.endpoints.translations import balanced, external_addresses
 from pyovn.diagnostics.explain.answer import explain, is_one_kind
 from pyovn.diagnostics.explain.causes.outside import snat_without_gateway
 from pyovn.diagnostics.explain.doubts import Reason, reasons_to_doubt
@@ -17,8 +19,6 @@ from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.explain.shared_address import for_host, for_local_services
 from pyovn.diagnostics.explain.survey import Reachability
 from pyovn.diagnostics.network.addresses import address_of, is_private, text_of
-from pyovn.diagnostics.network.endpoints import INTERNET, End, ips_of
-from pyovn.diagnostics.network.translations import balanced, external_addresses
 from pyovn.diagnostics.network.view import OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.reach.exchange import Stray

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 from functools import lru_cache
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.network.addresses import PROTOCOLS, parse_address
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.logical.templates import expand_templates

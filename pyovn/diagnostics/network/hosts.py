@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from pyovn.diagnostics.catalogue.hosts import Host, hosts_of
-from pyovn.diagnostics.catalogue.reports import decode
-from pyovn.diagnostics.catalogue.tunnels import obstacles
-from pyovn.diagnostics.catalogue.upstream import runs_upstream
-from pyovn.diagnostics.network.memory import remembered
+from pyovn.catalogue.hosts import Host, hosts_of
+from pyovn.catalogue.reports import decode
+from pyovn.catalogue.tunnels import obstacles
+from pyovn.catalogue.upstream import runs_upstream
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, ReadNetwork, bridge_mappings
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import ChassisReports, PortOptions
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import addresses_in
-from pyovn.diagnostics.network.fetch import present
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import PAIRED, ReadNetwork
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
 

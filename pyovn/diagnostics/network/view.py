@@ -6,12 +6,12 @@ from collections.abc import Callable
 from operator import attrgetter
 from typing import Any
 
+from pyovn.diagnostics.database.fetch import Fetch, present
+from pyovn.diagnostics.database.memory import ResultCache, RowListCache, remembered
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort, named_datapath, port_of
+from pyovn.diagnostics.database.rows import MANY, FetchedRows
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, parse_address
-from pyovn.diagnostics.network.fetch import Fetch, present
-from pyovn.diagnostics.network.memory import ResultCache, RowListCache, remembered
-from pyovn.diagnostics.network.rows import MANY, FetchedRows
-from pyovn.diagnostics.outside.model import DEFAULTS, Outside
-from pyovn.diagnostics.trace.network import Datapath, LogicalPort, named_datapath, port_of
+from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
 from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.ovsdb.row import Table
 from pyovn.packet.address import parse_mac

@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterable, Sequence
 from shlex import quote
 
+from pyovn.catalogue.fault import Command as Command
+from pyovn.catalogue.fault import Need
+from pyovn.catalogue.fault import atom as atom
 from pyovn.core.listing import counted as counted
 from pyovn.core.listing import some_of as some_of
-from pyovn.diagnostics.catalogue.fault import Command as Command
-from pyovn.diagnostics.catalogue.fault import Need
-from pyovn.diagnostics.catalogue.fault import atom as atom
-from pyovn.diagnostics.trace.network import Datapath, LogicalPort
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 
 CIDR = "CIDR"
 """The placeholder for the addresses that the user means by `internet`."""

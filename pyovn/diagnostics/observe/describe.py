@@ -8,9 +8,9 @@ from functools import cache, partial
 from msgspec import DecodeError, json
 from msgspec.structs import replace
 
+from pyovn.catalogue.hosts import hosts_of
+from pyovn.catalogue.tunnels import obstacles, tunnel_fault
 from pyovn.core.management import CommandError
-from pyovn.diagnostics.catalogue.hosts import hosts_of
-from pyovn.diagnostics.catalogue.tunnels import obstacles, tunnel_fault
 from pyovn.diagnostics.network.stages import is_refusal
 from pyovn.diagnostics.observe.causes import TraceStep, cause_of
 from pyovn.diagnostics.observe.ends import Directory, name_of

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from functools import cache
 
 from pyovn.diagnostics.clouds.known import aliases, display_name
-from pyovn.diagnostics.network.names import machine_names, name_in_dns, names_by_address
+from pyovn.diagnostics.endpoints.names import machine_names, name_in_dns, names_by_address
 from pyovn.diagnostics.observe.event import End
 from pyovn.packet.address import format_mac
 from pyovn.packet.address_list import parse_address_lists

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import chain
 
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.routes import routes_by_router
 from pyovn.diagnostics.network.addresses import address_of, addresses_in, allowed_by
 from pyovn.diagnostics.network.links import own_addresses
-from pyovn.diagnostics.network.routes import routes_by_router
+from pyovn.diagnostics.network.outside_model import Guest, JoinedNetworks, Machine, Outside, Router
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import node_of
-from pyovn.diagnostics.outside.model import Guest, JoinedNetworks, Machine, Outside, Router
 from pyovn.diagnostics.outside.routers import external_gateways, routers_on
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.outside.zones import default_zones
-from pyovn.diagnostics.trace.network import LogicalPort
 
 
 def whole_outside(network: ReadNetwork) -> Outside:

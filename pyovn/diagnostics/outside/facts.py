@@ -5,10 +5,11 @@ from __future__ import annotations
 from enum import Enum, auto
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import INTERNET, guest_addresses
 from pyovn.diagnostics.network.addresses import address_of, is_within
-from pyovn.diagnostics.network.endpoints import INTERNET, guest_addresses
+from pyovn.diagnostics.network.outside_model import Router
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
-from pyovn.diagnostics.outside.model import Router
 from pyovn.diagnostics.outside.routers import (
     PhysicalRoute,
     best_routes,
@@ -18,7 +19,6 @@ from pyovn.diagnostics.outside.routers import (
     stated_routers,
 )
 from pyovn.diagnostics.outside.segments import Segment, ports_of_machine, segment_name
-from pyovn.diagnostics.trace.network import LogicalPort
 
 
 class FactKind(Enum):

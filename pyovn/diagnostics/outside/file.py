@@ -12,8 +12,8 @@ import msgspec
 
 from pyovn.diagnostics.network.addresses import is_within, parse_address
 from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.outside_model import Outside, Router
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.outside.model import Outside, Router
 from pyovn.diagnostics.outside.routers import connected_routers
 from pyovn.diagnostics.outside.segments import physical_ports, ports_of_machine
 

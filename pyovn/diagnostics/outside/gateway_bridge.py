@@ -9,14 +9,14 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import End, gateways_of_one_host, ips_of
+from pyovn.diagnostics.endpoints.translations import balanced, translating
 from pyovn.diagnostics.network.addresses import address_of, parse_address, text_of
 from pyovn.diagnostics.network.balancers import balancers_of, vips_of, without_port
-from pyovn.diagnostics.network.endpoints import End, gateways_of_one_host, ips_of
-from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.translations import balanced, translating
+from pyovn.diagnostics.network.outside_model import GatewayBridge
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.outside.model import GatewayBridge
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.schemas import nb
 

@@ -7,18 +7,18 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TypeAlias
 
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import owners
+from pyovn.diagnostics.endpoints.routes import best_hops, routes_by_router
+from pyovn.diagnostics.endpoints.translations import translated_to
 from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, allowed_by, is_within, parse_address
-from pyovn.diagnostics.network.endpoints import owners
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.ranges import RangeSet, exactly
-from pyovn.diagnostics.network.routes import best_hops, routes_by_router
-from pyovn.diagnostics.network.translations import translated_to
 from pyovn.diagnostics.network.view import MACHINES, OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.outside.facts import missing_guest
 from pyovn.diagnostics.outside.leases import ON_LINK, clients, default_routes, leases, routing_tables
 from pyovn.diagnostics.outside.routers import external_gateways
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import Range
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import RouterAdvertisements, SwitchPortOptions

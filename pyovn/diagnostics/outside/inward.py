@@ -12,17 +12,17 @@ from collections.abc import Iterable, Iterator, Mapping
 from itertools import product
 from typing import NamedTuple, TypeVar
 
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, mac_in, parse_address
 from pyovn.diagnostics.network.balancers import vips_of, without_port
-from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.links import distances, links
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, subnets, union
 from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, exactly
 from pyovn.diagnostics.network.view import MACHINES, PAIRED, ReadNetwork
 from pyovn.diagnostics.outside.routers import knows_all_routes, routed_to, routes_onto, stated_routers
 from pyovn.diagnostics.outside.segments import physical_ports
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions

@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import PortAddress, parse_address
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import Range, merge
 from pyovn.schemas import nb
 

@@ -8,14 +8,11 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import chain
 
-from pyovn.diagnostics.network.addresses import address_of, is_private, parse_address
-from pyovn.diagnostics.network.endpoints import INTERNET, End, gateways_of_one_host, guest_addresses, ips_of
-from pyovn.diagnostics.network.links import distances, links
-from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, subnets, union
-from pyovn.diagnostics.network.ranges import RangeSet, exactly
-from pyovn.diagnostics.network.routes import router_addresses
-from pyovn.diagnostics.network.translations import (
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End, gateways_of_one_host, guest_addresses, ips_of
+from pyovn.diagnostics.endpoints.routes import router_addresses
+from pyovn.diagnostics.endpoints.translations import (
     balanced,
     distributed_addresses,
     external_addresses,
@@ -23,6 +20,10 @@ from pyovn.diagnostics.network.translations import (
     seen_from_outside,
     translating,
 )
+from pyovn.diagnostics.network.addresses import address_of, is_private, parse_address
+from pyovn.diagnostics.network.links import distances, links
+from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, subnets, union
+from pyovn.diagnostics.network.ranges import RangeSet, exactly
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import node_of
 from pyovn.diagnostics.outside.places import inner_entries
@@ -38,7 +39,6 @@ from pyovn.diagnostics.outside.routers import (
 )
 from pyovn.diagnostics.outside.segments import physical_ports, ports_of_machine, segment_at, segments_of, toward_outside
 from pyovn.diagnostics.outside.zones import ports_toward_zone
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import Range
 from pyovn.schemas.sb_settings import PortOptions
 

@@ -6,16 +6,23 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End, owners
+from pyovn.diagnostics.endpoints.routes import (
+    best_hops,
+    is_own_prefix,
+    published_prefixes,
+    router_addresses,
+    routes_by_router,
+    vms_on_routes,
+)
 from pyovn.diagnostics.network.addresses import PortAddress, parse_address
-from pyovn.diagnostics.network.endpoints import INTERNET, End, owners
 from pyovn.diagnostics.network.links import has_gateway
-from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.routes import best_hops, is_own_prefix, published_prefixes, router_addresses, routes_by_router, vms_on_routes
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
 from pyovn.diagnostics.outside.facts import missing_guest
 from pyovn.diagnostics.outside.guests import guests_in_subnet, lists_address, may_use
 from pyovn.diagnostics.outside.routers import is_routed_only_by_ovn
-from pyovn.diagnostics.trace.network import LogicalPort
 
 
 class Place(NamedTuple):

@@ -10,19 +10,19 @@ from itertools import groupby, product
 from typing import NamedTuple, TypeVar
 
 from pyovn.core.value import replace
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.database.rows import FEW
+from pyovn.diagnostics.endpoints.lookup import guest_addresses
+from pyovn.diagnostics.endpoints.translations import external_addresses, translating
 from pyovn.diagnostics.network.addresses import PortAddress, address_of, parse_address
-from pyovn.diagnostics.network.endpoints import guest_addresses
 from pyovn.diagnostics.network.links import has_gateway, own_addresses
-from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.outside_model import Interface, Machine, Router
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, PUBLIC, subnets
 from pyovn.diagnostics.network.ranges import RangeSet
-from pyovn.diagnostics.network.rows import FEW
-from pyovn.diagnostics.network.translations import external_addresses, translating
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.leases import ON_LINK, leases
-from pyovn.diagnostics.outside.model import Interface, Machine, Router
 from pyovn.diagnostics.outside.segments import Segment, physical_ports, toward_outside
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb, sb
 
 T = TypeVar("T")

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from typing import TypeAlias
 
-from pyovn.diagnostics.network.fetch import present
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.hosts import is_mapped
 from pyovn.diagnostics.network.links import links
-from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.outside_model import Machine
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, ReadNetwork
-from pyovn.diagnostics.outside.model import Machine
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from itertools import chain
 
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End, ips_of
+from pyovn.diagnostics.endpoints.routes import best_hops, routes_by_router
 from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, parse_address
-from pyovn.diagnostics.network.endpoints import INTERNET, End, ips_of
 from pyovn.diagnostics.network.links import links
-from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.routes import best_hops, routes_by_router
+from pyovn.diagnostics.network.outside_model import Zone
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.outside.model import Zone
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import sb
 
 

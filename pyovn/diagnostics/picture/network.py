@@ -8,8 +8,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_interface
 
 from pyovn.diagnostics.clouds.known import display_name, label, tenant
-from pyovn.diagnostics.clouds.problems import with_owners_fixes, with_readable_names
-from pyovn.diagnostics.network.names import name_in_dns, names_by_address
+from pyovn.diagnostics.endpoints.names import name_in_dns, names_by_address
+from pyovn.diagnostics.endpoints.problems import with_owners_fixes, with_readable_names
 from pyovn.diagnostics.picture.links import JOINTS, NETWORK, links
 from pyovn.diagnostics.picture.picture import Element, Picture, ShownPort, State
 from pyovn.diagnostics.picture.rules import Rules

@@ -7,16 +7,16 @@ from collections.abc import Iterator
 from typing import NamedTuple, TypeAlias
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.endpoints.groups import OUTSIDE, EndGroup, EndSet, ends_in, everybody
+from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, End, plain_address
+from pyovn.diagnostics.endpoints.translations import balanced, external_addresses
 from pyovn.diagnostics.explain.listing import TrafficLine, lines
 from pyovn.diagnostics.explain.survey import Landing, Reachability, SurveyTerms
 from pyovn.diagnostics.network.addresses import PROTOCOLS
-from pyovn.diagnostics.network.endpoints import INTERNET, NEIGHBOR, End, plain_address
-from pyovn.diagnostics.network.fetch import present
-from pyovn.diagnostics.network.groups import OUTSIDE, EndGroup, EndSet, ends_in, everybody
 from pyovn.diagnostics.network.links import links
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.ranges import Undecidable
-from pyovn.diagnostics.network.translations import balanced, external_addresses
 from pyovn.diagnostics.network.view import PHYSICAL, TRANSLATED, ReadNetwork
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.policy.exposure import Arrival, ExposureTerms, arrivals

@@ -8,6 +8,10 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pyovn.core.value import Value, replace
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.endpoints.groups import OUTSIDE, EndGroup, EndSet, ends_in, find_groups, grouped
+from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, End, end_of, is_shared_with_host
+from pyovn.diagnostics.endpoints.routes import vms_on_routes
 from pyovn.diagnostics.explain.absent_hosts import old_flows
 from pyovn.diagnostics.explain.answer import traffic_of
 from pyovn.diagnostics.explain.listing import TrafficLine, explained, lines, single_families
@@ -16,12 +20,8 @@ from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.explain.unknown import is_stranger, may_be_outside, reviewed, undecided
 from pyovn.diagnostics.network.addresses import PortAddress, parse_address
-from pyovn.diagnostics.network.endpoints import INTERNET, NEIGHBOR, End, end_of, is_shared_with_host
 from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.groups import OUTSIDE, EndGroup, EndSet, ends_in, find_groups, grouped
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.ranges import Undecidable
-from pyovn.diagnostics.network.routes import vms_on_routes
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.facts import missing_routes
 from pyovn.diagnostics.outside.guests import further_addresses, held_by, pairs_behind

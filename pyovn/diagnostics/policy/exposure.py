@@ -6,13 +6,14 @@ from collections.abc import Iterator
 from itertools import product
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.groups import EndSet
+from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, End, sending_port
+from pyovn.diagnostics.endpoints.routes import router_addresses
 from pyovn.diagnostics.network.addresses import PROTOCOLS, UNKNOWN_MAC, PortAddress, addresses_in, allowed_by, mac_in, parse_address
-from pyovn.diagnostics.network.endpoints import INTERNET, NEIGHBOR, End, sending_port
-from pyovn.diagnostics.network.groups import EndSet
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, PUBLIC, subnets, union
 from pyovn.diagnostics.network.ranges import RangeSet, exactly
-from pyovn.diagnostics.network.routes import router_addresses
 from pyovn.diagnostics.network.view import MACHINES, OUTWARD, ReadNetwork
 from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.outside.inward import routed_to_vm
@@ -28,7 +29,6 @@ from pyovn.diagnostics.reach.physical import vm_addresses
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, Box, divide, members, spread, tidy
 from pyovn.diagnostics.reach.traffic import ANY_PORT, OTHERS, is_ping
 from pyovn.diagnostics.reach.values import OUTPORT, is_chosen, number_at, within
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.port_security import entries_in_effect
 from pyovn.packet import slot
 from pyovn.packet.address import link_local

@@ -6,13 +6,13 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import chain
 
 from pyovn.core.listing import some_of
+from pyovn.diagnostics.database.fetch import hiding
+from pyovn.diagnostics.endpoints.translations import is_inside_address
 from pyovn.diagnostics.explain.listing import explained
 from pyovn.diagnostics.explain.survey import Reachability
 from pyovn.diagnostics.explain.unknown import MAX_TWINS, is_stranger, reviewed, undecided
 from pyovn.diagnostics.network.errors import Ambiguous, Unclear
-from pyovn.diagnostics.network.fetch import hiding
 from pyovn.diagnostics.network.ranges import Undecidable
-from pyovn.diagnostics.network.translations import is_inside_address
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.dependencies import Dependency
 from pyovn.diagnostics.policy.expectations import FAILED, OK, UNCLEAR, CheckResult, Expectation, check, ends_of, groups_of, parts_of

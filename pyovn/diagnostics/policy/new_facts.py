@@ -11,11 +11,11 @@ from functools import cached_property
 from itertools import chain, product
 
 from pyovn.diagnostics.checks.contested import routers_by_address
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.endpoints.lookup import gateways_of_one_host
 from pyovn.diagnostics.explain.dhcp import without_lease
 from pyovn.diagnostics.network.addresses import is_within, text_of
-from pyovn.diagnostics.network.endpoints import gateways_of_one_host
-from pyovn.diagnostics.network.fetch import present
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.network.words import place
 from pyovn.diagnostics.outside.facts import Fact, FactKind

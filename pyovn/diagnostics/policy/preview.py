@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
+from pyovn.diagnostics.database.fetch import Fetch, fetch_in, hiding, undone
+from pyovn.diagnostics.database.memory import KEPT_ROWS, RowListCache
+from pyovn.diagnostics.endpoints.lookup import plain_address
 from pyovn.diagnostics.network.addresses import addresses_in
-from pyovn.diagnostics.network.endpoints import plain_address
-from pyovn.diagnostics.network.fetch import Fetch, fetch_in, hiding, undone
-from pyovn.diagnostics.network.memory import KEPT_ROWS, RowListCache
+from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.outside.model import DEFAULTS, Outside
 from pyovn.diagnostics.policy.dependencies import Dependency, dependencies
 from pyovn.diagnostics.policy.upstream import misread, own_flows
 from pyovn.logical.version import INTERNAL_VERSION

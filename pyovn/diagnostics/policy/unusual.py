@@ -11,10 +11,10 @@ from collections.abc import Iterable, Iterator
 from functools import reduce
 from operator import or_
 
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.endpoints.groups import ends_in, everybody
+from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, End
 from pyovn.diagnostics.network.addresses import PortAddress
-from pyovn.diagnostics.network.endpoints import INTERNET, NEIGHBOR, End
-from pyovn.diagnostics.network.groups import ends_in, everybody
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, PUBLIC, subnets
 from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, exactly
 from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork

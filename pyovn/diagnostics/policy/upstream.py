@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 
-from pyovn.diagnostics.catalogue.upstream import Difference
-from pyovn.diagnostics.network.endpoints import plain_address
+from pyovn.catalogue.upstream import Difference
+from pyovn.diagnostics.endpoints.lookup import plain_address
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.dependencies import PORT, Dependency
 from pyovn.ovsdb.change import Change

@@ -10,6 +10,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.groups import EndSet
+from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, End, end_of
+from pyovn.diagnostics.endpoints.translations import balanced, external_addresses, translating
 from pyovn.diagnostics.network.addresses import (
     MULTICAST_BIT,
     UNKNOWN_MAC,
@@ -22,18 +28,12 @@ from pyovn.diagnostics.network.addresses import (
     text_of,
 )
 from pyovn.diagnostics.network.balancers import without_port
-from pyovn.diagnostics.network.endpoints import INTERNET, NEIGHBOR, End, end_of
-from pyovn.diagnostics.network.fetch import present
-from pyovn.diagnostics.network.groups import EndSet
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, PUBLIC, subnets, union
 from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, exactly
-from pyovn.diagnostics.network.translations import balanced, external_addresses, translating
 from pyovn.diagnostics.network.view import MACHINES, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.inward import routed_to_vm, tenant_of
 from pyovn.diagnostics.outside.segments import physical_ports, ports_on_segment
 from pyovn.diagnostics.reach.forging import Watch
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet.address import link_local, parse_mac
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions

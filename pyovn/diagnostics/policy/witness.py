@@ -6,13 +6,14 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End
 from pyovn.diagnostics.explain.depends import deciding_rows
 from pyovn.diagnostics.explain.packet_trace import Leg, tables_passed
 from pyovn.diagnostics.explain.path import hops
 from pyovn.diagnostics.explain.question import PacketKind, Question
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.network.addresses import MULTICAST_BIT, UNKNOWN_MAC, mac_in, parse_address, text_of
-from pyovn.diagnostics.network.endpoints import INTERNET, End
 from pyovn.diagnostics.network.ranges import RangeSet, exactly
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.exposure import Arrival
@@ -22,7 +23,6 @@ from pyovn.diagnostics.reach.forging import Attack
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, Box, divide, lowest, members, spread, tidy
 from pyovn.diagnostics.reach.traffic import ANY_PORT, CLIENT_PORT, CLIENT_PORTS, NAMES, NO_PORT, PING
 from pyovn.diagnostics.reach.values import OUTPORT, number_in
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.lexer import quote
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac

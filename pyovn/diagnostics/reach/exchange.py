@@ -8,6 +8,7 @@ from functools import partial
 from typing import NamedTuple
 
 from pyovn.core.value import Value, replace
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import MULTICAST_BIT, PRIVATE, UNKNOWN_MAC, PortAddress, macs_in
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.leases import NO_ROUTE, ON_LINK
@@ -38,7 +39,6 @@ from pyovn.diagnostics.reach.space import (
 from pyovn.diagnostics.reach.ties import Tie
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at, within
 from pyovn.diagnostics.reach.walk import SetWalk, Step, WalkContext
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
 

@@ -10,8 +10,8 @@ from functools import lru_cache, partial
 from operator import itemgetter
 from typing import NamedTuple, TypeAlias
 
-from pyovn.diagnostics.network.memory import RowListCache
-from pyovn.diagnostics.network.rows import FetchedRows, RowChange
+from pyovn.diagnostics.database.memory import RowListCache
+from pyovn.diagnostics.database.rows import FetchedRows, RowChange
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.reach.conjuncts import KEPT, port_group_of
 from pyovn.diagnostics.reach.flow_index import FlowIndex

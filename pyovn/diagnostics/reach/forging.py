@@ -12,13 +12,14 @@ from functools import lru_cache
 from itertools import groupby
 from typing import Any, NamedTuple
 
-from pyovn.diagnostics.catalogue.hosts import runs_controller
-from pyovn.diagnostics.catalogue.upstream import NAMED, optional_groups, runs_upstream
+from pyovn.catalogue.hosts import runs_controller
+from pyovn.catalogue.upstream import NAMED, optional_groups, runs_upstream
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.translations import distributed_addresses
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, mac_in
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS
 from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, Undecidable, exactly
-from pyovn.diagnostics.network.translations import distributed_addresses
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.outside.inward import forwarded_between, routes_with_vms
 from pyovn.diagnostics.outside.segments import physical_ports
@@ -34,7 +35,6 @@ from pyovn.diagnostics.reach.physical import attachments, is_foreign
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, Divided, divide, members, spread, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, having, is_chosen, number_at, within
 from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, merged
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import Range, contains
 from pyovn.logical.tables import Pipeline
 from pyovn.ovsdb.row import replace as row_with

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.translations import distributed_addresses
 from pyovn.diagnostics.network.addresses import macs_in
 from pyovn.diagnostics.network.links import has_gateway
-from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.translations import distributed_addresses
 from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach.origins import Tabulated
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import members, spread
 from pyovn.diagnostics.reach.values import INPORT, Bits, bits_of, dimension_of, is_chosen, number_at
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 from pyovn.packet.address_list import parse_mac_mappings
 from pyovn.schemas import nb, sb

@@ -6,10 +6,10 @@ import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import lru_cache, partial
 
-from pyovn.diagnostics.catalogue.upstream import optional_groups
+from pyovn.catalogue.upstream import optional_groups
+from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.hosts import may_run_upstream
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.condition import ALWAYS, NEVER, Predicate, among, every, predicate_of
 from pyovn.diagnostics.reach.conjuncts import KEPT, conjuncts, port_group_of

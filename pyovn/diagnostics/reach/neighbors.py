@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.translations import distributed_addresses
 from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, mac_in
-from pyovn.diagnostics.network.translations import distributed_addresses
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, PHYSICAL
 from pyovn.diagnostics.outside.segments import contested_learners
 from pyovn.diagnostics.reach.assignments import symbolic
@@ -28,7 +29,6 @@ from pyovn.diagnostics.reach.values import (
     write,
 )
 from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, effect
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.actions import neighbors
 from pyovn.logical.actions.nested import Nested
 from pyovn.logical.actions.reader import subfield_of

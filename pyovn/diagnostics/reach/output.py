@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.hosts import is_linked, is_mapped
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, PAIRED
 from pyovn.diagnostics.outside.segments import segments_of
@@ -18,7 +19,6 @@ from pyovn.diagnostics.reach.segments import on_other_segment
 from pyovn.diagnostics.reach.space import Box, subtract, tidy
 from pyovn.diagnostics.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, same_host, write
 from pyovn.diagnostics.reach.walk import SetWalk, effect
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.actions import balance, flow
 from pyovn.logical.actions.reader import subfield_of
 from pyovn.logical.tables import Pipeline

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any, TypeAlias
 
+from pyovn.diagnostics.database.ports import Datapath
 from pyovn.diagnostics.outside.facts import Fact
 from pyovn.diagnostics.reach.connections import ANSWERS, CommittedConnection
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import HOST, INPORT, Bits
-from pyovn.diagnostics.trace.network import Datapath
 from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6

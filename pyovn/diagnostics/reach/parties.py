@@ -7,6 +7,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End
 from pyovn.diagnostics.network.addresses import (
     UNKNOWN_MAC,
     PortAddress,
@@ -15,12 +18,9 @@ from pyovn.diagnostics.network.addresses import (
     mac_in,
     parse_address,
 )
-from pyovn.diagnostics.network.endpoints import INTERNET, End
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, ReadNetwork
 from pyovn.diagnostics.reach.origins import Tabulated
 from pyovn.diagnostics.reach.values import Bits, bits_of
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.port_security import entries_in_effect
 from pyovn.packet.address import link_local
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pyovn.diagnostics.network.rows import RowChange
+from pyovn.diagnostics.database.rows import RowChange
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, acknowledgment, replies, requests, understood
 from pyovn.diagnostics.reach.flows import TableId, tables_in

@@ -17,17 +17,17 @@ from itertools import chain
 from operator import attrgetter
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.translations import external_macs
 from pyovn.diagnostics.network.addresses import MULTICAST_BIT, UNKNOWN_MAC, PortAddress, addresses_in, mac_in, text_of
 from pyovn.diagnostics.network.hosts import is_mapped
-from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.translations import external_macs
 from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, PAIRED, ReadNetwork, segment_of
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import on_segments
 from pyovn.diagnostics.reach.space import Box, divide, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, Bits, cases, cut, within
 from pyovn.diagnostics.reach.walk import WalkContext
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.hosts import best_type, needs_tunnel
 from pyovn.logical.sets import Range, contains, merge
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY

@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, address_of
-from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.network.outside_model import Router
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.outside.facts import physical_route
 from pyovn.diagnostics.outside.leases import leases
-from pyovn.diagnostics.outside.model import Router
 from pyovn.diagnostics.outside.routers import PhysicalRoute, routers_on, routes_onto, stated_routers
 from pyovn.diagnostics.outside.segments import ports_of_machine, ports_on_segment
 from pyovn.diagnostics.reach.neighbors import Resolution
@@ -20,7 +21,6 @@ from pyovn.diagnostics.reach.physical import next_hops
 from pyovn.diagnostics.reach.routing import by_path, in_networks
 from pyovn.diagnostics.reach.values import within
 from pyovn.diagnostics.reach.walk import WalkContext
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.logical.sets import Range
 from pyovn.packet import slot
 

@@ -5,15 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.translations import floating_addresses
 from pyovn.diagnostics.network.addresses import PRIVATE, PortAddress, address_of, addresses_in
 from pyovn.diagnostics.network.links import has_disabled_gateway, own_addresses
+from pyovn.diagnostics.network.outside_model import Router
 from pyovn.diagnostics.network.prefixes import subnets
-from pyovn.diagnostics.network.translations import floating_addresses
 from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import masquerade_addresses
 from pyovn.diagnostics.outside.guests import stated_routes
 from pyovn.diagnostics.outside.leases import NO_ROUTE, ON_LINK, leases
-from pyovn.diagnostics.outside.model import Router
 from pyovn.diagnostics.outside.routers import (
     PhysicalPath,
     PhysicalRoute,
@@ -31,7 +32,6 @@ from pyovn.diagnostics.reach.parties import Party, on_segments
 from pyovn.diagnostics.reach.space import Box, Divided, divide, intersect, subtract
 from pyovn.diagnostics.reach.values import INPORT, Bits, cases, equal, having, within
 from pyovn.diagnostics.reach.walk import WalkContext
-from pyovn.diagnostics.trace.network import LogicalPort
 
 
 def by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box]]:

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import TypeAlias
 
-from pyovn.diagnostics.network.fetch import present
-from pyovn.diagnostics.network.memory import remembered
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT, equal
 from pyovn.diagnostics.reach.walk import Step
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas.sb_settings import PortOptions
 
 Doubt: TypeAlias = tuple[str, list[Box]]

@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from functools import lru_cache
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.ports import Datapath
 from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flow_index import required_part
 from pyovn.diagnostics.reach.flows import lets_pass
 from pyovn.diagnostics.reach.space import Box
-from pyovn.diagnostics.trace.network import Datapath
 from pyovn.schemas import sb
 
 _DECISION = re.compile(

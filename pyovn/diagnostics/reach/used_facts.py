@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from itertools import product
 from typing import TypeAlias
 
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.network.addresses import text_of
-from pyovn.diagnostics.network.endpoints import ips_of
-from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.view import OUTWARD
 from pyovn.diagnostics.network.words import place
 from pyovn.diagnostics.outside.facts import Fact, FactKind, machine_behind, route_inward

@@ -13,9 +13,10 @@ from heapq import heappop, heappush
 from typing import Any, NamedTuple, TypeAlias
 
 from pyovn.core.value import Value, replace
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import Datapath
 from pyovn.diagnostics.network.addresses import MULTICAST_BIT, PROTOCOLS
 from pyovn.diagnostics.network.hosts import is_linked
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.ranges import exactly
 from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach import connections as ct
@@ -28,7 +29,6 @@ from pyovn.diagnostics.reach.segments import on_other_segment
 from pyovn.diagnostics.reach.space import Box, Divided, is_to_itself, tidy
 from pyovn.diagnostics.reach.ties import Rivals, Tie
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, number_at, within
-from pyovn.diagnostics.trace.network import Datapath
 from pyovn.logical.actions.environment import Action
 from pyovn.logical.sets import Range, merge
 from pyovn.logical.tables import Pipeline

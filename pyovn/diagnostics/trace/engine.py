@@ -7,8 +7,9 @@ from dataclasses import dataclass, field
 from typing import Any, TypeAlias, TypeVar
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.trace.names import Names
-from pyovn.diagnostics.trace.network import Datapath, LogicalFlow, LogicalPort, Network
+from pyovn.diagnostics.trace.network import LogicalFlow, Network
 from pyovn.diagnostics.trace.tree import Kind, Node
 from pyovn.logical.actions.dhcp import DHCPV4_ENCODERS, DHCPV6_ENCODERS
 from pyovn.logical.actions.environment import Action

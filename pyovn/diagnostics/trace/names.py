@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import re
 
-from pyovn.diagnostics.trace.network import Datapath, Network
+from pyovn.diagnostics.database.ports import Datapath
+from pyovn.diagnostics.trace.network import Network
 from pyovn.logical.actions.services import is_uuid
 
 SHORT = 6

@@ -6,9 +6,10 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property
 
 from pyovn.core.value import Value
-from pyovn.diagnostics.network.fetch import Fetch
-from pyovn.diagnostics.network.memory import ResultCache, remembered
-from pyovn.diagnostics.network.rows import FetchedRows
+from pyovn.diagnostics.database.fetch import Fetch
+from pyovn.diagnostics.database.memory import ResultCache, remembered
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort, named_datapath, port_of
+from pyovn.diagnostics.database.rows import FetchedRows
 from pyovn.logical.tables import Pipeline
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import sb
@@ -16,36 +17,6 @@ from pyovn.schemas import sb
 
 class UnknownName(Exception):
     """An unknown datapath or port; the text is the line to print."""
-
-
-class Datapath(Value, frozen=True, eq=False):
-    """A logical switch or router."""
-
-    uuid: str
-    key: int
-    northbound: str
-    """The uuid of its northbound row."""
-    name: str
-    friendly: str
-    """The friendly name from `external_ids:name2`, which cloud management systems set when the name itself is generated; empty if there
-    is none.
-    """
-    is_router: bool = False
-
-
-class LogicalPort(Value, frozen=True, eq=False):
-    uuid: str
-    name: str
-    friendly: str
-    kind: str
-    key: int
-    datapath: str
-    options: Mapping[str, str]
-    security: tuple[str, ...]
-    chassis: str = ""
-    """The UUID of the chassis that the port is bound to; empty if it is unbound."""
-    addresses: tuple[str, ...] = ()
-    """The entries of `Port_Binding.mac`: `MAC [IP…]` or `unknown`. A router port's addresses have prefix lengths."""
 
 
 class LogicalFlow(Value, frozen=True, eq=False):
@@ -60,17 +31,6 @@ class LogicalFlow(Value, frozen=True, eq=False):
     source: str
     hint: str = ""
     """The first eight digits of the northbound row's uuid."""
-
-
-def named_datapath(uuid: str, key: int, ids: Mapping[str, str]) -> Datapath:
-    """The datapath of a Datapath_Binding row with these `external_ids`."""
-    northbound = ids.get("logical-switch") or ids.get("logical-router") or uuid
-    return Datapath(uuid, key, northbound, ids.get("name", northbound), ids.get("name2", ""), "logical-router" in ids)
-
-
-def port_of(row: sb.PortBinding, addresses: tuple[str, ...]) -> LogicalPort:
-    identity = row.uuid, row.logical_port, row.external_ids.get("name", ""), row.type, row.tunnel_key, row.datapath
-    return LogicalPort(*identity, row.options, row.port_security, row.chassis or "", addresses)
 
 
 _COLUMNS: dict[type[Table], str] = {

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.trace.engine import FLAGS, INPORT, OUTPORT, Step, enter, pipeline_title, run, simulates, walk
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.diagnostics.trace.tree import Kind, Node
 from pyovn.logical.actions import balance, flow
 from pyovn.logical.tables import Pipeline

@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.database.ports import Datapath
 from pyovn.diagnostics.trace import fields, lookups, output, packets, tracking
 from pyovn.diagnostics.trace.engine import INPORT, Assumptions, Step, Trace, enter, pipeline_title
 from pyovn.diagnostics.trace.names import Names
-from pyovn.diagnostics.trace.network import Datapath, Network, UnknownName
+from pyovn.diagnostics.trace.network import Network, UnknownName
 from pyovn.diagnostics.trace.tree import Kind, Node, format_trace
 from pyovn.logical.expression import And, Compare, Expression, Or
 from pyovn.logical.lexer import LogicalError

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import product
 from typing import NamedTuple, Protocol
 
-from pyovn.diagnostics.network.fetch import Fetch
+from pyovn.diagnostics.database.fetch import Fetch
 from pyovn.diagnostics.twin.machine import Identity, Machine
 from pyovn.diagnostics.twin.packets import Neighbor, Packet, packet_in
 from pyovn.diagnostics.twin.rows import copy_southbound

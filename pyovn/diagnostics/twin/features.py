@@ -9,12 +9,13 @@ from collections.abc import Iterator
 from functools import reduce
 from typing import NamedTuple, TypeAlias
 
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.translations import balanced, distributed_addresses
 from pyovn.diagnostics.network.addresses import addresses_in, parse_address
 from pyovn.diagnostics.network.links import has_gateway
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.ranges import exactly
-from pyovn.diagnostics.network.translations import balanced, distributed_addresses
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork, bridge_mappings
 from pyovn.diagnostics.outside.guests import proxied_by
 from pyovn.diagnostics.reach.exchange import Journey
@@ -24,7 +25,6 @@ from pyovn.diagnostics.reach.space import Box, intersect, tidy
 from pyovn.diagnostics.reach.steps import is_gateway_port, marked_ports
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT, within
 from pyovn.diagnostics.reach.walk import DNAT_RANGE, ROUTING, SYMMETRIC_REPLY, Step
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions

@@ -9,10 +9,10 @@ from types import ModuleType
 from typing import TypeVar
 from uuid import UUID
 
+from pyovn.catalogue.upstream import optional_groups, runs_upstream
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
-from pyovn.diagnostics.catalogue.upstream import optional_groups, runs_upstream
-from pyovn.diagnostics.network.fetch import Fetch
+from pyovn.diagnostics.database.fetch import Fetch
 from pyovn.diagnostics.network.view import PAIRED, datapath_of
 from pyovn.logical.templates import expand_templates
 from pyovn.ovsdb.engine.database import Database

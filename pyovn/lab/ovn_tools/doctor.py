@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from pyovn.cli import doctor as command_line
 from pyovn.cli.client import Target, Unreachable
 from pyovn.cli.why.servers import ServedDatabase
+from pyovn.diagnostics.database.fetch import PlainFetch
 from pyovn.diagnostics.doctor.system import CannotCheck, Device, Exit
-from pyovn.diagnostics.network.fetch import PlainFetch
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
 

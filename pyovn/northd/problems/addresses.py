@@ -1,11 +1,11 @@
-"""Finds the IP and MAC addresses that have two owners on a physical network. `diagnostics/catalogue/addresses.py` has the rule."""
+"""Finds the IP and MAC addresses that have two owners on a physical network. `catalogue/addresses.py` has the rule."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from typing import TypeAlias
 
-from pyovn.diagnostics.catalogue.addresses import SHARED, Owner, rivals, two_owners
+from pyovn.catalogue.addresses import SHARED, Owner, rivals, two_owners
 from pyovn.northd import topology
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.northd.problems.hosts import PORT, ROUTER_PORT, is_bound

@@ -12,12 +12,12 @@ from itertools import combinations
 from shlex import quote
 from typing import Any
 
-from pyovn.diagnostics.catalogue.fault import Fault
-from pyovn.diagnostics.catalogue.hosts import Host, hosts_of, unmapped
-from pyovn.diagnostics.catalogue.placement import GATEWAYS, changed_hostname
-from pyovn.diagnostics.catalogue.ports import Port, request_fix, requested_elsewhere
-from pyovn.diagnostics.catalogue.reports import decode
-from pyovn.diagnostics.catalogue.tunnels import families, large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
+from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.hosts import Host, hosts_of, unmapped
+from pyovn.catalogue.placement import GATEWAYS, changed_hostname
+from pyovn.catalogue.ports import Port, request_fix, requested_elsewhere
+from pyovn.catalogue.reports import decode
+from pyovn.catalogue.tunnels import families, large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.logical.hosts import listed, parse_bridge_mappings
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.northd.flow import Problem, nbctl

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from pyovn.diagnostics.catalogue.ports import Port, unplugged
+from pyovn.catalogue.ports import Port, unplugged
 from pyovn.northd import topology
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.northd.problems.hosts import awaits_renamed_host, has_hosts, is_bound, problem_of

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from pyovn.diagnostics.catalogue.upstream import NAMED, optional_groups
+from pyovn.catalogue.upstream import NAMED, optional_groups
 from pyovn.logical.expression import JOINTS, Compare
 from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse

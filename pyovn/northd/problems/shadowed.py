@@ -11,7 +11,7 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from pyovn.diagnostics.catalogue.upstream import NAMED, Difference, optional_groups, runs_upstream
+from pyovn.catalogue.upstream import NAMED, Difference, optional_groups, runs_upstream
 from pyovn.logical.annotate import annotate
 from pyovn.logical.cover import Box, TooComplex, boxes_of, has_gap, uncovered
 from pyovn.logical.lexer import LogicalError

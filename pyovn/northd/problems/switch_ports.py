@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from pyovn.diagnostics.catalogue.addresses import Holder, duplicate_fault
+from pyovn.catalogue.addresses import Holder, duplicate_fault
 from pyovn.logical.port_security import allows_source, entries_in_effect, parse_entry
 from pyovn.northd import topology
 from pyovn.northd.addresses import number_of

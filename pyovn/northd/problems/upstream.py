@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from pyovn.diagnostics.catalogue.hosts import runs_controller
-from pyovn.diagnostics.catalogue.upstream import Difference, has_upstream_northd
+from pyovn.catalogue.hosts import runs_controller
+from pyovn.catalogue.upstream import Difference, has_upstream_northd
 from pyovn.northd import topology
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.northd.problems.hosts import PORT, all_hosts

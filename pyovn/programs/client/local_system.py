@@ -19,8 +19,8 @@ from typing import TypeVar
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.core.paths import paths_of
+from pyovn.diagnostics.database.fetch import PlainFetch
 from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Device, Exit, NoAnswer, OutOfTime
-from pyovn.diagnostics.network.fetch import PlainFetch
 from pyovn.packet import arp, ethernet, icmp6, ipv6
 from pyovn.packet.address import format_mac, link_local
 from pyovn.packet.flow import ETH_ARP, ETH_IPV6

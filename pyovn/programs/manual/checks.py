@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from inspect import getdoc
 
-from pyovn.diagnostics.catalogue.fault import Kind
-from pyovn.diagnostics.catalogue.upstream import Difference
+from pyovn.catalogue.fault import Kind
+from pyovn.catalogue.upstream import Difference
 from pyovn.diagnostics.doctor.report import CHECKS
 from pyovn.programs.manual.page import Entry, Heading, Page, Paragraph, Part
 

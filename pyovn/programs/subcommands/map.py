@@ -23,13 +23,13 @@ from pyovn.core.remote import RemoteError, format_address
 from pyovn.core.tls_settings import settings_from
 from pyovn.daemons.link import Link, Service, listen_on, remotes_of
 from pyovn.daemons.real.program import shown
+from pyovn.diagnostics.database.fetch import Fetch, fetch_in
 from pyovn.diagnostics.explain.answer import answer
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.map.metrics import metrics
 from pyovn.diagnostics.map.site import Site, Then
 from pyovn.diagnostics.map.view import View, refusal
 from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.fetch import Fetch, fetch_in
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import is_complete
 from pyovn.diagnostics.policy.preview import Preview

@@ -7,7 +7,7 @@ import pytest
 
 from pyovn.cli.copies import scratch
 from pyovn.core.value import replace
-from pyovn.diagnostics.clouds.problems import with_readable_names
+from pyovn.diagnostics.endpoints.problems import with_readable_names
 from pyovn.northd.flow import Problem
 from pyovn.programs.subcommands import graph
 from pyovn.schemas import nb

@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from pyovn.diagnostics.catalogue.hosts import Host
+from pyovn.catalogue.hosts import Host
 from pyovn.diagnostics.doctor import physical, ports, probes, tunnels
 from pyovn.diagnostics.doctor.listeners import southbound_listeners
 from pyovn.diagnostics.doctor.node import Node

@@ -9,11 +9,11 @@ from functools import partial
 import pytest
 
 from pyovn.daemons.link import Service, listen_on
+from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.explain.answer import answer
 from pyovn.diagnostics.explain.result import Answer, Hop, Row
 from pyovn.diagnostics.map.site import Site
 from pyovn.diagnostics.map.view import View
-from pyovn.diagnostics.network.fetch import fetch_in
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.schemas.nb import ACL

@@ -7,13 +7,13 @@ from xml.etree import ElementTree
 
 import pytest
 
+from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.explain.answer import answer
 from pyovn.diagnostics.map.content import content
 from pyovn.diagnostics.map.parts import Parts
 from pyovn.diagnostics.map.search import Index
 from pyovn.diagnostics.map.view import View
 from pyovn.diagnostics.network.errors import Unclear
-from pyovn.diagnostics.network.fetch import fetch_in
 from pyovn.diagnostics.picture.picture import Element, Link, Picture, Rule, RuleSet, ShownPort
 from pyovn.northd.flow import Problem
 from pyovn.schemas import nb

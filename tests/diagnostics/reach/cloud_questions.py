@@ -14,15 +14,15 @@ from collections import Counter
 from ipaddress import ip_address
 from itertools import permutations, product
 
+from pyovn.diagnostics.endpoints.groups import grouped
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End, find_end
+from pyovn.diagnostics.endpoints.translations import aliases, seen_from_outside
 from pyovn.diagnostics.explain.answer import decide, explain
 from pyovn.diagnostics.explain.question import PacketKind, Question
 from pyovn.diagnostics.explain.survey import SurveyTerms, survey
 from pyovn.diagnostics.explain.unknown import reviewed
+from pyovn.diagnostics.network import outside_model as model
 from pyovn.diagnostics.network.addresses import is_within
-from pyovn.diagnostics.network.endpoints import INTERNET, End, find_end
-from pyovn.diagnostics.network.groups import grouped
-from pyovn.diagnostics.network.translations import aliases, seen_from_outside
-from pyovn.diagnostics.outside import model
 from pyovn.diagnostics.reach.space import holds, subtract
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, parse_traffic
 from pyovn.ovsdb.row import defaults_of, table_schema, tables_of

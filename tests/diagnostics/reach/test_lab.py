@@ -11,11 +11,11 @@ from random import Random
 
 import pytest
 
+from pyovn.diagnostics.endpoints.groups import grouped
+from pyovn.diagnostics.endpoints.lookup import End
 from pyovn.diagnostics.explain.answer import explain
 from pyovn.diagnostics.explain.question import PacketKind, Question
 from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
-from pyovn.diagnostics.network.endpoints import End
-from pyovn.diagnostics.network.groups import grouped
 from pyovn.diagnostics.reach.space import PROTOCOL, Box, holds, members, ranges_of, subtract
 from pyovn.diagnostics.reach.traffic import parse_traffic
 from pyovn.logical.microflow import parse_microflow

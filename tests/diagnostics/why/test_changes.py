@@ -10,9 +10,9 @@ from random import Random
 import pytest
 
 from pyovn.cli.why.check import WatchedNetwork
+from pyovn.diagnostics.endpoints.groups import find_group
+from pyovn.diagnostics.endpoints.translations import balanced, external_addresses
 from pyovn.diagnostics.explain.survey import SurveyTerms, survey
-from pyovn.diagnostics.network.groups import find_group
-from pyovn.diagnostics.network.translations import balanced, external_addresses
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.reach.space import subtract
 from pyovn.diagnostics.reach.traffic import ALL, describe

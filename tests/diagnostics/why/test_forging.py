@@ -8,8 +8,8 @@ from operator import attrgetter
 
 import pytest
 
+from pyovn.diagnostics.endpoints.groups import ends_in, find_group
 from pyovn.diagnostics.explain.listing import lines
-from pyovn.diagnostics.network.groups import ends_in, find_group
 from pyovn.diagnostics.network.ranges import RangeSet
 from pyovn.diagnostics.policy.expectations import check, parse_expectations
 from pyovn.diagnostics.policy.exposure import ExposureTerms, arrivals

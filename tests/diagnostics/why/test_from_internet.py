@@ -6,7 +6,7 @@ from ipaddress import ip_address
 
 import pytest
 
-from pyovn.diagnostics.network.endpoints import find_end
+from pyovn.diagnostics.endpoints.lookup import find_end
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS
 from pyovn.diagnostics.policy.watched import watch_of
 from pyovn.lab import load

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import json
 
+from pyovn.diagnostics.endpoints.lookup import INTERNET, find_end
 from pyovn.diagnostics.explain.answer import explain
 from pyovn.diagnostics.explain.question import PacketKind, Question
-from pyovn.diagnostics.network.endpoints import INTERNET, find_end
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import vswitch
 from tests.diagnostics.reach.networks import read

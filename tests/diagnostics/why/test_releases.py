@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from pyovn.cli import nbctl
+from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.explain.answer import answer
-from pyovn.diagnostics.network.fetch import fetch_in
 from pyovn.diagnostics.network.stages import DROPS, stage_named
 from pyovn.diagnostics.reach.condition import NEVER
 from pyovn.diagnostics.reach.conjuncts import conjuncts

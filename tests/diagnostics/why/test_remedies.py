@@ -9,7 +9,7 @@ import pytest
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.why import remedy
-from pyovn.diagnostics.network.endpoints import INTERNET
+from pyovn.diagnostics.endpoints.lookup import INTERNET
 from tests.diagnostics.why.small_network import type_in
 
 

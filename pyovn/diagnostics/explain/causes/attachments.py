@@ -6,16 +6,16 @@ from collections.abc import Iterator
 from ipaddress import IPv4Network, IPv6Network, ip_interface, ip_network
 
 from pyovn.diagnostics.clouds.needs import Connect, EnableRouter
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
+from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import is_within, parse_address
-from pyovn.diagnostics.network.endpoints import ips_of
-from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.view import bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, nearest, set_port
-from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions

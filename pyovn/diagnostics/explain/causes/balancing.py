@@ -8,6 +8,9 @@ from collections.abc import Iterable, Iterator
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.health_checks import probed_from, unanswerable
 from pyovn.diagnostics.clouds.needs import AddBackend, Listen
+from pyovn.diagnostics.database.ports import Datapath
+from pyovn.diagnostics.endpoints.lookup import free_address, ips_of, owners, plain_address
+from pyovn.diagnostics.endpoints.translations import translating
 from pyovn.diagnostics.explain.causes.outside import by_nat, without_gateway
 from pyovn.diagnostics.explain.causes.owners import balancer_title
 from pyovn.diagnostics.explain.causes.permissions import by_stateless
@@ -17,13 +20,10 @@ from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.balancers import balancers_of, vips_of, without_port
-from pyovn.diagnostics.network.endpoints import free_address, ips_of, owners, plain_address
 from pyovn.diagnostics.network.stages import REFUSING
-from pyovn.diagnostics.network.translations import translating
 from pyovn.diagnostics.network.view import MACHINES, PHYSICAL
 from pyovn.diagnostics.network.words import atom, called, nbctl, place
 from pyovn.diagnostics.reach.values import OUTPORT
-from pyovn.diagnostics.trace.network import Datapath
 from pyovn.logical.templates import template_names
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import nb

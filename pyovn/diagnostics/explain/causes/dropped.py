@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.balancing import empty_template, undefined_template, without_backend
 from pyovn.diagnostics.explain.causes.machines import disabled
 from pyovn.diagnostics.explain.causes.neighbors import closed_port, no_router, unanswered, unknown
@@ -12,7 +13,6 @@ from pyovn.diagnostics.explain.causes.routes import by_policy, looping, strayed,
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
-from pyovn.diagnostics.network.endpoints import ips_of
 from pyovn.diagnostics.network.stages import REFUSING, Drop, drop_reason
 from pyovn.diagnostics.network.words import place
 from pyovn.northd.pipeline import Stage

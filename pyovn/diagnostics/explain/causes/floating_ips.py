@@ -7,15 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.translations import FloatingIp, distributed_addresses
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.links import has_gateway
-from pyovn.diagnostics.network.translations import FloatingIp, distributed_addresses
 from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.network.words import nbctl
 from pyovn.diagnostics.reach.mac_hosts import host_of_router_port
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 
 _ADDRESSES = slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST

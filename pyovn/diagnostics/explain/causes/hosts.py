@@ -5,25 +5,25 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise
 
+from pyovn.catalogue.fault import Column
+from pyovn.catalogue.hosts import missing_bridge, unmapped
+from pyovn.catalogue.placement import GATEWAYS, Gateway, is_registered, without_host
+from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.catalogue.fault import Column
-from pyovn.diagnostics.catalogue.hosts import missing_bridge, unmapped
-from pyovn.diagnostics.catalogue.placement import GATEWAYS, Gateway, is_registered, without_host
-from pyovn.diagnostics.catalogue.tunnels import large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.explain.absent_hosts import cause_of, is_stranded, needs_tunnel
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
-from pyovn.diagnostics.network.endpoints import owners
-from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_bfd_down, is_bfd_newly_down, is_mapped
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, on_host
 from pyovn.diagnostics.reach.physical import is_vxlan
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.diagnostics.reach.walk import RESIDENT
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb, sb, vswitch
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions

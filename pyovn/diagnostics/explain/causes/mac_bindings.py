@@ -6,16 +6,16 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, parse_address
-from pyovn.diagnostics.network.endpoints import owners
 from pyovn.diagnostics.network.words import command, nbctl
 from pyovn.diagnostics.reach.neighbors import resolve_by_router
 from pyovn.diagnostics.reach.packets import entering
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, number_at
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import sb

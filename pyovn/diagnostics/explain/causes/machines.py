@@ -7,13 +7,14 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from pyovn.catalogue import ports
+from pyovn.catalogue.fault import Column, northbound_fix
+from pyovn.catalogue.placement import START_CONTROLLER, changed_hostname, is_registered, unclaimed
+from pyovn.catalogue.reports import decode
 from pyovn.core.value import replace
-from pyovn.diagnostics.catalogue import ports
-from pyovn.diagnostics.catalogue.fault import Column, northbound_fix
-from pyovn.diagnostics.catalogue.placement import START_CONTROLLER, changed_hostname, is_registered, unclaimed
-from pyovn.diagnostics.catalogue.reports import decode
 from pyovn.diagnostics.checks.duplicates import duplicates_on
 from pyovn.diagnostics.clouds.needs import EnablePort, PlugLocalPort
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.explain.absent_hosts import cause_of, is_stranded, needs_tunnel
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
@@ -21,7 +22,6 @@ from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.hosts import all_hosts, host_at
 from pyovn.diagnostics.network.view import PAIRED
 from pyovn.diagnostics.network.words import Command, called, command, nbctl, nearest, on_host, set_port
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet.address import parse_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.schemas import nb, sb

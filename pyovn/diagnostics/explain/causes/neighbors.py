@@ -5,6 +5,8 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 from pyovn.core.listing import some_of
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
+from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.attachments import (
     disabled_router,
     lacks_localnet,
@@ -17,14 +19,12 @@ from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, address_of, is_within, mac_in, parse_address
-from pyovn.diagnostics.network.endpoints import ips_of
 from pyovn.diagnostics.network.words import atom, called, nbctl, place
 from pyovn.diagnostics.outside.facts import lacks_route, missing_guest, missing_place
 from pyovn.diagnostics.outside.guests import held_by, may_use
 from pyovn.diagnostics.outside.leases import leases, routing_tables
 from pyovn.diagnostics.outside.routers import routers_near
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
-from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac

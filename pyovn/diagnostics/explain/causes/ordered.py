@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.core.value import replace
+from pyovn.diagnostics.endpoints.lookup import INTERNET
+from pyovn.diagnostics.endpoints.translations import is_inside_address
 from pyovn.diagnostics.explain.causes.attachments import behind_disabled_router
 from pyovn.diagnostics.explain.causes.balancing import bypassed, hairpin, is_mistranslated, wrong_reply_source
 from pyovn.diagnostics.explain.causes.dropped import dropped
@@ -25,9 +27,7 @@ from pyovn.diagnostics.explain.causes.permissions import arp_blocked
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
-from pyovn.diagnostics.network.endpoints import INTERNET
 from pyovn.diagnostics.network.hosts import behind
-from pyovn.diagnostics.network.translations import is_inside_address
 from pyovn.diagnostics.network.words import nbctl
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.northd.pipeline import Stage

@@ -8,6 +8,9 @@ from ipaddress import ip_address
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Masquerade, Publish
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
+from pyovn.diagnostics.endpoints.lookup import INTERNET, gateways_of_one_host, ips_of
+from pyovn.diagnostics.endpoints.translations import balanced, external_addresses, is_inside_address
 from pyovn.diagnostics.explain.causes.route_commands import network_of
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
@@ -15,9 +18,7 @@ from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.explain.shared_address import for_host
 from pyovn.diagnostics.network.addresses import is_private, is_within, parse_address, text_of
 from pyovn.diagnostics.network.balancers import vips_of, without_port
-from pyovn.diagnostics.network.endpoints import INTERNET, gateways_of_one_host, ips_of
 from pyovn.diagnostics.network.links import distances, has_gateway
-from pyovn.diagnostics.network.translations import balanced, external_addresses, is_inside_address
 from pyovn.diagnostics.network.view import PHYSICAL, ReadNetwork, bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl
 from pyovn.diagnostics.outside.facts import missing_place, missing_routes
@@ -30,7 +31,6 @@ from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import OUTPORT, Bits, equal
 from pyovn.diagnostics.reach.walk import Step
-from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas import nb, sb

@@ -7,12 +7,13 @@ from collections.abc import Iterator
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.clouds.known import describe, owner_of
 from pyovn.diagnostics.clouds.needs import Allow, AllowAddress
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
+from pyovn.diagnostics.endpoints.lookup import INTERNET, ips_of
 from pyovn.diagnostics.explain.causes.machines import disabled
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import allowed_by, parse_address, text_of
-from pyovn.diagnostics.network.endpoints import INTERNET, ips_of
 from pyovn.diagnostics.network.stages import ACL_EVAL, REFUSING
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES
 from pyovn.diagnostics.network.words import CIDR, called, nbctl, nbctl_rule, place
@@ -21,7 +22,6 @@ from pyovn.diagnostics.reach.mac_hosts import host_of_mac
 from pyovn.diagnostics.reach.matches import is_unreadable
 from pyovn.diagnostics.reach.traffic import NAMES
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
-from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.logical.lexer import quote
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot

@@ -6,16 +6,16 @@ from collections.abc import Iterator
 from ipaddress import ip_interface, ip_network
 
 from pyovn.diagnostics.clouds.needs import RemoveRoute
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.database.ports import Datapath
+from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.permissions import HIGHEST, make_room, match_for
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, is_within, text_of
-from pyovn.diagnostics.network.endpoints import ips_of
-from pyovn.diagnostics.network.fetch import present
 from pyovn.diagnostics.network.links import distances
 from pyovn.diagnostics.network.words import nbctl, nbctl_rule
 from pyovn.diagnostics.reach.values import INPORT
-from pyovn.diagnostics.trace.network import Datapath
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6
 from pyovn.schemas import nb

@@ -6,6 +6,8 @@ from ipaddress import ip_network
 
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
+from pyovn.diagnostics.endpoints.lookup import INTERNET, ips_of
 from pyovn.diagnostics.explain.causes import route_commands as commands
 from pyovn.diagnostics.explain.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
 from pyovn.diagnostics.explain.causes.balancing import missing_backend
@@ -17,7 +19,6 @@ from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import address_of, is_private, is_within, text_of
-from pyovn.diagnostics.network.endpoints import INTERNET, ips_of
 from pyovn.diagnostics.network.stages import ROUTING
 from pyovn.diagnostics.network.view import PHYSICAL
 from pyovn.diagnostics.network.words import called, nbctl
@@ -26,7 +27,6 @@ from pyovn.diagnostics.outside.guests import may_use
 from pyovn.diagnostics.outside.routers import stated_routers
 from pyovn.diagnostics.outside.segments import segment_name
 from pyovn.diagnostics.reach.values import OUTPORT
-from pyovn.diagnostics.trace.network import Datapath, LogicalPort
 from pyovn.northd.pipeline import Stage
 from pyovn.packet.address_list import split_words
 from pyovn.schemas import nb

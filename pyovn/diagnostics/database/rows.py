@@ -7,8 +7,8 @@ from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Any, TypeAlias, TypeVar
 
 from pyovn import forward
-from pyovn.diagnostics.network.fetch import Fetch, elements
-from pyovn.diagnostics.network.memory import ResultCache
+from pyovn.diagnostics.database.fetch import Fetch, elements
+from pyovn.diagnostics.database.memory import ResultCache
 from pyovn.ovsdb.row import Table, column_type
 from pyovn.schemas import sb
 

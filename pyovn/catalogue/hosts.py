@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
+from pyovn.catalogue.fault import Column, Fault, Fix, Kind, northbound_fix, setting_fix
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.catalogue.fault import Column, Fault, Fix, Kind, northbound_fix, setting_fix
 from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig

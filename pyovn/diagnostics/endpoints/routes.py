@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from itertools import chain
 
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.lookup import owners, plain_address
 from pyovn.diagnostics.network.addresses import PortAddress, parse_address
-from pyovn.diagnostics.network.endpoints import owners, plain_address
-from pyovn.diagnostics.network.fetch import present
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb
 
 

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from pyovn.diagnostics.database.fetch import elements, present
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import Datapath
+from pyovn.diagnostics.endpoints.lookup import ADDRESS, INTERNET, End, plain_address
+from pyovn.diagnostics.endpoints.routes import router_addresses
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, addresses_in, is_private, mac_in, parse_address
 from pyovn.diagnostics.network.balancers import vips_of, without_port
-from pyovn.diagnostics.network.endpoints import ADDRESS, INTERNET, End, plain_address
 from pyovn.diagnostics.network.errors import Ambiguous
-from pyovn.diagnostics.network.fetch import elements, present
 from pyovn.diagnostics.network.links import distances, links
-from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.routes import router_addresses
 from pyovn.diagnostics.network.view import ReadNetwork, datapath_of
-from pyovn.diagnostics.trace.network import Datapath
 from pyovn.logical.actions.learned import parse_endpoint
 from pyovn.logical.hosts import is_distributed_nat
 from pyovn.schemas import nb, sb

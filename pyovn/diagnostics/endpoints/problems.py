@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from pyovn.diagnostics.clouds.known import describe, display_name, label, owner_of
 from pyovn.diagnostics.clouds.needs import Rebind
-from pyovn.diagnostics.network.fetch import fetch_in
-from pyovn.diagnostics.network.names import distinct_names, name_in_dns, names_by_address, renamed, words_in
+from pyovn.diagnostics.database.fetch import fetch_in
+from pyovn.diagnostics.endpoints.names import distinct_names, name_in_dns, names_by_address, renamed, words_in
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import Command
 from pyovn.northd.flow import Problem

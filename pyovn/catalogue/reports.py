@@ -9,7 +9,7 @@ from itertools import chain, repeat
 from shlex import split
 from typing import NamedTuple
 
-from pyovn.diagnostics.catalogue.fault import Command
+from pyovn.catalogue.fault import Command
 from pyovn.schemas.sb_settings import ChassisReports
 
 KEYS = ChassisReports.ovn_problems, ChassisReports.ovn_remedies, ChassisReports.ovn_subjects

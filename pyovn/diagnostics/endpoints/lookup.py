@@ -6,6 +6,9 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from pyovn.core.listing import some_of
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.names import addresses_of_record, cloud_address, cloud_group, ports_by_machine, ports_with_alias
 from pyovn.diagnostics.network.addresses import (
     NO_UNICAST,
     PortAddress,
@@ -18,11 +21,8 @@ from pyovn.diagnostics.network.addresses import (
 )
 from pyovn.diagnostics.network.errors import Ambiguous, Unclear
 from pyovn.diagnostics.network.links import distances
-from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.names import addresses_of_record, cloud_address, cloud_group, ports_by_machine, ports_with_alias
 from pyovn.diagnostics.network.view import MACHINES, PAIRED, ReadNetwork
 from pyovn.diagnostics.network.words import called, nearest
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import DatapathIds, PortOptions
 

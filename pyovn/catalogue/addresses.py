@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from itertools import combinations
 from typing import NamedTuple
 
-from pyovn.diagnostics.catalogue.fault import Column, Fault, Kind, northbound_fix
+from pyovn.catalogue.fault import Column, Fault, Kind, northbound_fix
 from pyovn.packet.address import parse_mac
 from pyovn.schemas.nb_settings import SwitchPortOptions
 

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from typing import TypeAlias
 
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.network.addresses import is_within, parse_address
-from pyovn.diagnostics.network.endpoints import (
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.endpoints.lookup import (
     INTERNET,
     NEIGHBOR,
     End,
@@ -18,10 +18,10 @@ from pyovn.diagnostics.network.endpoints import (
     ports_called,
     unknown_name,
 )
+from pyovn.diagnostics.endpoints.names import cloud_group, vm_ports
+from pyovn.diagnostics.endpoints.translations import as_target, balanced, external_addresses, meanings
+from pyovn.diagnostics.network.addresses import is_within, parse_address
 from pyovn.diagnostics.network.errors import Ambiguous, Unclear
-from pyovn.diagnostics.network.memory import remembered
-from pyovn.diagnostics.network.names import cloud_group, vm_ports
-from pyovn.diagnostics.network.translations import as_target, balanced, external_addresses, meanings
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
 from pyovn.schemas import nb, sb
 

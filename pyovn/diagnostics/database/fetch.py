@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, TypeVar
 
-from pyovn.diagnostics.network.memory import RowListCache
+from pyovn.diagnostics.database.memory import RowListCache
 from pyovn.ovsdb.data.plain import plain
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.ovsdb.row import Table

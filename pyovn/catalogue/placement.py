@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from pyovn.catalogue.fault import Column, Fault, Fix, Kind, northbound_fix, setting_fix
+from pyovn.catalogue.hosts import Host, runs_controller
 from pyovn.core.listing import counted, some_of
-from pyovn.diagnostics.catalogue.fault import Column, Fault, Fix, Kind, northbound_fix, setting_fix
-from pyovn.diagnostics.catalogue.hosts import Host, runs_controller
 from pyovn.schemas.vswitch_settings import HostIds
 
 GATEWAYS = ("chassisredirect", "l3gateway")

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from pyovn.diagnostics.catalogue.fault import Column, Fault, Fix, Kind, Rebind, atom, northbound_fix
-from pyovn.diagnostics.catalogue.hosts import Host
-from pyovn.diagnostics.catalogue.placement import is_registered
+from pyovn.catalogue.fault import Column, Fault, Fix, Kind, Rebind, atom, northbound_fix
+from pyovn.catalogue.hosts import Host
+from pyovn.catalogue.placement import is_registered
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.schemas.nb_settings import SwitchPortOptions

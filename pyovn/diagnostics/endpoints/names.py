@@ -8,11 +8,11 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.clouds.known import CLOUDS, aliases, describe, display_name, owner_of
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import addresses_in, parse_address
 from pyovn.diagnostics.network.errors import Ambiguous
-from pyovn.diagnostics.network.memory import remembered
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
-from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from enum import Enum
 
-from pyovn.diagnostics.catalogue.hosts import Host, runs_controller
+from pyovn.catalogue.hosts import Host, runs_controller
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalIds, GlobalOptions

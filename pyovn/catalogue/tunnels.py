@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from pyovn.diagnostics.catalogue.fault import Column, Fault, Fix, Kind, northbound_fix, setting_fix
-from pyovn.diagnostics.catalogue.hosts import Host
+from pyovn.catalogue.fault import Column, Fault, Fix, Kind, northbound_fix, setting_fix
+from pyovn.catalogue.hosts import Host
 from pyovn.logical.hosts import share_zone
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
 from pyovn.packet.address_list import is_loopback

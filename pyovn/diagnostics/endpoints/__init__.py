@@ -1,0 +1,4 @@
+"""The senders and receivers that users ask about: their names, their groups, and the addresses by which they are reached.
+
+Begin with `lookup.py`, which resolves one name. `groups.py` resolves the names of several endpoints.
+"""
