@@ -4,6 +4,8 @@ Old versions of Python must be able to parse this file, so that it can tell thei
 """
 
 import contextlib
+import importlib.machinery
+import importlib.util
 import os
 import platform
 import shutil
@@ -11,16 +13,23 @@ import stat
 import sys
 import tempfile
 import zipfile
+import zlib
 
 PYTHON = f"{sys.version_info[0]}.{sys.version_info[1]}"
+
+
+def refuse(text):
+    """End with the exit status 2, because 1 is the answer "no" of several commands."""
+    sys.stderr.write(f"pyovn: {text}\n")
+    sys.exit(2)
 
 
 def check_machine(archive):
     supported = sorted(name.rstrip("/") for name in archive.namelist() if name.startswith("3.") and name.split("/", 1)[1] == "")
     if PYTHON not in supported:
-        sys.exit(f"pyovn: this file needs Python {supported[0]} to {supported[-1]}, and this is {PYTHON}")
+        refuse(f"this file needs Python {supported[0]} to {supported[-1]}, and this is {PYTHON}")
     if platform.machine() != "x86_64" or platform.libc_ver()[0] != "glibc":
-        sys.exit("pyovn: this file needs x86-64 Linux with glibc")
+        refuse("this file needs x86-64 Linux with glibc")
 
 
 def private_cache():
@@ -40,21 +49,60 @@ def private_cache():
 
 
 def unpack(archive, parent):
-    """The directory in `parent` that has the archive's files. It appears at once, because several commands may start together."""
+    """The directory in `parent` that has the archive's files. Those that are missing or damaged are written."""
     folder = os.path.join(parent, archive.read("name").decode())
-    if os.path.isdir(folder):
-        return folder
-    scratch = None
     try:
-        scratch = tempfile.mkdtemp(dir=parent)
-        archive.extractall(scratch)
-        os.rename(scratch, folder)
+        for member in archive.infolist():
+            path = os.path.join(folder, member.filename)
+            if member.filename.startswith(("any/", f"{PYTHON}/")) and not member.is_dir() and not is_intact(path, member):
+                write(path, archive.read(member))
     except OSError as error:
-        if scratch:
-            shutil.rmtree(scratch, ignore_errors=True)
-        if not os.path.isdir(folder):
-            sys.exit(f"pyovn: cannot unpack itself into {parent} ({error.strerror}); set XDG_CACHE_HOME to another directory")
+        refuse(f"cannot unpack itself into {parent} ({error.strerror}); set XDG_CACHE_HOME to another directory")
     return folder
+
+
+def is_intact(path, member):
+    try:
+        with open(path, "rb", buffering=0) as file:
+            return zlib.crc32(file.read(member.file_size + 1)) == member.CRC
+    except OSError:
+        return False
+
+
+def write(path, data):
+    """The file appears at once, because several commands may start together."""
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    descriptor, scratch = tempfile.mkstemp(dir=os.path.dirname(path))
+    try:
+        with open(descriptor, "wb") as file:
+            file.write(data)
+        os.replace(scratch, path)
+    except OSError:
+        os.unlink(scratch)
+        raise
+
+
+class SourceLoader(importlib.machinery.SourceFileLoader):
+    """Compiles a module again if its cached bytecode is damaged."""
+
+    def get_code(self, fullname):
+        try:
+            return super().get_code(fullname)
+        except (EOFError, ImportError, TypeError, ValueError):
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(importlib.util.cache_from_source(self.path))
+            return super().get_code(fullname)
+
+
+def import_from(folder):
+    def find_in(path):
+        if not path.startswith(folder):
+            raise ImportError(path)
+        extensions = (importlib.machinery.ExtensionFileLoader, importlib.machinery.EXTENSION_SUFFIXES)
+        return importlib.machinery.FileFinder(path, extensions, (SourceLoader, importlib.machinery.SOURCE_SUFFIXES))
+
+    sys.path_hooks.insert(0, find_in)
+    sys.path[:1] = [os.path.join(folder, PYTHON), os.path.join(folder, "any")]
 
 
 def temporary_directory():
@@ -62,7 +110,7 @@ def temporary_directory():
     try:
         folder = tempfile.mkdtemp(prefix="pyovn-")
     except OSError:
-        sys.exit("pyovn: there is no directory to unpack itself into; set XDG_CACHE_HOME to one")
+        refuse("there is no directory to unpack itself into; set XDG_CACHE_HOME to one")
     reading, writing = os.pipe()
     if os.fork() == 0:
         os.setsid()
@@ -77,10 +125,13 @@ def temporary_directory():
 
 
 def main():
-    with zipfile.ZipFile(os.path.dirname(__file__)) as archive:
-        check_machine(archive)
-        folder = unpack(archive, private_cache() or temporary_directory())
-    sys.path[:1] = [os.path.join(folder, PYTHON), os.path.join(folder, "any")]
+    try:
+        with zipfile.ZipFile(os.path.dirname(__file__)) as archive:
+            check_machine(archive)
+            folder = unpack(archive, private_cache() or temporary_directory())
+    except (zipfile.BadZipFile, zlib.error) as error:
+        refuse(f"this file is damaged ({error}); copy it again")
+    import_from(folder)
     from pyovn.programs.pyovn import main as pyovn
 
     return pyovn()

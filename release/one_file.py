@@ -15,7 +15,7 @@ import zipapp
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-PYTHONS = ("3.11", "3.12", "3.13", "3.14")
+PYTHONS = ("3.11", "3.12", "3.13", "3.14", "3.15")
 CONSTRAINTS = HERE.parent / "requirements-dev.txt"
 
 

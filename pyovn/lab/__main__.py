@@ -5,10 +5,12 @@ from __future__ import annotations
 import sys
 from collections.abc import Sequence
 
+from pyovn.programs.client.ending import entry_point
 from pyovn.programs.subcommands import lab
 from pyovn.programs.subcommands.lab_pages import PAGES
 
 
+@entry_point
 def main(words: Sequence[str]) -> int:
     """Run the tutorial pages, and return the exit status."""
     return lab.main(words, PAGES)

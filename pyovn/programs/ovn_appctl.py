@@ -5,10 +5,11 @@ from __future__ import annotations
 import os
 import sys
 
-from pyovn.programs.client.ctl import end
+from pyovn.programs.client.ending import end, entry_point
 from pyovn.programs.ovs_appctl import run
 
 
+@entry_point
 def main() -> None:
     end(run("ovn-appctl", sys.argv[1:], os.environ))
 

@@ -20,6 +20,7 @@ from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import schema_of
 from pyovn.ovsdb.serving.remotes import RemoteSpecError
 from pyovn.ovsdb.serving.server import Server
+from pyovn.programs.client.ending import entry_point
 from pyovn.runtime.io.storage import disk_world
 from pyovn.runtime.process.collector import Collector
 from pyovn.schemas import nb, sb
@@ -109,6 +110,7 @@ def _must_listen(databases: DatabaseServer, remote: str) -> None:
 PROGRAM = Program("ovn-central", "the northbound and southbound databases and ovn-northd in one process", setup, OPTIONS)
 
 
+@entry_point
 def main(argv: Sequence[str] | None = None) -> int:
     return run_program(PROGRAM, argv)
 

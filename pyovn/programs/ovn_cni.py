@@ -10,9 +10,10 @@ from pyovn.cli.containers import plugin
 from pyovn.cli.containers.request import MAX_BYTES
 from pyovn.cli.version import version_text
 from pyovn.programs.client.container_host import ThisHost
-from pyovn.programs.client.ctl import end
+from pyovn.programs.client.ending import end, entry_point
 
 
+@entry_point
 def main() -> None:
     """Answer the container runtime that started this process or, without CNI_COMMAND, run the command line."""
     gc.disable()

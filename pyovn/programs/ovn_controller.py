@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pyovn.ovsdb.bulk import gc_paused
+from pyovn.programs.client.ending import entry_point
 
 # Collections would take a fifth of the imports' time, and find no garbage.
 with gc_paused():
@@ -54,6 +55,7 @@ PROGRAM = Program(
 )  # fmt: skip
 
 
+@entry_point
 def main(argv: Sequence[str] | None = None) -> int:
     return run_program(PROGRAM, argv)
 

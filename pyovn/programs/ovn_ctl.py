@@ -15,6 +15,7 @@ from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovn_defaults, ovs_defaults
 from pyovn.core.number import whole_number
 from pyovn.core.remote import bracketed
+from pyovn.programs.client.ending import entry_point
 from pyovn.programs.services import commands, invitation_server, invite, keys, renewal, service, standby, systemd
 from pyovn.programs.services.command_line import check_restart, check_start, folders, own_files, run_command, start, stop, unknown_command
 from pyovn.programs.services.commands import ServiceError, say, warn
@@ -413,6 +414,7 @@ def role_of(server: Daemon) -> str:
     return "backup" if "state: backup" in service.ask(server, "ovsdb-server/sync-status").splitlines() else "active"
 
 
+@entry_point
 def main() -> int:
     return run(sys.argv[1:], os.environ)
 

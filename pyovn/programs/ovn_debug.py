@@ -6,8 +6,10 @@ import sys
 from collections.abc import Sequence
 
 from pyovn.cli.ovn_debug import run
+from pyovn.programs.client.ending import entry_point
 
 
+@entry_point
 def main(words: Sequence[str] | None = None) -> int:
     """Run `words`, or by default this process's command line; returns the exit status."""
     return run(sys.argv[1:] if words is None else words, sys.stdout, sys.stderr)

@@ -7,9 +7,11 @@ import sys
 
 from pyovn.cli.detrace import NAME, run
 from pyovn.cli.version import version_text
-from pyovn.programs.client.ctl import connect, end
+from pyovn.programs.client.ctl import connect
+from pyovn.programs.client.ending import end, entry_point
 
 
+@entry_point
 def main() -> None:
     words = sys.argv[1:]
     if {"-V", "--version"} & set(words):

@@ -7,10 +7,12 @@ from collections.abc import Sequence
 
 from pyovn.daemons import ovn_ic
 from pyovn.daemons.real.program import Program, run_program
+from pyovn.programs.client.ending import entry_point
 
 PROGRAM = Program("ovn-ic", "joins availability zones by switches, routers and routes that they share", ovn_ic.setup, ovn_ic.OPTIONS)
 
 
+@entry_point
 def main(argv: Sequence[str] | None = None) -> int:
     return run_program(PROGRAM, argv)
 

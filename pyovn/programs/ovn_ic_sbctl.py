@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from pyovn.cli.icsbctl import PROGRAM
 from pyovn.programs.client.ctl import run_as_process
+from pyovn.programs.client.ending import entry_point
 
 
+@entry_point
 def main() -> None:
     run_as_process(PROGRAM)
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from pyovn.daemons import ovn_northd
 from pyovn.daemons.real.program import Process, Program, run_program
+from pyovn.programs.client.ending import entry_point
 from pyovn.runtime.process.collector import Collector
 
 
@@ -18,6 +19,7 @@ def setup(process: Process) -> None:
 PROGRAM = Program("ovn-northd", "compiles the northbound database into the southbound database", setup, ovn_northd.OPTIONS)
 
 
+@entry_point
 def main(argv: Sequence[str] | None = None) -> int:
     return run_program(PROGRAM, argv)
 

@@ -8,9 +8,11 @@ import sys
 from pyovn.cli.client import CommandError
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.trace import NAME, parse, run
-from pyovn.programs.client.ctl import connect, end, open_switch
+from pyovn.programs.client.ctl import connect, open_switch
+from pyovn.programs.client.ending import end, entry_point
 
 
+@entry_point
 def main() -> None:
     """Run the command line of this process, or become a daemon."""
     words = sys.argv[1:]

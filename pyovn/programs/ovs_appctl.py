@@ -6,7 +6,7 @@ import os
 import sys
 
 from pyovn.programs.client.appctl import AppctlError, ask, default_target, known_options, shown, socket_of
-from pyovn.programs.client.ctl import end
+from pyovn.programs.client.ending import end, entry_point
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -33,6 +33,7 @@ Other options:
 """
 
 
+@entry_point
 def main() -> NoReturn:
     end(run("ovs-appctl", sys.argv[1:], os.environ))
 

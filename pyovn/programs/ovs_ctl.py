@@ -14,6 +14,7 @@ from pyovn.cli.services import ovs
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.settings import Folders, Settings, ovs_defaults
 from pyovn.cli.version import OVS_VERSION, version_text
+from pyovn.programs.client.ending import entry_point
 from pyovn.programs.services import commands, identity, service, standby, systemd
 from pyovn.programs.services.command_line import check_restart, folders, run_command, start, stop, unknown_command
 from pyovn.programs.services.commands import ServiceError, say, warn
@@ -306,6 +307,7 @@ class Control:
         return status
 
 
+@entry_point
 def main() -> int:
     return run(sys.argv[1:], os.environ)
 

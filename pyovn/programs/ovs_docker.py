@@ -9,6 +9,7 @@ import sys
 from pyovn.cli.client import CommandError
 from pyovn.cli.containers import ovs_docker
 from pyovn.programs.client.container_host import ThisHost
+from pyovn.programs.client.ending import entry_point
 from pyovn.programs.services import commands
 
 
@@ -26,6 +27,7 @@ def namespace_of(container: str) -> str:
     return f"/proc/{pid}/ns/net"
 
 
+@entry_point
 def main() -> int:
     return ovs_docker.run(sys.argv[1:], ovs_docker.Docker(ThisHost(os.environ), os.environ, namespace_of), out=sys.stdout, err=sys.stderr)
 

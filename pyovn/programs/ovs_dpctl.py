@@ -6,7 +6,7 @@ import os
 import sys
 
 from pyovn.cli.version import version_text
-from pyovn.programs.client.ctl import end
+from pyovn.programs.client.ending import end, entry_point
 from pyovn.programs.ovs_appctl import run
 
 NAME = "ovs-dpctl"
@@ -26,6 +26,7 @@ Without the daemon:
 """
 
 
+@entry_point
 def main() -> None:
     words = sys.argv[1:]
     if not words or {"-h", "--help", "help", "list-commands"} & set(words):

@@ -15,6 +15,7 @@ from pyovn.daemons.process import ProgramError
 from pyovn.daemons.real.program import Process, Program, run_program
 from pyovn.ovsdb.client.copy import Interest
 from pyovn.ovsdb.store import Store
+from pyovn.programs.client.ending import entry_point
 from pyovn.runtime import pki
 from pyovn.runtime.strongswan import StrongSwan, StrongSwanError
 from pyovn.schemas import vswitch
@@ -187,6 +188,7 @@ def _refusing(answer: Callable[[list[str]], str]) -> Callable[[list[str]], str]:
 PROGRAM = Program("ovs-monitor-ipsec", "configures strongSwan to encrypt tunnels", setup, OPTIONS, "[DATABASE]", 1)
 
 
+@entry_point
 def main(argv: Sequence[str] | None = None) -> int:
     return run_program(PROGRAM, argv)
 

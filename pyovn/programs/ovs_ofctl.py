@@ -11,7 +11,7 @@ from pyovn.cli.ofctl.call import OfctlWorld
 from pyovn.cli.ofctl.options import OfctlOptions
 from pyovn.cli.ofctl.program import NAME, run
 from pyovn.cli.options import CLIENT_TLS, LOGGING
-from pyovn.programs.client.ctl import end
+from pyovn.programs.client.ending import end, entry_point
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -51,6 +51,7 @@ class _Outside:
         return dial_switch(switch, dict(self._options.among(CLIENT_TLS)))
 
 
+@entry_point
 def main() -> None:
     # Objects live as long as the command, so garbage collection would only cost time.
     gc.disable()
@@ -74,8 +75,6 @@ def main() -> None:
         end(run(sys.argv[1:], world))
     except KeyboardInterrupt:
         end(130)
-    except BrokenPipeError:
-        os._exit(1)
 
 
 def _complain(text: str) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, Options, parse_options
 from pyovn.cli.version import version_text
+from pyovn.programs.client.ending import entry_point
 from pyovn.runtime import pki
 from pyovn.runtime.pki import PkiError
 
@@ -46,6 +47,7 @@ OPTIONS = (
 )  # fmt: skip
 
 
+@entry_point
 def main() -> int:
     return run(sys.argv[1:])
 
@@ -60,6 +62,8 @@ def run(arguments: Sequence[str]) -> int:
             sys.stdout.write(version_text(NAME))
         else:
             command(options)
+    except BrokenPipeError:
+        raise
     except (OptionError, PkiError, OSError) as error:
         sys.stderr.write(f"{NAME}: {error}\n")
         return 1

@@ -15,6 +15,7 @@ from zlib import crc32
 
 from pyovn.cli.version import version_text
 from pyovn.openflow.text.match_text import parse_match
+from pyovn.programs.client.ending import entry_point
 from pyovn.programs.services import commands
 from pyovn.programs.services.commands import ServiceError
 from pyovn.runtime.linux import netdev
@@ -139,6 +140,7 @@ def run(words: Sequence[str]) -> int:
         return commands.run_in_foreground(*command, "-i", mirror.device, *others)
 
 
+@entry_point
 def main() -> int:
     try:
         return run(sys.argv[1:])

@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from pyovn.programs.client.ending import entry_point
+
 if TYPE_CHECKING:
     from pyovn.daemons.real.program import Process, Program
     from pyovn.vswitch.host.dummy.devices import Dummies
     from pyovn.vswitch.switch import Switch
 
 
+@entry_point
 def main(argv: Sequence[str] | None = None) -> int:
     from pyovn.daemons.real.program import run_program
     from pyovn.runtime.process.preload import await_start

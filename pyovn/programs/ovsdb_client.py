@@ -24,7 +24,7 @@ from pyovn.daemons.real import logging as vlog
 from pyovn.daemons.real import replay_options
 from pyovn.daemons.real.program import configure_log, daemon_of
 from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect, end_after
-from pyovn.programs.client.ctl import end
+from pyovn.programs.client.ending import end, entry_point
 from pyovn.programs.client.follow import Killed, die_of, follow, pause
 from pyovn.runtime.io.loop import wall_s
 from pyovn.runtime.io.replay import TapeError
@@ -44,6 +44,7 @@ class _Unreachable(CommandError):
     """No server answers at the remote. `ovsdb-client wait` retries after this error."""
 
 
+@entry_point
 def main() -> NoReturn:
     end(run(sys.argv[1:], os.environ))
 
@@ -115,6 +116,8 @@ def _write(text: str) -> None:
     try:
         while data:
             data = data[os.write(sys.stdout.fileno(), data) :]
+    except BrokenPipeError:
+        raise
     except OSError as error:
         raise CommandError(f"write to stdout failed ({error.strerror})") from None
 

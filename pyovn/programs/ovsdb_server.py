@@ -11,6 +11,7 @@ from pyovn.cli.version import version_text
 from pyovn.daemons import ovsdb_server
 from pyovn.daemons.real import replay_options
 from pyovn.daemons.real.program import MANY, Process, Program, run_program, run_until_child_ends
+from pyovn.programs.client.ending import entry_point
 from pyovn.runtime.process.restart_state import Memory
 
 OPTIONS = (
@@ -22,6 +23,7 @@ OPTIONS = (
 log = logging.getLogger("ovsdb_server")
 
 
+@entry_point
 def main() -> None:
     # Changes made at run time are kept in memory shared with the monitor process, so they survive a crash.
     memory = Memory()

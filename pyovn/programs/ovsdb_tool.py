@@ -13,10 +13,12 @@ from pyovn.cli.ovsdb_tool import OPTIONS, PROGRAM, Invocation, run
 from pyovn.cli.version import version_text
 from pyovn.core import paths
 from pyovn.daemons.real import logging as vlog
+from pyovn.programs.client.ending import entry_point
 from pyovn.runtime.io.folders import make_folders
 from pyovn.runtime.io.storage import disk_world
 
 
+@entry_point
 def main(argv: Sequence[str] | None = None) -> int:
     """Entry point: takes the arguments without the program's name, returns the exit status."""
     try:

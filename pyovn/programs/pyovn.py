@@ -5,12 +5,17 @@ from __future__ import annotations
 import posix
 import sys
 
+from pyovn.programs.client.ending import end, end_if_pipe_is_closed
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
 NAME = "pyovn"
+TRACEBACK = "--traceback"
 INTERRUPTED = 130
+UNEXPECTED = 2
+"""The exit status after an unexpected exception. Python's own, 1, is the answer "no" of several commands."""
 
 COMMANDS = {
     "demo": ("pyovn.programs.subcommands.demo:main", "run five tutorials on simulated hosts"),
@@ -41,7 +46,11 @@ READING = ("why", "check", "outside", "problems", "preview", "doctor", "map", "g
 def usage() -> str:
     width = max(map(len, COMMANDS))
     lines = (f"  {name:{width}}  {text}" for name, (_, text) in COMMANDS.items())
-    return "\n".join([f"usage: {NAME} COMMAND [ARG...]", "", *lines, "", f"`{NAME} COMMAND --help` describes a command.", ""])
+    notes = (
+        f"`{NAME} COMMAND --help` describes a command.",
+        f"An unexpected error has the exit status {UNEXPECTED}, and {TRACEBACK} shows where it happened.",
+    )
+    return "\n".join([f"usage: {NAME} [{TRACEBACK}] COMMAND [ARG...]", "", *lines, "", *notes, ""])
 
 
 def run(words: Sequence[str]) -> int:
@@ -83,16 +92,31 @@ def run(words: Sequence[str]) -> int:
 
 
 def main() -> None:
-    from pyovn.programs.client.ctl import end
-
+    words = sys.argv[1:]
+    shows_traceback = words[:1] == [TRACEBACK]
     try:
-        end(run(sys.argv[1:]))
+        end(run(words[1:] if shows_traceback else words))
     except KeyboardInterrupt:
         try:
             sys.stdout.flush()
         finally:
             # Exit even if the flush fails, or a second signal interrupts it.
             posix._exit(INTERRUPTED)
+    except Exception as error:
+        if isinstance(error, BrokenPipeError):
+            end_if_pipe_is_closed()
+        try:
+            _report(error, shows_traceback=shows_traceback)
+        finally:
+            end(UNEXPECTED)
+
+
+def _report(error: Exception, *, shows_traceback: bool) -> None:
+    if shows_traceback:
+        sys.excepthook(type(error), error, error.__traceback__)
+        return
+    text = " ".join(f"{type(error).__name__}: {error}".split()).removesuffix(":")
+    sys.stderr.write(f"{NAME}: unexpected error ({text}); `{NAME} {TRACEBACK} COMMAND` shows where it happened\n")
 
 
 if __name__ == "__main__":

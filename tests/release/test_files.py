@@ -1,6 +1,7 @@
 """Each file of a release works outside the checkout, without a compiler. `PYOVN_DIST` names their directory."""
 
 import os
+import re
 import subprocess
 import zipfile
 from pathlib import Path
@@ -117,6 +118,13 @@ def test_one_file_needs_no_installed_library_and_unpacks_itself_once(run, tmp_pa
     assert run(file("*.pyz"), "--version").startswith("pyovn")
     cache = tmp_path / "cache/pyovn"
     assert cache.stat().st_mode & 0o777 == 0o700 and len(list(cache.iterdir())) == 1
+
+
+def test_one_file_has_msgspec_for_each_python_that_the_manual_names():
+    first, last = re.search(r"as one file .* Python 3\.(\d+) to 3\.(\d+)", (ROOT / "docs/guides/install.md").read_text()).groups()
+    with zipfile.ZipFile(file("*.pyz")) as archive:
+        found = re.findall(r"^3\.(\d+)/msgspec/_core\.cpython-3\1-", "\n".join(archive.namelist()), re.M)
+    assert sorted(map(int, found)) == list(range(int(first), int(last) + 1))
 
 
 def test_one_file_does_not_use_a_cache_that_others_can_write(run, tmp_path):

@@ -139,6 +139,8 @@ def run(arguments: Sequence[str], docker: Docker, *, out: Writer, err: Writer) -
             out.write(USAGE)
         else:
             docker.carry_out(options)
+    except BrokenPipeError:
+        raise
     except (OptionError, CommandError, OSError) as error:
         err.write(f"{NAME}: {error.strerror if isinstance(error, OSError) else error}\n")
         return 1

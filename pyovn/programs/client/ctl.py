@@ -8,6 +8,7 @@ import posix  # Importing `os` would add a tenth to the run time of a short comm
 import sys
 
 from pyovn.cli.client import CommandError
+from pyovn.programs.client.ending import end
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 MAX_COMPLETION_S = 3
 MAX_FILE_BYTES = 4 << 20
 """The size limit for a `pyovn check` file: about 100,000 lines."""
-_S_IFMT, _S_IFREG = 0o170000, 0o100000
+_S_IFMT, _S_IFSOCK = 0o170000, 0o140000
 
 
 def connect(target: Target) -> Client:
@@ -34,10 +35,11 @@ def connect(target: Target) -> Client:
 
 
 def _is_file(remotes: str) -> bool:
+    """Whether this names a file or pipe, even a missing one, rather than servers."""
     try:
-        return posix.stat(remotes).st_mode & _S_IFMT == _S_IFREG
+        return posix.stat(remotes).st_mode & _S_IFMT != _S_IFSOCK
     except (OSError, ValueError):
-        return False
+        return bool(remotes) and ":" not in remotes
 
 
 def _read(target: Target) -> Client:
@@ -134,13 +136,3 @@ def concerns(program: Program, argv: list[str], env: Mapping[str, str]) -> bool:
     if not program.daemon_variable:
         return False
     return bool(env.get(program.daemon_variable)) or any(word.startswith(("-u", "--u", "--det")) for word in argv)
-
-
-def end(status: int) -> NoReturn:
-    """Flush the output and exit without the interpreter's clean-up, which would cost time."""
-    try:
-        sys.stdout.flush()
-        sys.stderr.flush()
-    except OSError:
-        status = status or 1
-    posix._exit(status)

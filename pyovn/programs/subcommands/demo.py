@@ -45,7 +45,7 @@ def main(words: Sequence[str]) -> int:
     prepare()
     try:
         return _play_all(verbose=bool(words))
-    except (KeyboardInterrupt, BrokenPipeError):
+    except KeyboardInterrupt:
         return 1
 
 

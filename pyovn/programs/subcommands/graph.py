@@ -36,9 +36,6 @@ def main(words: Sequence[str]) -> int:
     except (OptionError, CopyError) as error:
         sys.stderr.write(f"{NAME}: {error}\n")
         return 1
-    except OSError as error:
-        sys.stderr.write(f"{NAME}: {error.filename}: {error.strerror}\n")
-        return 1
     return 0
 
 
@@ -52,6 +49,9 @@ def _draw(options: Options) -> None:
     file = options.last("output", "-")
     if file == "-":
         sys.stdout.write(image)
-    else:
+        return
+    try:
         with open(file, "w", encoding="utf-8") as output:
             output.write(image)
+    except OSError as error:
+        raise OptionError(f"{file}: {error.strerror}") from None

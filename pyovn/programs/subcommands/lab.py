@@ -47,8 +47,6 @@ def main(words: Sequence[str], pages: Sequence[str] = ()) -> int:
         return refuse(f"{error}; --help lists the options")
     except KeyboardInterrupt:
         return refuse("interrupted", 130)
-    except BrokenPipeError:
-        return 1
 
 
 def _run(options: Options, files: Sequence[str]) -> int:

@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.doctor.system import System
     from pyovn.ovsdb.client.local import Local
 
-INTERRUPTED, PIPE_CLOSED = 130, 141
-"""The exit status as shells show it for SIGINT and SIGPIPE."""
+INTERRUPTED = 130
+"""The exit status as shells show it for SIGINT."""
 DAEMON_TIMEOUT_S = 5
 
 
@@ -99,5 +99,3 @@ def _run(command: Callable[..., int], words: list[str]) -> int:
         return command(words, os.environ, out=_Flushed(), err=sys.stderr, connect=connect, host=ThisHost())
     except KeyboardInterrupt:
         return INTERRUPTED
-    except BrokenPipeError:
-        return PIPE_CLOSED

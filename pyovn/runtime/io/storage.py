@@ -12,16 +12,24 @@ import fcntl
 import os
 import random
 import time
+import zlib
 from collections.abc import Callable
 
 from pyovn.core.paths import lock_file_of
 from pyovn.ovsdb.storage.database_file import FindClasses, World
+from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
 from pyovn.runtime.io.folders import sync_folder
 
 MODE = 0o640
 """Readable by the owner and group only, because a database may contain secrets."""
 
 LOCK_MODE = 0o600
+
+HEAD_BYTES = 4096
+"""The first bytes of a file, which show its format."""
+MAX_SCHEMA_BYTES = 16 << 20
+JSON_PADDING = b" \t\r\n\0\xef\xbb\xbf\xfe\xff"
+"""The bytes that may precede a JSON object: white space and byte order marks, in UTF-8, UTF-16 and UTF-32."""
 
 _FIXED_BITS = 0xF000_C000_0000_0000_0000
 _VERSION_4 = 0x4000_8000_0000_0000_0000
@@ -35,6 +43,14 @@ process that holds it.
 
 def _identity(status: os.stat_result) -> tuple[int, int]:
     return status.st_dev, status.st_ino
+
+
+def _unpacked(head: bytes) -> bytes:
+    """The beginning of the content if these are the first bytes of a gzipped file, and otherwise the same bytes."""
+    try:
+        return zlib.decompressobj(16 + zlib.MAX_WBITS).decompress(head, HEAD_BYTES)
+    except zlib.error:
+        return head
 
 
 class DiskFile:
@@ -90,7 +106,21 @@ class Disk:
         return unlock
 
     def read(self, path: str) -> bytes:
+        """The bytes of a database, which may be gzipped, or of a schema. Any other file or pipe may be huge, so only its beginning is
+        returned, by which the caller refuses it.
+        """
         with open(path, "rb") as file:
+            head = file.read(HEAD_BYTES)
+            if len(head) < HEAD_BYTES:
+                return head
+            if head.lstrip(JSON_PADDING).startswith(b"{"):
+                return head + file.read(MAX_SCHEMA_BYTES)
+            content = _unpacked(head)
+            if content and not content.startswith((MAGIC, CLUSTER_MAGIC)):
+                return content
+            if not file.seekable():
+                return head + file.read()
+            file.seek(-len(head), os.SEEK_CUR)
             return file.read()
 
     def open(self, path: str) -> DiskFile:

@@ -1,0 +1,55 @@
+"""The main module of the tools' single file, around a stand-in for the package. tests/release/ tests the real file."""
+
+import os
+import platform
+import subprocess
+import sys
+import zipapp
+from pathlib import Path
+
+import pytest
+
+LAUNCHER = Path(__file__).resolve().parents[2] / "release/launcher.py"
+MODULE = "any/pyovn/programs/pyovn.py"
+PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
+
+pytestmark = pytest.mark.skipif((platform.machine(), platform.libc_ver()[0]) != ("x86_64", "glibc"), reason="needs x86-64 with glibc")
+
+
+def pack(folder, python=PYTHON):
+    files = {"__main__.py": LAUNCHER.read_text(), "name": "tools", MODULE: "def main():\n    print('answer')\n", f"{python}/empty": ""}
+    for name, text in (files | {"any/pyovn/__init__.py": ""}).items():
+        (folder / "files" / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / "files" / name).write_text(text)
+    zipapp.create_archive(folder / "files", folder / "tools.pyz")
+
+
+def run(folder):
+    env = os.environ | {"XDG_CACHE_HOME": str(folder / "cache")}
+    done = subprocess.run([sys.executable, "-I", "-S", folder / "tools.pyz"], env=env, capture_output=True, text=True, timeout=60)
+    return done.returncode, done.stdout + done.stderr
+
+
+@pytest.mark.parametrize(
+    ("pattern", "damage"),
+    [
+        ("pyovn.py", lambda file: file.write_text("")),
+        ("pyovn.py", lambda file: file.write_bytes(bytes(file.stat().st_size))),
+        ("pyovn.py", Path.unlink),
+        ("pyovn.*.pyc", lambda file: file.write_bytes(file.read_bytes()[:30])),
+    ],
+    ids=["truncated", "zeroed", "deleted", "bytecode"],
+)
+def test_damaged_cache_is_repaired(tmp_path, pattern, damage):
+    pack(tmp_path)
+    assert run(tmp_path) == (0, "answer\n")
+    (file,) = (tmp_path / "cache").rglob(pattern)
+    damage(file)
+    if file.exists():
+        os.utime(file, (0, 0))
+    assert run(tmp_path) == (0, "answer\n")
+
+
+def test_refusal_does_not_have_the_exit_status_of_no(tmp_path):
+    pack(tmp_path, "3.99")
+    assert run(tmp_path) == (2, f"pyovn: this file needs Python 3.99 to 3.99, and this is {PYTHON}\n")
