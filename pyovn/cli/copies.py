@@ -11,12 +11,16 @@ from typing import TYPE_CHECKING, Any
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.selections import select
+from pyovn.diagnostics.database.versions import origin_of, recorded, root_of
 from pyovn.northd.northd import Northd
 from pyovn.northd.pipeline import Stage
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import Copy
 from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.data.plain import plain
 from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.foreign import RECORD, Misfit, Origin, fill_unchecked, record_in, rows_in_json
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.schemas import nb, sb
@@ -52,14 +56,14 @@ class ReadOnlyClient:
 
 
 def whole_tables(client: Client, module: ModuleType) -> list[Selection]:
-    """Selections of all rows of each table that is in both the server's schema and this release's schema."""
-    ours = tables_of(module)
-    return [(table, []) for table in client.call("get_schema", [module.SCHEMA])["tables"] if table in ours]
+    """Selections of all rows of each table in the server's schema."""
+    return [(table, []) for table in client.call("get_schema", [module.SCHEMA])["tables"]]
 
 
 def selected(client: Client, module: ModuleType, selections: Sequence[Selection]) -> list[Change]:
     """Rows of a server, read in one transaction, as insertions."""
-    return as_insertions(module, select(client, module.SCHEMA, selections))
+    version = client.call("get_schema", [module.SCHEMA]).get("version", "")
+    return as_insertions(module, select(client, module.SCHEMA, selections), version)
 
 
 def without_flows(client: Client, module: ModuleType) -> list[Change]:
@@ -67,28 +71,44 @@ def without_flows(client: Client, module: ModuleType) -> list[Change]:
     return selected(client, module, [each for each in whole_tables(client, module) if each[0] != "Logical_Flow"])
 
 
-def as_insertions(module: ModuleType, tables: dict[str, list[Any]]) -> list[Change]:
-    """Convert the result of `selections.select` to insertions of rows in this release's schema."""
+def as_insertions(module: ModuleType, tables: dict[str, list[Any]], schema_version: str = "") -> list[Change]:
+    """Convert the result of `selections.select` to insertions of rows in this release's schema. For a newer release, they include the
+    record of the contents that do not fit.
+    """
+    roots = tables.get(root_of(module.SCHEMA).__table__, ())
+    if origin := recorded(module.SCHEMA, origin_of(schema_version, (plain(row["options"]) for row in roots))):
+        return [*origin, *rows_in_json(tables_of(module), tables)]
     updates = {table: {row["_uuid"][1]: {"initial": row} for row in rows} for table, rows in tables.items()}
     return Copy(module.SCHEMA, tables_of(module), {}).replace_all(updates, form="update2")
 
 
 def _empty(module: ModuleType) -> Database:
-    return Database(schema_of(module), tables_of(module), map("{:08x}-0000-4000-8000-c0b1e5000000".format, count(1)).__next__)
+    return Database(schema_of(module), {**tables_of(module), **RECORD}, map("{:08x}-0000-4000-8000-c0b1e5000000".format, count(1)).__next__)
 
 
 def scratch(module: ModuleType, rows: Iterable[Change] = ()) -> Local:
-    """A database in memory with these rows."""
-    database = _empty(module)
-    database.apply((database.tables[row.table.__table__], row.uuid, row.new) for row in rows)
+    """A database in memory with these rows. Rows of another release need not meet the constraints of this one."""
+    database, rows = _empty(module), list(rows)
+    try:
+        database.apply((database.tables[row.table.__table__], row.uuid, row.new) for row in rows)
+    except OvsdbError:
+        database = _empty(module)
+        fill_unchecked(database, rows)
     return Local(database)
+
+
+def rows_of(module: ModuleType, store: Store) -> list[Change]:
+    """All rows of a store, as insertions."""
+    rows = [Change(table, row.uuid, None, row) for table in tables_of(module).values() for row in store.rows(table).values()]
+    rows += [Change(Misfit, row.uuid, None, row) for row in record_in(store, Misfit)]
+    return rows + [change for origin in record_in(store, Origin) for change in recorded(module.SCHEMA, origin)]
 
 
 def copy_of(module: ModuleType, store: Store) -> Local:
     """An in-memory database with all rows of a store. The rows are copied without constraint checks and without change notifications."""
     copy = Local(_empty(module))
-    for data in copy.database.tables.values():
-        data.add(dict(store.rows(data.table).items()))
+    for name, table in tables_of(module).items():
+        copy.database.tables[name].add(dict(store.rows(table).items()))
     return copy
 
 

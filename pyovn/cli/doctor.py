@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import TextIO
 
 from pyovn.cli.getopt import OptionError
@@ -12,10 +12,13 @@ from pyovn.cli.options import Option, parse_options
 from pyovn.core.listing import counted
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
-from pyovn.diagnostics.doctor.node import TLS_OPTIONS, local_node
+from pyovn.diagnostics.database.versions import newer_release_of, note_on
+from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, TLS_OPTIONS, Node, local_node
 from pyovn.diagnostics.doctor.owners import with_readable_names
 from pyovn.diagnostics.doctor.report import Result, examine
-from pyovn.diagnostics.doctor.system import System
+from pyovn.diagnostics.doctor.system import CannotCheck, System
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.releases import require_one_network
 
 USAGE = """\
 usage: pyovn doctor [OPTIONS]
@@ -62,7 +65,12 @@ def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int
     given = {name: options.last(name, "") for name in _WITH_VALUES if name in options}
     with closing(system_with(timeout_s)) as system:
         node = local_node(system, env, given)
+        if refusal := _mismatch(node) if "nb" in given or "sb" in given else "":
+            err.write(f"pyovn doctor: {refusal}\n")
+            return INCOMPLETE
         results = examine(node, probe="probe" in options)
+        if results and (release := _newer_release(node)):
+            err.write(printable(f"pyovn doctor: note: {note_on(release)}") + "\n")
         if "json" not in options:
             results = [
                 each._replace(findings=with_readable_names(node, each.findings), notes=with_readable_names(node, each.notes))
@@ -76,6 +84,26 @@ def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int
     else:
         out.write("".join(f"{printable(line)}\n" for line in _lines(results, has_probed="probe" in options)))
     return FAULTY if any(each.findings for each in results) else INCOMPLETE if any(each.not_checked for each in results) else HEALTHY
+
+
+def _mismatch(node: Node) -> str:
+    """The reason why the databases do not belong together; empty if they do, or if a check will report that one does not answer."""
+    try:
+        if node.is_central:
+            require_one_network(node.fetch_of(NORTHBOUND), node.fetch_of(SOUTHBOUND))
+    except Unclear as error:
+        return str(error)
+    except CannotCheck:
+        pass
+    return ""
+
+
+def _newer_release(node: Node) -> str:
+    for database in (NORTHBOUND, SOUTHBOUND) if node.is_central else (SOUTHBOUND,):
+        with suppress(CannotCheck):
+            if release := newer_release_of(database, node.fetch_of(database)):
+                return release
+    return ""
 
 
 def _as_json(result: Result) -> dict[str, object]:

@@ -3,9 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, Options
+from pyovn.core.printable import printable
+from pyovn.diagnostics.database.fetch import fetch_in
+from pyovn.diagnostics.database.versions import newer_release_in, note_on
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.releases import require_one_network
 from pyovn.diagnostics.picture.layout import draw
 from pyovn.diagnostics.picture.network import part, picture
 from pyovn.diagnostics.picture.style import PICTURE
@@ -13,6 +19,9 @@ from pyovn.diagnostics.picture.svg import svg
 from pyovn.diagnostics.picture.text import text
 from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.store import Store
+
+if TYPE_CHECKING:
+    from pyovn.cli.client import Writer
 
 NAME = "pyovn graph"
 PARTS = ("network", "hosts", "all")
@@ -36,8 +45,22 @@ def wanted_part(options: Options) -> str:
     return wanted
 
 
-def drawn(stores: Sequence[Store], options: Options, *, color: bool = False) -> str:
+def examined(program: str, stores: Sequence[Store], err: Writer) -> str:
+    """Note and return the release of the databases if it is newer. Raises `OptionError` if they do not belong together."""
+    fetches = list(map(fetch_in, stores))
+    try:
+        if len(fetches) > 1:
+            require_one_network(*fetches)
+    except Unclear as error:
+        raise OptionError(str(error)) from None
+    if release := newer_release_in(fetches):
+        err.write(printable(f"{program}: note: {note_on(release)}") + "\n")
+    return release
+
+
+def drawn(stores: Sequence[Store], options: Options, err: Writer, *, color: bool = False) -> str:
     """Draw the northbound database and, if there is a second store, the southbound one. Returns SVG with `--output`, else text."""
-    diagram, wanted = picture(stores[0], stores[1] if stores[1:] else None, Finder(*stores).find()), wanted_part(options)
+    problems = Finder(*stores).find(examined(NAME, stores, err))
+    diagram, wanted = picture(stores[0], stores[1] if stores[1:] else None, problems), wanted_part(options)
     diagram = diagram if wanted == "all" else part(diagram, hosts=wanted == "hosts")
     return svg(draw(diagram), PICTURE) if "output" in options else text(diagram, color=color)

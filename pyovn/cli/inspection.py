@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING
 
 from pyovn.cli.ctl.grammar import global_options
 from pyovn.cli.ctl.program import Program, takes
-from pyovn.cli.getopt import SHORT, OptionError, getopt
+from pyovn.cli.getopt import SHORT, OptionError, getopt, require_one_pair
 from pyovn.cli.nbctl import PROGRAM
+from pyovn.cli.nbctl.problems import NAMED_SOUTHBOUND
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Writer
@@ -93,9 +94,10 @@ def _parse(words: Sequence[str]) -> tuple[list[str], dict[str, str], list[str]]:
     """Split the command line into options for `ovn-nbctl`, the environment variable that replaces --sb, and the commands."""
     known = PROGRAM.options | global_options(_named("")) | takes("nb= sb=")
     given, operands = getopt(known, SHORT, words, stop_at_operand=True)
+    require_one_pair([name for name, _ in given])
     given = [("db" if name == "nb" else name, value) for name, value in given]
     options = [f"--{name}={value}" if value or known[name] else f"--{name}" for name, value in given if name != "sb"]
-    variables = {"OVN_SB_DB": remote} if (remote := dict(given).get("sb")) else {}
+    variables = {"OVN_SB_DB": remote, NAMED_SOUTHBOUND: remote} if (remote := dict(given).get("sb")) else {}
     return options, variables, ["--", *operands] if operands and operands[0].startswith("-") else operands
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.cli.getopt import getopt
+from pyovn.cli.getopt import getopt, require_one_pair
 from pyovn.core.value import Value
 
 TYPE_CHECKING = False
@@ -111,4 +111,5 @@ def options_in_order(
 def parse_options(arguments: Sequence[str], known: Sequence[Option], *, stop_at_operand: bool = False) -> Options:
     """Parse a command line without the program's name; options and operands can be mixed unless `stop_at_operand`."""
     given, operands = options_in_order(arguments, known, stop_at_operand=stop_at_operand)
+    require_one_pair([name for name, _ in given])
     return Options({name: tuple(value for other, value in given if other == name) for name, _ in given}, tuple(operands))

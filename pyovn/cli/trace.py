@@ -146,7 +146,9 @@ def answer(
 ) -> str:
     """The output for a request."""
     from pyovn.cli.why.servers import fetch_through
+    from pyovn.core.printable import printable
     from pyovn.core.value import replace
+    from pyovn.diagnostics.database.versions import newer_release_of, note_on
     from pyovn.diagnostics.trace.network import Network
     from pyovn.diagnostics.trace.request import answer as trace
 
@@ -170,7 +172,10 @@ def answer(
             remote = line.last("rows", default_remote(env, "nb"))
             with closing(connect(Target(remote, "OVN_Northbound", leader_only=False, tls=tls_of(line)))) as northbound:
                 request = replace(request, rows=RowsBehind(northbound, client).lines)
-        return trace(Network(fetch_through(client, DATABASE)), replace(request, rules=rules_through(switch) if switch else None), warn)
+        fetch = fetch_through(client, DATABASE)
+        if release := newer_release_of(DATABASE, fetch):
+            warn(printable(f"note: {note_on(release)}"))
+        return trace(Network(fetch), replace(request, rules=rules_through(switch) if switch else None), warn)
     finally:
         client.close()
         if switch is not None:

@@ -68,6 +68,8 @@ class Problem(NamedTuple):
     """The row's uuid, if the problem concerns a single row."""
     is_idle: bool = False
     """The problem is only a warning: the row is valid, but has no effect yet, or none with upstream's programs."""
+    unknown: str = ""
+    """The key or value, if the only mistake is that this release does not know it."""
 
     @property
     def text(self) -> str:

@@ -32,8 +32,8 @@ def typed_rows(table: type[T], rows: Sequence[Mapping[str, Any]]) -> list[T]:
         values, default = [row[name] for row in rows], default_of(column_type(table, name))
         if isinstance(default, tuple):
             values = [tuple(value) if type(value) is list else (value,) for value in values]
-        elif default is None or values[0] == []:
-            # A column that an older server lacks is empty too.
+        elif default is None or list in map(type, values):
+            # A column that an older server lacks is empty too, and a newer server may make a column optional.
             values = [value if type(value) is not list else value[0] if value else default for value in values]
         columns.append(values)
     return [make(table, row.get("_uuid", ""), values) for row, values in zip(rows, zip(*columns))]

@@ -163,6 +163,8 @@ class Rows:
         """How the rows of each table can be named on the command line."""
         self.warnings: list[tuple[str, str]] = []
         """Warnings to log, as (module, text) pairs."""
+        self.notes: list[str] = []
+        """Sentences for stderr, whatever the log level is."""
         self.comments: list[str] = []
         self.env: Mapping[str, str] = {}
         self.tls: Mapping[str, str] = {}

@@ -323,6 +323,8 @@ def show(session: Session, printed: list[Any], uuids: dict[str, str]) -> str:
 
 def log_warnings(session: Session, db: Rows) -> None:
     """Write the commands' log entries."""
+    for text in db.notes:
+        session.err.write(f"{session.program.name}: note: {text}\n")
     for module, text in db.warnings:
         session.warned += 1
         warn(session, module, text)

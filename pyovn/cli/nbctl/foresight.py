@@ -34,7 +34,7 @@ def foresee(db: Rows, options: Options, expected: str) -> Foresight:
     tables = select(db.client, "OVN_Northbound", [(table, []) for table in db.schema.tables]) if operations or options.json else {}
     trial = {
         "tables": tables, "operations": operations, "preview": options.preview, "check": options.check, "expected": expected,
-        "json": options.json, "well_behaved": options.well_behaved,
+        "json": options.json, "well_behaved": options.well_behaved, "schema_version": db.schema.version,
     }  # fmt: skip
     if options.outside:
         trial |= {"outside": options.outside, "outside_text": options.outside_text}

@@ -6,7 +6,7 @@ The code of ovn-northd runs in this process on a copy of the database, so the co
 
 from __future__ import annotations
 
-from pyovn.cli.client import ServerError, Target, Unreachable
+from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.ctl.program import Family
 
 TYPE_CHECKING = False
@@ -23,6 +23,8 @@ ERROR, WARNING = "error", "warning"
 
 HOSTS = ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Port_Binding")
 """The southbound tables that describe the chassis."""
+NAMED_SOUTHBOUND = "--sb"
+"""The key that `pyovn problems` and `pyovn preview` add to the environment if their command line names the southbound database."""
 
 
 @family.command
@@ -62,9 +64,13 @@ class Finding:
 def _examine(nb: Rows, *, is_for_people: bool) -> tuple[list[Finding], bool]:
     """All findings, and whether the southbound database's rows of the hosts were examined too."""
     from pyovn.cli.copies import scratch, selected, whole_tables
+    from pyovn.core.printable import printable
+    from pyovn.diagnostics.database.fetch import fetch_in
+    from pyovn.diagnostics.database.versions import newer_release_in, note_on
     from pyovn.diagnostics.endpoints.problems import with_owners_fixes, with_readable_names
     from pyovn.northd.northd import Northd
-    from pyovn.northd.problems.finder import shown
+    from pyovn.northd.problems.finder import in_release, shown
+    from pyovn.ovsdb.foreign import Origin
     from pyovn.schemas import nb as northbound
     from pyovn.schemas import sb as southbound
 
@@ -77,10 +83,12 @@ def _examine(nb: Rows, *, is_for_people: bool) -> tuple[list[Finding], bool]:
     other_problems = shown([*rows, *southbound_changes])
     northd = Northd(copy, scratch(southbound))
     northd.tick(0.0)
-    hosts = scratch(southbound, (row for row in southbound_changes if row.table in (southbound.Chassis, southbound.Encap)))
+    hosts = scratch(southbound, (row for row in southbound_changes if row.table in (southbound.Chassis, southbound.Encap, Origin)))
+    if release := newer_release_in((fetch_in(copy), fetch_in(hosts))):
+        nb.notes.append(printable(note_on(release)))
 
     def findings(some: Iterable[Problem]) -> list[Finding]:
-        safe = list(with_owners_fixes(some, copy, hosts))
+        safe = list(with_owners_fixes(in_release(some, release), copy, hosts))
         return [Finding(each.text, each) for each in (with_readable_names(safe, copy) if is_for_people else safe)]
 
     found = [Finding(line) for line in left_out.splitlines()]
@@ -109,8 +117,14 @@ def _lines(text: str, fix: str | None) -> str:
 
 
 def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -> list[Change]:
-    """The rows of these southbound tables. Empty if the southbound database is unreachable, or belongs to another northbound database."""
+    """The rows of these southbound tables. Empty if the southbound database is unreachable, or belongs to another northbound database.
+    Raises `CommandError` instead if `--sb` names the database of another network.
+    """
     from pyovn.cli.copies import selected, whole_tables
+    from pyovn.cli.why.servers import fetch_through
+    from pyovn.diagnostics.network.errors import Unclear
+    from pyovn.diagnostics.network.releases import require_one_network
+    from pyovn.ovsdb.foreign import Origin
     from pyovn.schemas import sb
 
     remote = nb.env.get("OVN_SB_DB") or f"unix:{nb.env.get('OVN_RUNDIR') or '/var/run/ovn'}/ovnsb_db.sock"
@@ -120,12 +134,17 @@ def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -
     except Unreachable:
         return []
     try:
+        if NAMED_SOUTHBOUND in nb.env:
+            require_one_network(fetch_through(nb.client, nb.schema.name), fetch_through(client, sb.SCHEMA))
         by_table = selected(client, sb, [each for each in whole_tables(client, sb) if each[0] in ("SB_Global", *tables)])
     except (Unreachable, ServerError):
         return []
+    except Unclear as error:
+        raise CommandError(str(error)) from None
     finally:
         client.close()
     # Check that the two databases belong together: ovn-northd writes the same generated `mac_prefix` to both.
     if any(isinstance(row.new, sb.SBGlobal) and row.new.options.get("mac_prefix") != mac_prefix for row in by_table):
         return []
-    return [row for row in by_table if row.table.__table__ in tables]
+    rows = [row for row in by_table if row.table.__table__ in tables]
+    return rows and rows + [row for row in by_table if row.table is Origin]

@@ -73,7 +73,10 @@ def _check(call: QuestionRun) -> int:
     while True:
         servers = [call.open(database, retry=bool(report.results)) for database in (NORTHBOUND, SOUTHBOUND)]
         try:
-            return _watch(report, WatchedNetwork(servers[0], servers[1], call.outside()), call.seconds("watch") or call.host.patience_s)
+            network = WatchedNetwork(servers[0], servers[1], call.outside())
+            if not report.results:
+                call.checked(network)
+            return _watch(report, network, call.seconds("watch") or call.host.patience_s)
         except Unreachable as error:
             if not report.results:
                 raise

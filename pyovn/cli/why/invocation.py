@@ -5,7 +5,7 @@ from __future__ import annotations
 from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable, advice_for
 from pyovn.cli.ctl.grammar import MAX_TIMEOUT_S, TLS
 from pyovn.cli.ctl.program import takes
-from pyovn.cli.getopt import SHORT, getopt
+from pyovn.cli.getopt import SHORT, getopt, require_one_pair
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.tls_variable import tls_words
 from pyovn.cli.why.servers import ServedDatabase
@@ -104,6 +104,7 @@ class QuestionRun:
 
     def _parse(self, known: dict[str, bool | None], argv: list[str]) -> None:
         given, self.words = getopt(known, SHORT, argv)
+        require_one_pair([name for name, _ in given])
         self.options = dict(given)
         if self._is_compiled_here():
             self.options["no-hosts"] = ""
@@ -156,7 +157,15 @@ class QuestionRun:
         return self._outside or DEFAULTS
 
     def checked(self, network: ReadNetwork) -> ReadNetwork:
-        """Warn about the user's entries that refer to nothing in a network."""
+        """Note a newer release, and warn about the user's entries that refer to nothing in a network. Raises `Unclear` if the databases
+        do not belong together.
+        """
+        from pyovn.diagnostics.database.versions import note_on
+        from pyovn.diagnostics.network.releases import require_one_network
+
+        require_one_network(network.northbound.fetch, network.southbound.fetch)
+        if network.newer_release:
+            self.err.write(printable(f"pyovn: note: {note_on(network.newer_release)}") + "\n")
         if "outside" in self.options:
             from pyovn.diagnostics.outside.file import unused_entries
 

@@ -17,6 +17,7 @@ from pyovn.cli.why.text import HEADING, MAX_LINES, as_json, as_text, fields_of, 
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
 from pyovn.core.value import replace
+from pyovn.diagnostics.database.versions import note_on
 from pyovn.diagnostics.explain.listing import TrafficLine
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.outside_model import Outside
@@ -53,6 +54,7 @@ class Trial(NamedTuple):
     well_behaved: bool
     outside: str = ""
     outside_text: str = ""
+    schema_version: str = ""
 
 
 def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str]], list[Change]]) -> tuple[str, str]:
@@ -64,7 +66,7 @@ def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str
     expectations, outside = _expectations(trial), _outside(trial)
     if not trial.tables:
         return "Nothing would change.\n" if trial.preview else "", ""
-    northbound = scratch(nb, as_insertions(nb, trial.tables))
+    northbound = scratch(nb, as_insertions(nb, trial.tables, trial.schema_version))
     prefix = next((row.options.get("mac_prefix") for row in northbound.rows(nb.NBGlobal).values()), None)
     if not northbound.rows(nb.NBGlobal):
         # Both the transaction and the copy's ovn-northd create a missing NB_Global row, and ovn-northd comes first.
@@ -92,7 +94,7 @@ def on_compiler(compiler: Northd, southbound: str, request: str) -> str:
     if version != pyovn.__version__ or remote not in ("", southbound):
         return ""
     trial = Trial(**asked)
-    expectations, northbound = _expectations(trial), scratch(nb, as_insertions(nb, trial.tables))
+    expectations, northbound = _expectations(trial), scratch(nb, as_insertions(nb, trial.tables, trial.schema_version))
     if northbound.rows(nb.NBGlobal).keys() != compiler.nb.rows(nb.NBGlobal).keys():
         return ""
     try:
@@ -125,7 +127,8 @@ def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, up:
     failing = list(gate.newly_failing(expectations))
     blocking = {each.line for each in failing}
     partly = gate.partly_protected([each for each in expectations if each.line not in blocking])
-    not_examined = (*([] if up is None else [NO_HOSTS]), *partly, *gate.no_longer_covered(expectations))
+    newer = [note_on(preview.newer_release)] if preview.newer_release else []
+    not_examined = (*newer, *([] if up is None else [NO_HOSTS]), *partly, *gate.no_longer_covered(expectations))
     refusal = f"{counted(len(failing), 'line')} of {trial.check} would newly fail; nothing was committed" if failing else ""
     if not trial.preview:
         return as_text(_check_lines(failing) if failing else limit_lines("Not examined", [*not_examined, *map(_need, needs)])), refusal

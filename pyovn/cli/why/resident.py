@@ -25,8 +25,8 @@ def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request:
     """Answer a `pyovn why` request with the exit status and output, as JSON.
 
     An empty reply makes the client compute the answer itself. That happens if the question is about other databases than those at
-    `remotes`, if the replicas may be out of date, or if a question about groups would block `ovn-northd` for too long.
-    The client also tests the fix.
+    `remotes`, if the replicas may be out of date or lack the columns of a newer release, or if a question about groups would block
+    `ovn-northd` for too long. The client also tests the fix.
     """
     asked, words, options, interfaces = json.loads(request)
     if asked != list(remotes) or not all(store.connected and store.synced for store in (northbound, southbound)):
@@ -34,7 +34,7 @@ def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request:
     *fetches, indexes = _readers(northbound, southbound)
     network = ReadNetwork(*fetches, indexes=indexes)
     try:
-        result = about_pair(network, words, options, interfaces, None)
+        result = None if network.newer_release else about_pair(network, words, options, interfaces, None)
     except Unclear:
         return ""
     finally:

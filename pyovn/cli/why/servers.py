@@ -28,17 +28,27 @@ class ServedDatabase:
         self.client, self._name = client, name
         self._schema: dict[str, Any] | None = None
         """The server's table schemas, fetched on first use."""
+        self._version = ""
         self._watched: Mapping[str, tuple[type[Table], list[str]]] = {}
         self._updates: list[Any] = []
 
+    def _tables(self) -> dict[str, Any]:
+        if self._schema is None:
+            schema = self.client.call("get_schema", [self._name])
+            self._schema, self._version = schema["tables"], schema.get("version", "")
+        return self._schema
+
     def _known(self, table: str, columns: Sequence[str]) -> list[str]:
         """The columns among these that the server has."""
-        if self._schema is None:
-            self._schema = self.client.call("get_schema", [self._name])["tables"]
-        theirs = self._schema.get(table)
+        theirs = self._tables().get(table)
         return [column for column in columns if column == "_uuid" or column in theirs["columns"]] if theirs else []
 
     def fetch(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[dict[str, Any]]]:
+        if table == "_Origin":
+            self._tables()
+            return [[{"schema_version": self._version, "writer_version": ""}] for _ in conditions]
+        if table == "_Misfit":
+            return [self._misfits([each[2]] if each else list(self._tables())) for each in conditions]
         if len(conditions) > SCANS_AT_ONCE and all(each[:2] == [GROUP, "=="] for each in conditions):
             return self._of_groups(table, conditions, columns)
         asked = list(columns) if self._schema is None else self._known(table, columns)
@@ -52,6 +62,26 @@ class ServedDatabase:
         if self._known(table, columns) == asked:
             raise ServerError(error)
         return self.fetch(table, conditions, columns)
+
+    def _misfits(self, tables: Sequence[str]) -> list[dict[str, Any]]:
+        """The `Misfit` rows that a copy of these northbound tables would have. Only the columns whose types differ are read."""
+        from pyovn.cli.selections import select
+        from pyovn.ovsdb.data.types import type_of_json
+        from pyovn.ovsdb.foreign import Misfit, holds, rows_in_json
+        from pyovn.ovsdb.row import tables_of
+        from pyovn.schemas import nb
+
+        ours = tables_of(nb)
+        selected: dict[str, list[Any]] = {}
+        for name in self._tables().keys() & tables:
+            if name not in ours:
+                selected |= select(self.client, self._name, [(name, [])], ["_uuid"])
+                continue
+            theirs = self._tables()[name]["columns"]
+            if different := [column for column in theirs if not holds(ours[name], column, type_of_json(theirs[column]["type"]))]:
+                selected |= select(self.client, self._name, [(name, [])], ["_uuid", *different])
+        rows = (each.new for each in rows_in_json(ours, selected))
+        return [{"_uuid": row.uuid, "table": row.table, "phrases": list(row.phrases)} for row in rows if isinstance(row, Misfit)]
 
     def _of_groups(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[dict[str, Any]]]:
         """The flows of several datapath groups. Upstream's server scans all flows for each condition, and serves no other client until

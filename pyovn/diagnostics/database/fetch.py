@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, TypeVar
 
 from pyovn.diagnostics.database.memory import RowListCache
 from pyovn.ovsdb.data.plain import plain
+from pyovn.ovsdb.foreign import Misfit, Origin, record_in
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.ovsdb.row import Table
 
@@ -42,6 +43,9 @@ def fetch_in(store: Store, kept_rows: int = 0) -> Fetch:
     kept = RowListCache(kept_rows)
 
     def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+        if table is Origin or table is Misfit:
+            rows = record_in(store, table)
+            return [[row for row in rows if not each or getattr(row, each[0]) == each[2]] for each in conditions]
         if len(conditions) > MANY_CONDITIONS or not kept_rows:
             return select(table, conditions)
         return [select(table, [condition])[0] for condition in conditions]

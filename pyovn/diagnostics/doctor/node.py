@@ -321,7 +321,13 @@ class Node:
 
     def fetch(self, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str], remote: str = "") -> list[list[T]]:
         """A `Fetch` for the tables of all databases. A server that has failed is not asked again."""
-        database = _DATABASES[table.__module__]
+        return self._fetch(_DATABASES[table.__module__], remote, table, conditions, columns)
+
+    def fetch_of(self, database: str) -> Fetch:
+        """Like `fetch`, for one database. It also serves the tables that belong to no schema."""
+        return partial(self._fetch, database, "")
+
+    def _fetch(self, database: str, remote: str, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
         remote = remote or self.remote(database)
         if (key := (remote, database)) not in self._connections:
             try:

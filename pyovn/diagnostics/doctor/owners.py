@@ -20,7 +20,7 @@ def with_owners_fix(node: Node, finding: Finding) -> Finding:
     if not isinstance(direct, Command) or (cloud := _cloud(node, finding.port)) is None:
         return finding
     subject = cloud.describe(nb.LogicalSwitchPort, finding.port, {}) if finding.port else ""
-    return finding._replace(fix=cloud.fix_line(ReadNetwork(node.fetch, node.fetch), direct, subject))
+    return finding._replace(fix=cloud.fix_line(ReadNetwork(node.fetch_of(nb.SCHEMA), node.fetch_of(sb.SCHEMA)), direct, subject))
 
 
 def with_readable_names(node: Node, findings: Sequence[Finding]) -> list[Finding]:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 from collections.abc import Mapping, Sequence
 
+from pyovn.diagnostics.database.fetch import fetch_in
+from pyovn.diagnostics.database.versions import newer_release_in
 from pyovn.diagnostics.explain.result import Answer, Hop
 from pyovn.diagnostics.map.content import content
 from pyovn.diagnostics.map.parts import Parts
@@ -44,7 +46,7 @@ class View:
         """Rebuild the picture if the databases have changed, and return its version number."""
         connected = [store.connected for store in self.stores]
         if self._finder.read_changes() or connected != self._connected:
-            current = picture(self.northbound, self.southbound, self._finder.find())
+            current = picture(self.northbound, self.southbound, self._finder.find(newer_release_in(map(fetch_in, self.stores))))
             if current != self.picture or connected != self._connected:
                 self.number, self.picture, self._connected = self.number + 1, current, connected
                 self._parts, self._index, self._states = Parts(current), None, {}

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import cached_property
 from operator import attrgetter
 from typing import Any
 
@@ -10,8 +11,10 @@ from pyovn.diagnostics.database.fetch import Fetch, present
 from pyovn.diagnostics.database.memory import ResultCache, RowListCache, remembered
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort, named_datapath, port_of
 from pyovn.diagnostics.database.rows import MANY, FetchedRows
+from pyovn.diagnostics.database.versions import newer_release_in
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, parse_address
 from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
+from pyovn.diagnostics.network.releases import unknown_contents
 from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.ovsdb.row import Table
 from pyovn.packet.address import parse_mac
@@ -32,13 +35,13 @@ NORTHBOUND: dict[type[Table], str] = {
     nb.LoadBalancer: "name vips protocol options",
     nb.LoadBalancerGroup: "load_balancer",
     nb.LogicalRouter: "name enabled nat static_routes policies ports options load_balancer load_balancer_group",
-    nb.LogicalRouterPolicy: "priority match action nexthop nexthops chain",
+    nb.LogicalRouterPolicy: "priority match action nexthop nexthops chain options",
     nb.LogicalRouterPort: "name enabled mac networks peer options gateway_chassis ha_chassis_group ipv6_ra_configs",
-    nb.LogicalRouterStaticRoute: "ip_prefix nexthop output_port policy route_table bfd",
+    nb.LogicalRouterStaticRoute: "ip_prefix nexthop output_port policy route_table bfd options",
     nb.LogicalSwitch: "name ports acls load_balancer load_balancer_group other_config dns_records",
     nb.LogicalSwitchPort: "name type addresses dynamic_addresses enabled up options external_ids parent_name tag dhcpv4_options",
     nb.Mirror: "type sink",
-    nb.NAT: "type external_ip logical_ip logical_port external_mac match allowed_ext_ips exempted_ext_ips gateway_port",
+    nb.NAT: "type external_ip logical_ip logical_port external_mac match allowed_ext_ips exempted_ext_ips gateway_port options",
     nb.NBGlobal: "nb_cfg sb_cfg options",
     nb.NetworkFunction: "inport outport",
     nb.PortGroup: "name ports acls",
@@ -140,6 +143,21 @@ class ReadNetwork:
             self._paused_at = self.steps
             for chore in self.chores:
                 chore()
+
+    @cached_property
+    def newer_release(self) -> str:
+        """The release or schema of the databases, such as `OVN 26.09.0`; empty unless one of them is newer than pyovn knows."""
+        return newer_release_in((self.northbound.fetch, self.southbound.fetch))
+
+    def not_understood(self, row: Table) -> list[str]:
+        """A phrase such as `options:override-connected` for each column, option and value of a northbound row that pyovn does not know.
+        Always empty unless the release is newer. The row may have been fetched with any columns.
+        """
+        return self._unknown_contents(row) if self.newer_release else []
+
+    @remembered
+    def _unknown_contents(self, row: Table) -> list[str]:
+        return unknown_contents(self.northbound.fetch, row)
 
     @remembered
     def datapath(self, uuid: str) -> Datapath:

@@ -8,6 +8,7 @@ from typing import Any
 
 from pyovn.diagnostics.database.fetch import Fetch, fetch_in, hiding, undone
 from pyovn.diagnostics.database.memory import KEPT_ROWS, RowListCache
+from pyovn.diagnostics.database.versions import newer_release_in
 from pyovn.diagnostics.endpoints.lookup import plain_address
 from pyovn.diagnostics.network.addresses import addresses_in
 from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
@@ -18,6 +19,7 @@ from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.northd.flow import Problem
 from pyovn.northd.northd import Northd
 from pyovn.northd.problems.contents import SHOWN
+from pyovn.northd.problems.finder import in_release
 from pyovn.northd.vip_sets import VIP_SETS
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.local import Local
@@ -38,6 +40,7 @@ class Preview:
         given stores.
         """
         self.outside = outside
+        self.newer_release = newer_release_in(map(fetch_in, (northbound, southbound)))
         versions = {GlobalOptions.northd_internal_version(row.options) for row in northbound.rows(nb.NBGlobal).values()} - {""}
         self._may_be_upstream = compiler is None and bool(versions)
         """Whether the network may run upstream's ovn-northd. One of its releases writes the same version as pyovn's."""
@@ -94,16 +97,27 @@ class Preview:
 
     def problems(self) -> set[Problem]:
         """The findings of `ovn-nbctl problems`."""
-        return {*self.compiler.problems, *self.compiler.db.items(SHOWN)}
+        return set(in_release((*self.compiler.problems, *self.compiler.db.items(SHOWN)), self.newer_release))
 
     def dependencies(self) -> list[Dependency]:
         """The requirements of the transactions that the logical flows do not show."""
         found = dependencies(self.stores[0], ReadNetwork(*self._compiled), self.northbound)
         if self._may_be_upstream:
             found += misread(*self.networks(), self.northbound)
+        if self.newer_release:
+            found += dict.fromkeys(self._not_understood())
         if self._own_before != self._own_after and not self._is_upstream:
             found.append(Dependency("Logical_Flow", "table", "", _ONLY_PYOVN))
         return found
+
+    def _not_understood(self) -> Iterator[Dependency]:
+        """The contents of the changed rows that only the newer release knows."""
+        networks = self.networks()
+        for change in self.rows:
+            for network, row in zip(networks, (change.old, change.new)):
+                if row is not None and (phrases := network.not_understood(row)):
+                    name = getattr(row, "name", "") or row.uuid[:8]
+                    yield Dependency(change.table.__table__, name, "", f"the effect of {', '.join(phrases)} is not examined")
 
     def networks(self) -> tuple[ReadNetwork, ReadNetwork]:
         """The networks before and after the transactions. Both number the endpoints in the same way."""

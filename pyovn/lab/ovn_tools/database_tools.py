@@ -97,7 +97,7 @@ def graph(run: NodeRun) -> int:
     remotes = {nb.SCHEMA: options.last("nb", nbctl.default_remote(run.env)), sb.SCHEMA: options.last("sb", sbctl.default_remote(run.env))}
     with ExitStack() as opened:
         stores = [opened.enter_context(closing(Local(run.node.reach(remote, name).named(name)))) for name, remote in remotes.items()]
-        image = command.drawn(stores, options)
+        image = command.drawn(stores, options, run.err)
     file = options.last("output", "-")
     if file == "-":
         run.out.write(image)

@@ -56,7 +56,7 @@ def options(db: Engine, ref: str) -> Iterator[Problem]:
         if name not in known:
             meant = get_close_matches(name, known, 1)
             fact = f"options:{name} is not a DHCP option{f'; did you mean {meant[0]}?' if meant else ''}; no option is sent"
-            yield Problem("DHCP_Options", row.cidr, fact, nbctl("remove", "DHCP_Options", ref, "options", name))
+            yield Problem("DHCP_Options", row.cidr, fact, nbctl("remove", "DHCP_Options", ref, "options", name), unknown=f"options:{name}")
         elif wrong:
             fact = f'options:{name} "{value}" cannot be sent: {wrong}; no option is sent'
             yield Problem("DHCP_Options", row.cidr, fact, nbctl("set", "DHCP_Options", ref, f"options:{name}=VALUE"))

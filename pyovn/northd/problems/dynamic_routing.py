@@ -17,7 +17,9 @@ def _kinds(table: str, name: str, options: dict[str, str]) -> Iterator[Problem]:
     for word in options.get(REDISTRIBUTE, "").split(","):
         if word and word not in KINDS:
             fact = f"unknown {REDISTRIBUTE} option '{word}'; there are {', '.join(KINDS)}"
-            yield Problem(table, name, fact, nbctl("set", table, name, f"options:{REDISTRIBUTE}=KIND"))
+            yield Problem(
+                table, name, fact, nbctl("set", table, name, f"options:{REDISTRIBUTE}=KIND"), unknown=f"options:{REDISTRIBUTE}={word}"
+            )
 
 
 def router(db: Engine, ref: str) -> Iterator[Problem]:

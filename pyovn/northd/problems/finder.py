@@ -20,6 +20,17 @@ def ordered(problems: Iterable[Problem]) -> list[Problem]:
     return sorted(problems, key=lambda problem: (problem.is_idle, problem))
 
 
+def in_release(problems: Iterable[Problem], newer_release: str) -> list[Problem]:
+    """In the database of a newer release, a key or value that pyovn does not know may be valid, and so is only a warning."""
+    found = []
+    for problem in problems:
+        if newer_release and problem.unknown:
+            fact = f"pyovn does not understand {problem.unknown}, which may be valid in {newer_release}"
+            problem = problem._replace(fact=fact, remedy="", is_idle=True)
+        found.append(problem)
+    return found
+
+
 def shown(changes: Iterable[Change]) -> list[Problem]:
     """The problems that ovn-northd does not log (`SHOWN`), for databases that contain the rows in `changes`."""
     db = Engine()
@@ -40,7 +51,7 @@ class Finder:
         self._db.feed(changes)
         return bool(changes)
 
-    def find(self) -> list[Problem]:
-        """All current problems; rows that have no effect yet come last."""
+    def find(self, newer_release: str = "") -> list[Problem]:
+        """All current problems; rows that have no effect yet come last. See `in_release` for the argument."""
         self.read_changes()
-        return ordered((*self._db.items(PROBLEMS), *self._db.items(SHOWN)))
+        return ordered(in_release((*self._db.items(PROBLEMS), *self._db.items(SHOWN)), newer_release))

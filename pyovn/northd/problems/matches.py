@@ -86,7 +86,7 @@ def _faults(db: Engine, table: type[Table], ref: str, match: str, name: str = ""
     found, kind = read(match), table.__table__
     if found.fault:
         fact = f'match "{match}" does not parse: {found.fault} It has no effect until it is corrected'
-        yield Problem(kind, name or ref, fact, nbctl("set", kind, ref, "match=MATCH"))
+        yield Problem(kind, name or ref, fact, nbctl("set", kind, ref, "match=MATCH"), unknown=f'the match "{match}"')
         return
     for found_name in NAMED.finditer(match) if "$" in match or "@" in match else ():
         sign, group = found_name.groups()

@@ -142,7 +142,7 @@ def control_plane(db: Engine, ref: str) -> Iterator[Problem]:
         name = row.name if row else ""
         if protocol not in PROTOCOLS:
             fact = f'meters "{protocol}" is not a known protocol; the choices are {", ".join(PROTOCOLS)}'
-            yield Problem("Copp", name, fact, nbctl("remove", "Copp", ref, "meters", quoted(protocol)))
+            yield Problem("Copp", name, fact, nbctl("remove", "Copp", ref, "meters", quoted(protocol)), unknown=f"meters:{protocol}")
         elif not db.find(Meter, "name", meter):
             fact = f'meter "{meter}" of {protocol} does not exist; no limit applies until you create it with meter-add'
             yield Problem("Copp", name, fact, nbctl("meter-add", meter, "drop", "RATE", "pktps"))
@@ -166,7 +166,8 @@ def port(db: Engine, ref: str) -> Iterator[Problem]:
     mode = row.ipv6_ra_configs.get(RouterAdvertisements.address_mode)
     if mode is not None and mode not in MODES:
         fact = f"Invalid address mode [{mode}] defined; it must be one of {', '.join(MODES)}"
-        yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "ipv6_ra_configs:address_mode=MODE"))
+        remedy = nbctl("set", PORT, row.name, "ipv6_ra_configs:address_mode=MODE")
+        yield Problem(PORT, row.name, fact, remedy, unknown=f"ipv6_ra_configs:address_mode={mode}")
     if RouterPortOptions.routing_protocol_redirect in row.options:
         yield from _daemon(db, row.name, facts)
     if row.peer and facts.peer_router_port is None:

@@ -77,9 +77,8 @@ def _ends(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
 def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
     """Reports an unknown port type, or missing or invalid options that the type requires."""
     if row.type != "router" and row.type not in TYPES:
-        yield Problem(
-            PORT, row.name, f'type "{row.type}" is not known; the port is treated as a VM port', nbctl("lsp-set-type", row.name, "")
-        )
+        fact = f'type "{row.type}" is not known; the port is treated as a VM port'
+        yield Problem(PORT, row.name, fact, nbctl("lsp-set-type", row.name, ""), unknown=f"type={row.type}")
     port = topology.switch_port(db, row.uuid)
     if port is not None and port.type == "virtual" and (virtual_ip(port) is None or not any(parents(db, port))):
         fact = "a virtual port needs options:virtual-ip, and virtual-parents that are ports of its switch"

@@ -7,7 +7,7 @@ from __future__ import annotations
 import contextlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, Protocol
 
 import msgspec
@@ -22,6 +22,7 @@ from pyovn.ovsdb.data.schema import BaseType, DatabaseSchema, TableSchema, Type
 from pyovn.ovsdb.data.value import AS_IS, PYTHON_TYPES, Reader, from_json, reader, sharing
 from pyovn.ovsdb.engine.tabledata import TableData, tables_data
 from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.foreign import holds, value_or_default
 from pyovn.ovsdb.operation import Condition, InsertRows
 from pyovn.ovsdb.protocol.own_rows import omitted_rows
 from pyovn.ovsdb.protocol.wire import condition_to_json
@@ -116,6 +117,7 @@ class Copy:
             theirs = schema.tables.get(name)
             if theirs is None:
                 continue
+            self._accept(name, theirs)
             ours = self.tables[name].schema.columns if interest.columns is None else interest.columns
             request: dict[str, Any] = {"columns": [column for column in ours if column in theirs.columns]}
             if conditional and (where := interest.where_for(theirs)) is not None:
@@ -124,6 +126,17 @@ class Copy:
                 request["where"] = [*request.get("where", [True]), ["_uuid", "==", ["uuid", NO_UUID]]]
             requests[name] = [request]
         return requests
+
+    def _accept(self, name: str, theirs: TableSchema) -> None:
+        """Read a value as the default if the server's type allows it, but the row's class cannot hold it."""
+        data = self.tables[name]
+        columns = dict(_copied_columns(data.table))
+        for column, each in theirs.columns.items():
+            if column in columns and each.type != columns[column].type and not holds(data.table, column, each.type):
+                read = partial(value_or_default, columns[column].type)
+                columns[column] = CopiedColumn(columns[column].type, None, read, read)
+        if columns != self._columns[name]:
+            self._columns[name], self._read_row[name] = columns, _row_reader(data, columns)
 
     def conditions(self, name: str, where: Sequence[Condition]) -> list[Any]:
         """The conditions as JSON; an empty list matches no row."""

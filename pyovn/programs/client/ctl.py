@@ -47,11 +47,11 @@ def _read(target: Target) -> Client:
 
     reach_packages()
     from pyovn.cli.copies import ReadOnlyClient
-    from pyovn.programs.client.database_copy import CopyError, read_database
+    from pyovn.programs.client.database_copy import CopyError, read_for_queries
     from pyovn.schemas import nb, sb
 
     try:
-        return ReadOnlyClient(read_database(nb if target.database == nb.SCHEMA else sb, target.remotes).database, target.remotes)
+        return ReadOnlyClient(read_for_queries(nb if target.database == nb.SCHEMA else sb, target.remotes), target.remotes)
     except CopyError as error:
         raise CommandError(str(error)) from None
 

@@ -14,20 +14,24 @@ import msgspec
 
 from pyovn.core.paths import ovs_paths
 from pyovn.daemons.link import Link, remotes_of
+from pyovn.diagnostics.database.versions import origin_of, recorded, root_of
+from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import EVERYTHING, Interest
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.foreign import RECORD, Misfit, fill_unchecked, rows_in_database
 from pyovn.ovsdb.row import Table, schema_of, tables_for, tables_of
 from pyovn.ovsdb.storage.cluster_file import database_in, standalone_file
-from pyovn.ovsdb.storage.database_file import World, converted, database_of
+from pyovn.ovsdb.storage.database_file import World, database_of
 from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC, Contents, decode, records
 from pyovn.ovsdb.store import Store
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.storage import disk_world, new_uuid
 from pyovn.runtime.io.tls import Tls
+from pyovn.schemas import nb, sb
 
 SCHEMES = ("unix:", "tcp:", "ssl:")
 PATIENCE_S = 30.0
@@ -52,13 +56,23 @@ def is_remote(where: str) -> bool:
 
 
 def read_database(module: ModuleType, path: str) -> Local:
-    """Read the database in a file; raises `CopyError` on failure. Files of other releases are converted in memory. An incomplete last
-    record is ignored with a warning.
+    """Read the database in a file into this release's row classes; raises `CopyError` on failure. The rows need to meet only the
+    constraints of the file's own schema. An incomplete last record is ignored with a warning.
     """
+    return _of_this_release(module, _read(module, path))
+
+
+def read_for_queries(module: ModuleType, path: str) -> Database:
+    """Like `read_database`, for a client that asks for the schema. The file of a newer release keeps its own."""
+    found = _read(module, path)
+    return found if _origin(module, found) else _of_this_release(module, found).database
+
+
+def _read(module: ModuleType, path: str) -> Database:
     found, contents = read_records(module.SCHEMA, path)
     if contents.warning:
         sys.stderr.write(f"warning: {contents.warning}. The latest changes may be missing\n")
-    return _of_this_release(module, found)
+    return found
 
 
 def database_from(module: ModuleType, backup: bytes, name: str) -> Local:
@@ -67,10 +81,18 @@ def database_from(module: ModuleType, backup: bytes, name: str) -> Local:
 
 
 def _of_this_release(module: ModuleType, found: Database) -> Local:
-    try:
-        return Local(converted(found, schema_of(module), disk_world(lambda _: tables_of(module))))
-    except OvsdbError as error:
-        raise CopyError(error.details or str(error)) from None
+    copy, classes = Database(schema_of(module), {**tables_of(module), **RECORD}, new_uuid), tables_of(module)
+    origin = _origin(module, found)
+    fill_unchecked(copy, [*origin, *(row for row in rows_in_database(classes, found) if origin or row.table is not Misfit)])
+    return Local(copy)
+
+
+def _origin(module: ModuleType, found: Database) -> list[Change]:
+    if module not in (nb, sb):
+        return []
+    root = found.tables.get(root_of(module.SCHEMA).__table__)
+    options = [getattr(row, "options", {}) for row in root.rows.values()] if root else []
+    return recorded(module.SCHEMA, origin_of(found.schema.version, options))
 
 
 def read_records(name: str, path: str) -> tuple[Database, Contents]:

@@ -45,7 +45,7 @@ def _draw(options: Options) -> None:
     # With a northbound file, do not default to this machine's southbound database, which may be unrelated to it.
     southbound = options.last("sb", default_sb_db(os.environ) if is_remote(northbound) else "")
     stores = [fetch(nb, northbound, None, tls), *([fetch(sb, southbound, only(*SB_TABLES), tls)] if southbound else [])]
-    image = drawn(stores, options, color=sys.stdout.isatty() and not os.environ.get("NO_COLOR"))
+    image = drawn(stores, options, sys.stderr, color=sys.stdout.isatty() and not os.environ.get("NO_COLOR"))
     file = options.last("output", "-")
     if file == "-":
         sys.stdout.write(image)

@@ -11,8 +11,9 @@ from functools import partial
 from types import ModuleType
 
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable, advice_for
-from pyovn.cli.copies import ReadOnlyClient, copy_of, scratch, without_flows
+from pyovn.cli.copies import ReadOnlyClient, copy_of, rows_of, scratch, without_flows
 from pyovn.cli.getopt import OptionError
+from pyovn.cli.graph import examined
 from pyovn.cli.options import COMMON, TLS, Option, Options, parse_options
 from pyovn.cli.tls_variable import tls_words
 from pyovn.cli.why.readable import readable_answer
@@ -37,7 +38,7 @@ from pyovn.northd.problems.finder import SB_TABLES
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import Interest
 from pyovn.ovsdb.client.replica import Replica
-from pyovn.ovsdb.row import Table, tables_of
+from pyovn.ovsdb.row import Table
 from pyovn.ovsdb.store import Store
 from pyovn.programs.client.ctl import connect
 from pyovn.programs.client.database_copy import CopyError, is_remote, only, read_database
@@ -92,8 +93,7 @@ class Questions:
             return False
         self._waiting += 1
         # Give the worker thread a copy of the rows, because the event loop keeps changing the replica.
-        store = self._view.northbound
-        rows = [Change(table, row.uuid, None, row) for table in tables_of(nb).values() for row in store.rows(table).values()]
+        rows = rows_of(nb, self._view.northbound)
         self._threads.submit(self._work, [source, destination, traffic], rows, then)
         return True
 
@@ -191,6 +191,7 @@ def _serve(options: Options) -> int:
         sys.stderr.write(f"{NAME}: waiting for the database at {remote}{advice_for(remote)}\n")
         loop.run(until=view.is_connected)
     if loop.stopped_by is None:
+        examined(NAME, stores, sys.stderr)
         view.look()
         loop.run()
     return 0

@@ -7,6 +7,9 @@ import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from pyovn.ovsdb.row import schema_of
+from pyovn.schemas import sb
+
 if TYPE_CHECKING:
     from pyovn.cli.client import Client, Target
 
@@ -50,7 +53,9 @@ class Recorded:
         """The tables read, in order."""
 
     def call(self, method: str, params: list[Any], /) -> Any:
-        """Handle a `transact` request that has only `select` operations."""
+        """Handle a `transact` request that has only `select` operations, or `get_schema`."""
+        if method == "get_schema":
+            return schema_of(sb).to_json()
         assert method == "transact"
         return [self._select(operation) for operation in params[1:]]
 
