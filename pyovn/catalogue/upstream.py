@@ -28,6 +28,7 @@ class Difference(Enum):
     OWN_ADDRESS = NORTHD, "lets the router answer a VM's probe for an address that NAT maps to itself, so the VM may see a conflict"
     ARP_PROXY = NORTHD, "lets every host answer for an arp_proxy, so physical switches may learn the wrong host", ("ls_in_arp_rsp", 31)
     FRAGMENTED_REPLY = NORTHD, "leaves the backend's address in a fragmented reply through a gateway port", ("lr_out_undnat", 119)
+    LOCALNET_STATE = NORTHD, "26.03 applies to-lport ACLs at a localnet port with the sender's conntrack state", ("ls_out_pre_acl", 111)
     FLOATING_BACKEND = (
         NORTHD, "does not serve a distributed floating IP on a port on which its VM is a backend",
         ("lr_in_gw_redirect", 210), ("lr_out_post_undnat", 210),

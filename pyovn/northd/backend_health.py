@@ -1,7 +1,7 @@
 """Selects the backends of a VIP that get new connections: all backends, or those whose health checks succeed.
 
-The chassis of a backend's port sends the probes and reports the result in Service_Monitor. A backend counts as online until a result
-says otherwise.
+The chassis of a backend's port sends the probes and reports the result in Service_Monitor. A backend without a result waits for it
+while another backend of its VIP is online. Otherwise it is used, so that a new check or a rebuilt southbound database drops nothing.
 """
 
 from __future__ import annotations
@@ -148,12 +148,18 @@ def available(db: Engine, found: Balancer, vip: Vip) -> str:
 
 
 def _available(db: Engine, found: Balancer, vip: Vip, distributed: bool, checked: bool) -> Iterator[str]:
-    for backend in vip.backends:
-        probe = probe_of(db, found, vip, backend)
-        if probe is None:
-            continue
-        if checked and (not is_probed(db, probe) or status(db, probed_backend(found, probe)) not in (None, ONLINE)):
-            continue
+    mapped = (probe_of(db, found, vip, backend) for backend in vip.backends)
+    probes = [probe for probe in mapped if probe is not None]
+    if checked:
+        results = [(probe, status(db, probed_backend(found, probe))) for probe in probes if is_probed(db, probe)]
+        usable = usable_results({result for _, result in results})
+        probes = [probe for probe, result in results if result in usable]
+    for probe in probes:
         # A distributed load balancer uses only backends on the local chassis, so the action must name each backend's logical port.
-        port = f'"{probe.logical_port}":' if distributed else ""
+        port, backend = f'"{probe.logical_port}":' if distributed else "", probe.backend
         yield f"{port}[{backend.address}]:{backend.port}" if backend.is_ipv6 else f"{port}{backend.address}:{backend.port}"
+
+
+def usable_results(results: set[str | None]) -> set[str | None]:
+    """The results with which a backend gets connections, given the results of all backends of its VIP. None stands for no result."""
+    return {ONLINE} if ONLINE in results else {None}

@@ -21,14 +21,19 @@ class Session(NamedTuple):
     dst_ip: str
 
 
-@query
-def state(db: Engine, session: Session) -> str:
-    """The state that the session's chassis reports; `admin_down` while no chassis can run it."""
+def southbound_row(db: Engine, session: Session) -> sb.BFD | None:
     for ref in db.find(sb.BFD, "logical_port", session.logical_port):
         row = db.get(sb.BFD, ref)
         if row is not None and row.dst_ip == session.dst_ip:
-            return row.status
-    return "admin_down"
+            return row
+    return None
+
+
+@query
+def state(db: Engine, session: Session) -> str:
+    """The status of the session's southbound row; `admin_down` while it has none."""
+    row = southbound_row(db, session)
+    return row.status if row else "admin_down"
 
 
 def answers(db: Engine, session: Session) -> bool:

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.northd.addresses import Network
 from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import DROP, NEXT, Flow
 from pyovn.northd.pipeline import Stage
@@ -14,7 +15,7 @@ from pyovn.northd.topology import RouterPort, SwitchPort, router_port, switch, s
 from pyovn.northd.vips import parse_endpoint
 from pyovn.query import Engine, query
 from pyovn.schemas import nb
-from pyovn.schemas.nb_settings import SwitchConfig
+from pyovn.schemas.nb_settings import RouterPortOptions, SwitchConfig
 
 REQUEST, RESPONSE = "/* DHCP_RELAY_REQ */", "/* DHCP_RELAY_RESP */"
 CLIENT_PORTS, SERVER_PORTS = "udp.src == 68 && udp.dst == 67", "udp.src == 67 && udp.dst == 67"
@@ -36,9 +37,15 @@ def relaying_port(db: Engine, switch_ref: str) -> str | None:
     return facts.other_config.get(SwitchConfig.dhcp_relay_port) if facts else None
 
 
-def _from_client(relay: RouterPort) -> str:
+def agent_network(port: RouterPort) -> Network | None:
+    """The network with the relay agent's address: that of `dhcpv4_primary_ip`, or else the first. None if the port has no such address."""
+    primary = RouterPortOptions.dhcpv4_primary_ip(port.options)
+    return next((network for network in port.ipv4 if primary in ("", network.address)), None)
+
+
+def _from_client(network: Network | None) -> str:
     """Matches a client's broadcast: from 0.0.0.0, or from its leased address while it rebinds (RFC 2131 4.4.5)."""
-    sources = f"{{0.0.0.0, {relay.ipv4[0].cidr}}}" if relay.ipv4 else "0.0.0.0"
+    sources = f"{{0.0.0.0, {network.cidr}}}" if network else "0.0.0.0"
     return f"ip4.src == {sources} && ip4.dst == 255.255.255.255"
 
 
@@ -50,19 +57,22 @@ def from_clients(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     relay = router_port(db, side.peer) if side and side.peer else None
     if side is None or relay is None or relay.peer != side.uuid or server(db, relay.uuid) is None:
         return
-    match = f"inport == {port.json} && eth.src == {port.addresses[0].mac} && {_from_client(relay)} && {CLIENT_PORTS}"
+    network = agent_network(relay)
+    if network is None and RouterPortOptions.dhcpv4_primary_ip(relay.options):
+        return
+    match = f"inport == {port.json} && eth.src == {port.addresses[0].mac} && {_from_client(network)} && {CLIENT_PORTS}"
     actions = f"eth.dst = {relay.mac}; outport = {side.json}; {NEXT} {REQUEST}"
     yield Flow(Stage.LS_IN_L2_LKUP, 100, match, actions, hint=port.uuid, port=port.name)
 
 
 def by_router(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """The router's relay flows: check a DHCP request or reply, rewrite its addresses, and forward it to the server or the client."""
-    address = server(db, port.uuid) if port.ipv4 else None
+    network, address = agent_network(port), server(db, port.uuid)
     side = switch_port(db, port.peer) if port.peer else None
-    if address is None or side is None or relaying_port(db, side.switch) is None:
+    if network is None or address is None or side is None or relaying_port(db, side.switch) is None:
         return
-    own, hint, meter = port.ipv4[0].address, port.uuid, controller_meter(db, port.router, "dhcpv4-relay")
-    asks = f"inport == {port.json} && {_from_client(port)}"
+    own, hint, meter = network.address, port.uuid, controller_meter(db, port.router, "dhcpv4-relay")
+    asks = f"inport == {port.json} && {_from_client(network)}"
     check = f"{RELAY_REQUEST_GOOD} = dhcp_relay_req_chk({own}, {address});{NEXT} {REQUEST}"
     yield Flow(Stage.LR_IN_IP_INPUT, 110, f"{asks} && ip.frag == 0 && {CLIENT_PORTS}", check, hint=hint, meter=meter)
     asked = f"{asks} && {CLIENT_PORTS} && {RELAY_REQUEST_GOOD}"

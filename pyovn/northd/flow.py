@@ -11,6 +11,7 @@ from pyovn.northd.pipeline import Stage
 NEXT = "next;"
 DROP = "drop;"
 OUTPUT = "output;"
+UNTRACK = "flags.pkt_sampled = 0; ct_clear; next;"
 ALWAYS = "1"
 
 

@@ -159,10 +159,15 @@ def _learned(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
         return
     yield from (((holder, row.address), name) for name in ports)
     for wire in (switch_port(db, found) for found in wires(db, holder)):
-        if wire is not None:
+        if wire is not None and not gets_every_group(db, wire):
             yield (holder, row.address), wire.name
     if is_routable(row.address):
         yield from _relayed(db, holder, row.address)
+
+
+def gets_every_group(db: Engine, port: SwitchPort) -> bool:
+    """Whether the flow of each snooped group sends a port a copy through `STATIC` or `MROUTERS`, so that a member would get two."""
+    return receives(port) and (gets_all(port) or (gets_reports(port) and snooping(db, port.switch).relays))
 
 
 def _relayed(db: Engine, holder: str, address: str) -> Iterator[tuple[tuple[str, str], str]]:
@@ -234,6 +239,20 @@ def _beside_relay(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
 
 _BESIDE_RELAYS = index((SIDES, _beside_relay))
 """Switches attached to a router with `mcast_relay`."""
+
+
+def _flooding_side(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
+    port = switch_port(db, ref)
+    if port is not None and receives(port) and gets_all(port):
+        yield port.switch, True
+
+
+_FLOODING_SIDES = index((SIDES, _flooding_side))
+
+
+def floods_to_routers(db: Engine, ref: str) -> bool:
+    """Whether a switch has `mcast_flood` on a port to a router. Its other ports with that option are in `FLOOD_L2` too."""
+    return bool(_FLOODING_SIDES(db, ref))
 
 
 @query

@@ -260,8 +260,8 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """Type `router`: the router port at the other end."""
 
     nat_addresses = Text("nat-addresses", "`router` or addresses")
-    """Type `router`: announce the router's NAT and load balancer addresses by gratuitous ARP: `router`, or a MAC address and its IP
-    addresses."""
+    """Type `router`: announce the router's NAT and load balancer addresses by gratuitous ARP and neighbor
+    advertisements: `router`, or a MAC address and its IP addresses."""
 
     exclude_lb_vips_from_garp = Flag("exclude-lb-vips-from-garp")
     """With `nat-addresses=router`: do not announce VIPs of load balancers."""
@@ -360,7 +360,8 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """Type `virtual`: the ports of VMs that may claim `virtual-ip`."""
 
     mcast_flood = Flag("mcast_flood")
-    """Send all multicast traffic except reports to this port, regardless of group membership."""
+    """Send all multicast traffic except reports to this port, regardless of group membership. With `mcast_snoop`, set it on a localnet port
+    if groups have members on the physical network."""
 
     mcast_flood_reports = Flag("mcast_flood_reports")
     """Send all multicast reports to this port, to which a multicast router may be attached."""
@@ -474,6 +475,10 @@ class RouterPortOptions(Settings, of="Logical_Router_Port.options"):
 
     requested_tnl_key = Number("requested-tnl-key", 1, 32767)
     """The port's tunnel key; assigned automatically if not set."""
+
+    dhcpv4_primary_ip = Text("dhcpv4_primary_ip", "an IPv4 address of the port", only_here=True)
+    """With `dhcp_relay`: the address that the relay agent gives the server, which chooses the clients' subnet by it. The default is the
+    first of `networks` in alphabetical order. If the port lacks the address, nothing is relayed. Upstream has this option after 26.03."""
 
     prefix_delegation = Flag("prefix_delegation", readers=(COMPILER, AGENT))
     """Ask for an IPv6 prefix by DHCPv6 (RFC 8415) on this port of a gateway."""

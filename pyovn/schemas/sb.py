@@ -321,7 +321,7 @@ class PortBinding(
     """The allowed source addresses."""
 
     nat_addresses: tuple[str, ...]
-    """The addresses for which a gateway sends gratuitous ARP."""
+    """The addresses for which a gateway sends gratuitous ARP or unsolicited neighbor advertisements."""
 
     up: bool | None
     """Whether the port is ready on its chassis."""

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from pyovn.lab.network import Network
 from pyovn.packet import ethernet, igmp, ipv4, udp
 
+IPV4 = ethernet.TYPE_IPV4.to_bytes(2)
 GROUP = 0xEF010101
 GROUP_MAC = 0x01005E010101
 
@@ -29,7 +32,7 @@ def three_machines() -> tuple[Network, list[str]]:
     log: list[str] = []
     for host in net.nodes.values():
         # Log only IPv4, because the VMs also send IPv6 router solicitations.
-        host.taps.append(lambda device, frame: frame[12] == 8 and log.append(f"{device} {'asked' if frame[23] == 2 else 'data'}"))
+        host.taps.append(lambda device, frame: frame[12:14] == IPV4 and log.append(f"{device} {'asked' if frame[23] == 2 else 'data'}"))
     return net, log
 
 
@@ -75,3 +78,33 @@ def test_switch_sends_its_own_igmp_queries() -> None:
     log.clear()
     net.world.run(61)
     assert {line: log.count(line) for line in set(log)} == {f"vm{number} asked": 2 for number in (1, 2, 3)}
+
+
+@pytest.mark.parametrize(
+    ("config", "options", "relays"),
+    [
+        ("mcast_snoop=true", "mcast_flood=true", False),
+        ("mcast_flood_unregistered=true", "mcast_flood=true", False),
+        ("mcast_snoop=false", "mcast_flood=true", False),
+        ("mcast_snoop=true", "mcast_flood_reports=true", True),
+        pytest.param(
+            "mcast_snoop=true", "mcast_flood=true options:mcast_flood_reports=true", True,
+            marks=pytest.mark.xfail(reason="Beside a relaying router, each of the two options sends a copy, as in OVN."),
+        ),
+    ],
+)  # fmt: skip
+def test_physical_network_gets_one_copy_before_and_after_a_vm_joins(config: str, options: str, relays: bool) -> None:
+    net, log = three_machines()
+    net.lan("prov", ("node1", "ens9"), ("node2", "ens9"))
+    for node in net.nodes:
+        net.must(node, "ovs-vsctl add-br br-ex -- add-port br-ex ens9 -- set open . external_ids:ovn-bridge-mappings=prov:br-ex")
+    if relays:
+        net.must("node1", "ovn-nbctl lr-add r -- set Logical_Router r options:mcast_relay=true")
+        net.must("node1", "ovn-nbctl lrp-add r r-net0 02:00:00:00:01:01 10.0.0.254/24 -- lsp-add-router-port net0 net0-r r-net0")
+    net.must("node1", f"ovn-nbctl lsp-add-localnet-port net0 wire prov -- set Logical_Switch_Port wire options:{options}")
+    net.must("node1", f"ovn-nbctl --wait=hv set Logical_Switch net0 other_config:{config}")
+    hearers(net, log)
+    assert log.count("ens9 data") == 1
+    say(net, 2, "node2", igmp.REPORT_V2)
+    hearers(net, log)
+    assert log.count("ens9 data") == log.count("vm2 data") == 1

@@ -147,3 +147,18 @@ def test_floating_ips_reach_each_other_with_bridged_redirection_and_a_second_rou
     serve(net, "vm1", "vm2")
     assert answers(net, "vm1", "192.0.2.22") == ("vm2", "vm2 192.0.2.21")
     assert answers(net, "vm2", "192.0.2.21") == ("vm1", "vm1 192.0.2.22")
+
+
+@pytest.mark.parametrize(("outer", "inner"), [("192.0.2.32", "10.0.0."), ("2001:db8:1::32", "fd00::")], ids=["IPv4", "IPv6"])
+def test_physical_network_follows_a_floating_ip_to_another_mac_address_at_once(outer, inner):
+    net = provider_network()
+    net.must("out", "ip addr add 2001:db8:1::1/64 dev eth0")
+    net.must("node1", "ovn-nbctl set Logical_Switch_Port up-r1 options:nat-addresses=router")
+    for number in (1, 2):
+        net.must(f"node{number}", f"ip netns exec vm{number} ip addr add fd00::{number}/64 dev vm{number}")
+        net.must(f"node{number}", f"ip netns exec vm{number} ip -6 route add default via fd00::fe")
+    for number in (1, 2):
+        rule = f"lr-nat-add r1 dnat_and_snat {outer} {inner}{number} p{number} 02:00:00:00:09:0{number}"
+        net.must("node1", f"ovn-nbctl --if-exists lr-nat-del r1 dnat_and_snat {outer} -- {rule}")
+        settle(net)
+        assert "3 received" in net.sh("out", f"ping -c 3 -i 0.3 -W 1 {outer}").out

@@ -87,3 +87,15 @@ def test_ovn_dns_reply_passes_acls():
     net.must("node1", "ovn-nbctl --id=@d create DNS records:db.example=10.0.9.9 -- add Logical_Switch net1 dns_records @d")
     net.must("node1", "ovn-nbctl --wait=hv acl-add net1 to-lport 1000 udp drop")
     assert net.must("node1", "ip netns exec vm1 dig +short @10.0.1.254 db.example") == "10.0.9.9\n"
+
+
+def test_acls_of_a_localnet_port_do_not_see_the_conntrack_state_of_the_sender():
+    net = provider_network()
+    net.must("node1", "ovn-nbctl lsp-add up p3 -- lsp-set-addresses p3 '02:00:00:00:00:03 192.0.2.3'")
+    net.guest("node1", "vm3", "02:00:00:00:00:03", "192.0.2.3/24", port="p3")
+    net.must("node1", "ovn-nbctl acl-add up from-lport 1000 'inport == \"p3\" && ip4' allow-related")
+    net.must("node1", "ovn-nbctl --wait=hv acl-add up to-lport 1000 'outport == \"wire\" && ip4 && ct.est' drop")
+    assert "3 received" in net.sh("node1", "ip netns exec vm3 ping -c 3 -W 1 192.0.2.1").out
+    # So these ACLs are stateless: they also apply to replies.
+    net.must("node1", "ovn-nbctl --wait=hv acl-add up to-lport 1000 'outport == \"wire\" && icmp4' drop")
+    assert " 0 received" in net.sh("out", "ping -c 3 -W 1 192.0.2.3").out

@@ -27,7 +27,7 @@ from pyovn.ovsdb.data.value import to_json
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table, replace, schema_of, table_schema, tables_of, values_of
 from pyovn.schemas import nb, sb
-from tests.northd.leeway import Past, in_common, inexcusable, is_refusal_with_group
+from tests.northd.leeway import Past, in_common, inexcusable, is_refusal_with_group, with_upstream_faults
 from tests.northd.networks import NETWORKS, commands
 from tests.northd.reference import Dump, Fault, central
 from tests.northd.rows import NB_TABLES, SB_TABLES, fingerprint, normal, row_from_json
@@ -172,6 +172,7 @@ class Ours:
         self.northd = Northd(Local(self.nb), Local(self.sb))
         self.past = Past(self.northd.db)
 
+    @with_upstream_faults()
     def follow(self, step: Step) -> None:
         """Load a step's northbound rows and chassis data, and let ovn-northd compile them."""
         put(self.nb, {table: self._northbound_rows(table, rows) for table, rows in step.northbound.items()})

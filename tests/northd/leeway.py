@@ -5,13 +5,17 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from itertools import chain
 from typing import Any, TypeVar
+from unittest.mock import patch
 
 from pyovn.logical.version import MATCHING_VERSIONS
+from pyovn.northd.backend_health import ONLINE
 from pyovn.northd.contents import COLLECTIONS
 from pyovn.northd.router.bridged import BEFORE_NAT
+from pyovn.northd.router.nat import belongs
 from pyovn.northd.router.networks import EVERY_ROUTER, ports_towards
 from pyovn.northd.settings import flag
 from pyovn.query import Engine
@@ -183,12 +187,38 @@ OUR_FLOWS = {
     ("lr_in_arp_resolve", BEFORE_NAT): "the same",
     ("ls_in_arp_rsp", 31): "only the gateway chassis answers a physical network for an arp_proxy",
     ("lr_out_undnat", 119): "fragmented replies of a UDP backend",
+    ("ls_out_pre_acl", 111): "the ACLs of a localnet port must not see the conntrack state of the sender's zone",
 }
 """The flows that only pyovn generates, by (stage, priority), with the reason."""
 
 _PLACES = (f'"{stage}".*"priority": {priority},' for stage, priority in (*OUR_FLOWS, ("lr_in_unsnat", 120), ("lr_in_ip_input", 91)))
 DELIBERATE = re.compile(f"Logical_Flow .*(DHCP_RELAY_REQ|{'|'.join(_PLACES)})")
 """A regular expression for the flows that `common_flow` may change, and for the flows that may then be equal to them."""
+
+
+AS_UPSTREAM: dict[str, Callable[..., Any]] = {
+    # Upstream keeps the status of a BFD session that has lost its chassis.
+    "southbound.bfd.is_abandoned": lambda db, session: False,
+    # It uses a backend before its first probe, even if others are online.
+    "backend_health.usable_results": lambda results: {ONLINE, None},
+    # It sends a port with `mcast_flood` a second copy, as a member of a snooped group or of the group of all VMs.
+    "multicast.gets_every_group": lambda db, port: False,
+    "switch.snooping.floods_to_routers": lambda db, switch: True,
+    # It does not announce IPv6 addresses of NAT rules.
+    "southbound.nat_addresses.belongs": lambda db, rule, port: not rule.external.is_ipv6 and belongs(db, rule, port),
+}
+"""The functions of `pyovn.northd` that correct a fault of upstream, each with a replacement that has the fault. The rows alone do not
+suffice to undo these corrections. Each has its own tests.
+"""
+
+
+@contextmanager
+def with_upstream_faults() -> Iterator[None]:
+    """Apply `AS_UPSTREAM`, so that the rows can be compared exactly."""
+    with ExitStack() as stack:
+        for name, replacement in AS_UPSTREAM.items():
+            stack.enter_context(patch(f"pyovn.northd.{name}", replacement))
+        yield
 
 
 OWN_DHCP_OPTIONS: set[str] = set()

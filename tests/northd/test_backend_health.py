@@ -62,6 +62,18 @@ def test_only_online_backends_get_new_connections(mapping: str, status: str | No
     assert found is not None and available(db, found, found.vips[0]) == expected
 
 
+@pytest.mark.parametrize(("first", "expected"), [("online", "10.0.0.2:80"), (None, "10.0.0.2:80,10.0.0.3:80"), ("offline", "10.0.0.3:80")])
+def test_backend_without_a_result_waits_only_while_another_is_online(first: str | None, expected: str) -> None:
+    mappings = {"10.0.0.2": "vm:10.0.0.8", "10.0.0.3": "new:10.0.0.8"}
+    db = engine([
+        *switch(port("vm"), port("new"), load_balancer=("lb",)), LoadBalancerHealthCheck("hc", vip="10.0.0.10:80"),
+        LoadBalancer("lb", vips={"10.0.0.10:80": "10.0.0.2:80,10.0.0.3:80"}, health_check=("hc",), ip_port_mappings=mappings),
+        ServiceMonitor("m", logical_port="vm", ip="10.0.0.2", port=80, protocol="tcp", status=first),
+    ])  # fmt: skip
+    found = balancer(db, "lb")
+    assert found is not None and available(db, found, found.vips[0]) == expected
+
+
 def test_backends_of_a_distributed_load_balancer_include_their_logical_port_names() -> None:
     db = engine(checked("vm:10.0.0.8", distributed="true"))
     found = balancer(db, "lb")

@@ -5,9 +5,10 @@ from __future__ import annotations
 import pytest
 
 from pyovn.northd.pipeline import Stage
-from pyovn.ovsdb.row import Table
+from pyovn.northd.problems.contents import PROBLEMS
+from pyovn.ovsdb.row import Table, replace
 from pyovn.schemas.nb import DHCPRelay
-from tests.northd.compiled import check, check_among, port, router, router_port, switch, towards
+from tests.northd.compiled import check, check_among, engine, flows, port, router, router_port, switch, towards
 
 MAC = "00:00:00:00:ff:01"
 CLIENT = "00:00:00:00:00:01"
@@ -49,3 +50,24 @@ def test_router_relays_checked_requests_and_replies() -> None:
 @pytest.mark.parametrize("idle", [rows(servers=None), rows(servers="nonsense"), rows(relaying=None)])
 def test_dhcp_relay_without_a_valid_server_or_the_switch_option_has_no_flows(idle: list[Table]) -> None:
     check(idle, Stage.LR_IN_DHCP_RELAY_REQ)
+
+
+def with_two_subnets(**options: str) -> list[Table]:
+    return [replace(row, networks=("10.0.0.1/24", "9.0.0.1/24"), options=options) if row.uuid == "lrp" else row for row in rows()]
+
+
+def relay_flows(found: list[Table]) -> set[str]:
+    return {f"{flow.match} -> {flow.actions}" for flow in flows(found) if "DHCP_RELAY" in flow.actions}
+
+
+def test_primary_address_chooses_the_subnet_for_which_a_port_relays() -> None:
+    usual = relay_flows(rows())
+    assert len(usual) == 8 and relay_flows(with_two_subnets()) == usual
+    assert relay_flows(with_two_subnets(dhcpv4_primary_ip="9.0.0.1")) == {flow.replace("10.0.0.", "9.0.0.") for flow in usual}
+
+
+@pytest.mark.parametrize("primary", ["9.0.0.2", "nonsense"])
+def test_port_that_lacks_its_primary_address_relays_nothing_and_is_reported(primary: str) -> None:
+    found = with_two_subnets(dhcpv4_primary_ip=primary)
+    (problem,) = engine(found).items(PROBLEMS)
+    assert not relay_flows(found) and "is not an IPv4 address of the port" in problem.fact

@@ -28,7 +28,7 @@ from tests.northd.differential import (
     recorded,
     reference_history,
 )
-from tests.northd.leeway import ON_TAKING_OVER, Excuses, in_common, inexcusable
+from tests.northd.leeway import ON_TAKING_OVER, Excuses, in_common, inexcusable, with_upstream_faults
 from tests.northd.networks import NETWORKS, commands
 from tests.northd.random_dynamic import random_dynamic_commands
 from tests.northd.random_functions import random_function_commands
@@ -112,7 +112,8 @@ def test_rows_of_random_transactions_match_upstream(seed: int) -> None:
 @pytest.mark.reference
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_takeover_between_pyovn_and_upstream_northd_rewrites_no_rows(seed: int) -> None:
-    ours = (sys.executable, "-c", "import sys; from pyovn.programs.ovn_northd import main; sys.exit(main())")
+    imports = "import sys; from pyovn.programs.ovn_northd import main; from tests.northd.leeway import with_upstream_faults"
+    ours = (sys.executable, "-c", f"{imports}; sys.exit(with_upstream_faults()(main)())")
     with central() as node:
         node.settle()
         for command in random_history(seed, IN_ONE, new_database(nb)):
@@ -176,7 +177,8 @@ def test_takeover_from_upstream_rewrites_only_deliberate_differences(name: str) 
         put(database, {table: [row_from_json(tables[table], *row) for row in rows.items()] for table, rows in dump.items()})
     before = [dump_of(database) for database in databases]
     northd = Northd(Local(databases[0]), Local(databases[1]))
-    northd.tick(0.0)
+    with with_upstream_faults():
+        northd.tick(0.0)
     after = [dump_of(database) for database in databases]
     assert json.dumps(after[0]).replace(*MATCHING_VERSIONS) == json.dumps(before[0]), "only the version changes in the northbound"
     assert not rewritten(before[1], after[1], after[0], {})

@@ -193,9 +193,6 @@ class Outages:
         return min((deadline for deadline in self._deadlines.values() if deadline > now), default=NEVER)
 
 
-"""Under the key "", the names of the chassis whose required BFD session is not up."""
-
-
 @query
 def members_of(db: Engine, group: str) -> tuple[Member, ...]:
     """The existing chassis of a group in order of preference."""

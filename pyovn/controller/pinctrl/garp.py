@@ -1,4 +1,5 @@
-"""Gratuitous ARP (RFC 5227 3) and RARP, here called announcements. They tell the physical switches that an address is on this host.
+"""Gratuitous ARP (RFC 5227 3), RARP and unsolicited neighbor advertisements, here called announcements. They tell the physical network
+that an address is on this host. Neighbor advertisements are sent only for routers, because VMs send their own.
 
 They are sent at once, then after 1, 2, 4 and 8 seconds. With `garp-max-timeout-sec`, they are repeated forever with at most that
 interval.
@@ -14,7 +15,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from ipaddress import IPv4Address
 from typing import NamedTuple
 
 from pyovn.controller.binding.ha import is_alive, members_of
@@ -26,12 +26,13 @@ from pyovn.controller.physical.neighbors import RouterLink, routers_of
 from pyovn.controller.physical.ports import L3GATEWAY, PATCH, VIF, localnet_of
 from pyovn.controller.pinctrl.frame import ARP, ethernet
 from pyovn.controller.pinctrl.learning import Neighbor
+from pyovn.controller.pinctrl.neighbors import unsolicited_advertisement
 from pyovn.controller.pinctrl.request import enter
 from pyovn.controller.pinctrl.timers import Timers
 from pyovn.controller.tables import LogicalFlag
 from pyovn.core.number import whole_number
 from pyovn.openflow.message import PacketOut
-from pyovn.packet.address import format_mac
+from pyovn.packet.address import format_ipv4, format_ipv6, format_mac
 from pyovn.packet.address_list import parse_address_list
 from pyovn.query import Engine, cross, each, index, some
 from pyovn.schemas import sb
@@ -51,15 +52,16 @@ RESIDENT = re.compile(r'is_chassis_resident\("([^"]*)"\)')
 
 
 class Garp(NamedTuple):
-    """An address to send a GARP or RARP for, with the tunnel keys of the datapath and port at which the packet enters the pipeline."""
+    """An address to announce, with the tunnel keys of the datapath and port at which the packet enters the pipeline."""
 
     datapath: int
     port: int
     mac: int
     ip: int | None
-    """The IPv4 address, or None if only the MAC address is known."""
+    """The IP address, or None if only the MAC address is known."""
     resident: str = ""
     """The Port_Binding whose chassis currently owns the address."""
+    is_ipv6: bool = False
 
 
 def _announced(db: Engine, ref: str) -> Iterator[Garp]:
@@ -69,9 +71,12 @@ def _announced(db: Engine, ref: str) -> Iterator[Garp]:
     key = datapath_key(db, row.datapath)
     if key is None or _is_disabled(db, row):
         return
-    for resident, (mac, ips) in _machine(db, row) if row.type == VIF else _translated(db, row):
-        for ip in ips or (None,):
-            yield Garp(key, row.tunnel_key, mac, ip, resident)
+    owned = _machine(db, row) if row.type == VIF else _translated(db, row)
+    for resident, addresses in owned:
+        for ip in addresses.ipv4 or (None,):
+            yield Garp(key, row.tunnel_key, addresses.mac, ip, resident)
+        for ip in addresses.ipv6:
+            yield Garp(key, row.tunnel_key, addresses.mac, ip, resident, is_ipv6=True)
 
 
 def _is_disabled(db: Engine, row: sb.PortBinding) -> bool:
@@ -82,7 +87,7 @@ def _is_disabled(db: Engine, row: sb.PortBinding) -> bool:
 
 
 ANNOUNCED = each((some(sb.PortBinding, lambda row: row.type == VIF or bool(row.nat_addresses)), _announced))
-"""All addresses for which this host sends GARPs or RARPs."""
+"""All addresses that this host announces."""
 
 
 def _rivals(db: Engine, of: Garp) -> Iterator[tuple[Garp, str, bool]]:
@@ -111,7 +116,7 @@ class _Sender(NamedTuple):
 
 def _sender(_: Engine, of: Garp) -> Iterator[tuple[int, _Sender]]:
     if of.ip is not None:
-        yield of.datapath, _Sender(of.port, str(IPv4Address(of.ip)), format_mac(of.mac))
+        yield of.datapath, _Sender(of.port, format_ipv6(of.ip) if of.is_ipv6 else format_ipv4(of.ip), format_mac(of.mac))
 
 
 def _switch_key(_: Engine, of: Garp) -> Iterator[int]:
@@ -133,14 +138,18 @@ LEARNED = cross(index((ANNOUNCED, _sender)), index((each((ANNOUNCED, _switch_key
 """The MAC bindings that routers on this host would learn from this host's GARPs. They are written directly, because the packets are not
 sent to the routers."""
 
-Addresses = tuple[int, tuple[int, ...]]
+
+class Addresses(NamedTuple):
+    mac: int
+    ipv4: tuple[int, ...]
+    ipv6: tuple[int, ...] = ()
 
 
 def _machine(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresses]]:
     """The MAC address and first IPv4 address of a VM whose main chassis is this host."""
     found = next((addresses for addresses in map(parse_addresses, row.mac) if addresses), None)
     if found is not None and is_main(db, row.uuid):
-        yield row.uuid, (found[0], found[1][:1])
+        yield row.uuid, Addresses(found.mac, found.ipv4[:1])
 
 
 def _translated(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresses]]:
@@ -157,17 +166,23 @@ def _translated(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresse
 
 
 def parse_addresses(text: str) -> Addresses | None:
-    """The MAC address and the IPv4 addresses in `MAC [IP…]`; None without a MAC address."""
+    """The addresses in `MAC [IP…]`; None without a MAC address."""
     parsed = parse_address_list(text)
-    return None if parsed is None else (parsed.mac, tuple(ip.number for ip in parsed.ips if ip.version == 4))
+    if parsed is None:
+        return None
+    ipv4 = tuple(ip.number for ip in parsed.ips if ip.version == 4)
+    ipv6 = tuple(ip.number for ip in parsed.ips if ip.version == 6)
+    return Addresses(parsed.mac, ipv4, ipv6)
 
 
 def announcement(of: Garp, *, floods: bool = True) -> PacketOut:
-    """The packet: gratuitous ARP, or RARP without an IP address."""
+    """The packet: gratuitous ARP, a neighbor advertisement, or RARP without an IP address."""
     mac = of.mac.to_bytes(6, "big")
     fixed = b"\0\x01\x08\0\x06\x04"
     if of.ip is None:
         frame = ethernet(BROADCAST, mac, RARP, fixed + REVERSE_REQUEST.to_bytes(2, "big") + (mac + bytes(4)) * 2)
+    elif of.is_ipv6:
+        frame = unsolicited_advertisement(mac, of.ip)
     else:
         ip = of.ip.to_bytes(4, "big")
         frame = ethernet(BROADCAST, mac, ARP, fixed + REQUEST.to_bytes(2, "big") + mac + ip + bytes(6) + ip)
@@ -175,7 +190,7 @@ def announcement(of: Garp, *, floods: bool = True) -> PacketOut:
 
 
 class GarpSender:
-    """Schedules gratuitous ARP and RARP announcements with exponential backoff."""
+    """Schedules announcements with exponential backoff."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
@@ -186,7 +201,7 @@ class GarpSender:
         """A token bucket that limits how many GARPs and RARPs are also flooded to local ports."""
 
     def tick(self, now: float) -> Iterator[PacketOut]:
-        """The GARP and RARP packets that are due."""
+        """The announcements that are due."""
         for of, _, _ in self._db.take(RIVALS).lost:
             self._timers.start_again(of, now)
         for of, times in self._timers.pop_expired(now):

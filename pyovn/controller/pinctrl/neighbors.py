@@ -11,6 +11,7 @@ SOLICIT, ADVERT = 135, 136
 SOURCE_LINK_LAYER, TARGET_LINK_LAYER = 1, 2
 SOLICITED_NODE = 0xFF02 << 112 | 0x1FF << 24
 """The solicited-node multicast prefix, followed by the last 24 bits of the address (RFC 4291 2.7.1)."""
+ALL_NODES = 0xFF02 << 112 | 1
 
 FROM_ROUTER, SOLICITED, OVERRIDE = 0x80, 0x40, 0x20
 
@@ -83,6 +84,14 @@ def advertisement(frame: bytes, *, router: bool) -> bytes | None:
     if ip is None or target is None or not ip.src:
         return None
     flags = SOLICITED | OVERRIDE | (FROM_ROUTER if router else 0)
-    body = bytes((ADVERT, 0, 0, 0, flags, 0, 0, 0)) + target.to_bytes(16, "big") + bytes((TARGET_LINK_LAYER, 1)) + frame[0:6]
     assert len(frame) >= ETHERNET
-    return ethernet(frame[6:12], frame[0:6], IPV6, icmpv6(target, ip.src, body))
+    return ethernet(frame[6:12], frame[0:6], IPV6, icmpv6(target, ip.src, _advert(frame[0:6], target, flags)))
+
+
+def unsolicited_advertisement(mac: bytes, target: int) -> bytes:
+    """A router's advertisement that tells all nodes its MAC address for `target` (RFC 4861 7.2.6)."""
+    return ethernet(_mac_of_multicast(ALL_NODES), mac, IPV6, icmpv6(target, ALL_NODES, _advert(mac, target, FROM_ROUTER | OVERRIDE)))
+
+
+def _advert(mac: bytes, target: int, flags: int) -> bytes:
+    return bytes((ADVERT, 0, 0, 0, flags, 0, 0, 0)) + target.to_bytes(16, "big") + bytes((TARGET_LINK_LAYER, 1)) + mac

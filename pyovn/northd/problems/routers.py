@@ -9,14 +9,16 @@ from pyovn.northd import topology
 from pyovn.northd.addresses import parse_addresses, parse_network
 from pyovn.northd.ageing import NEVER, parse_thresholds
 from pyovn.northd.copp import PROTOCOLS
+from pyovn.northd.dhcp_relay import agent_network
 from pyovn.northd.flow import Problem, nbctl, quoted
 from pyovn.northd.router.advertisements import MODES
 from pyovn.northd.router.connected import MAX_NETWORK_ID
 from pyovn.northd.router.force_snat import uses_port_addresses
 from pyovn.northd.router.gateway import arp_responder_chassis
 from pyovn.northd.router.nat import contradiction, nat
+from pyovn.northd.router.networks import ports_towards
 from pyovn.northd.router.policies import chain_number, hops, router_of_policy
-from pyovn.northd.router.route import Destination
+from pyovn.northd.router.route import Destination, is_link_local, uplinks
 from pyovn.northd.router.routes import ROUTES_TO, is_group, routes_to
 from pyovn.northd.router.routing_daemon import daemon, protocols
 from pyovn.northd.router.static_routes import configured_route
@@ -48,7 +50,7 @@ def _is_disabled(db: Engine, router: str | None) -> bool:
 
 
 def policy(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a policy that uses the deprecated `nexthop` column, has no usable next hop, or jumps to a missing chain."""
+    """Reports a policy that uses the deprecated `nexthop` column, has an unusable or ambiguous next hop, or jumps to a missing chain."""
     row, router = db.get(LogicalRouterPolicy, ref), router_of_policy(db, ref)
     if row is None or router is None:
         return
@@ -63,6 +65,10 @@ def policy(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem(POLICY, name, fact, nbctl("clear", POLICY, ref, "output_port"))
     elif row.action == "reroute" and not hops(db, row, router) and not _is_disabled(db, router):
         yield Problem(POLICY, name, "no port of the router leads to a next hop", nbctl("set", POLICY, ref, "output_port=PORT"))
+    elif row.action == "reroute" and not row.output_port:
+        for hop in hops(db, row, router):
+            if fact := _ambiguity(db, router, hop.address, hop.port):
+                yield Problem(POLICY, name, fact, nbctl("set", POLICY, ref, "output_port=PORT"))
     if row.action == "jump" and not row.jump_chain:
         yield Problem(POLICY, name, f"{whose} action 'jump' has empty target", nbctl("set", POLICY, ref, "jump_chain=CHAIN"))
     elif row.action == "jump" and chain_number(db, router, row.jump_chain) is None:
@@ -71,23 +77,35 @@ def policy(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def route(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a static route with an invalid prefix or next hop, or whose next hop is on no port's network."""
+    """Reports a static route with an invalid prefix or next hop, or whose next hop is on no port's network, or on all."""
     row, holders = db.get(LogicalRouterStaticRoute, ref), db.referrers(LogicalRouter, "static_routes", ref)
     if row is None or not holders:
         return
-    next_hop = parse_network(row.nexthop)
+    next_hop, found = parse_network(row.nexthop), configured_route(db, ref)
     if parse_network(row.ip_prefix) is None:
         fact = f"bad 'ip_prefix' {row.ip_prefix} in static route; it must be IP or IP/LENGTH"
         yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, "ip_prefix=IP/LENGTH"))
     elif row.nexthop not in ("", "discard") and (next_hop is None or not next_hop.is_host):
         fact = f"bad 'nexthop' {row.nexthop} in static route; it must be an address, discard, or empty"
         yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, "nexthop=IP"))
-    elif configured_route(db, ref) is None and not _is_disabled(db, holders[0]):
+    elif found is None and not _is_disabled(db, holders[0]):
         facts = topology.router(db, holders[0])
         where = f"No path for static route {row.ip_prefix} on router {facts.name if facts else ''}; next hop {row.nexthop}"
         yield Problem(
             ROUTE, row.ip_prefix, f"{where} is not on the network of any router port", nbctl("set", ROUTE, ref, "output_port=PORT")
         )
+    elif found and found.port and found.next_hop and not row.output_port:
+        if fact := _ambiguity(db, holders[0], found.next_hop, found.port):
+            is_evident = uplinks(db, ports_towards(db, holders[0], found.next_hop)) == [found.port]
+            output_port = quoted(found.port.name) if is_evident else "PORT"
+            yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, f"output_port={output_port}"))
+
+
+def _ambiguity(db: Engine, router: str, next_hop: str, chosen: topology.RouterPort) -> str:
+    """The description of a link-local next hop that can be behind several ports; "" for any other next hop."""
+    if not is_link_local(next_hop) or len(ports_towards(db, router, next_hop)) < 2:
+        return ""
+    return f"the link-local next hop {next_hop} can be behind any port of the router, and output_port is not set; {chosen.name} is used"
 
 
 def discarding(db: Engine, destination: Destination) -> Iterator[Problem]:
@@ -124,6 +142,15 @@ def relay(db: Engine, ref: str) -> Iterator[Problem]:
     if row is not None and (not row.servers or parse_endpoint(row.servers) is None):
         fact = f'servers "{row.servers or ""}" is not an address; nothing is relayed'
         yield Problem("DHCP_Relay", row.name, fact, nbctl("set", "DHCP_Relay", ref, "servers=IP"))
+
+
+def relaying_port(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports a `dhcpv4_primary_ip` that is not an address of its router port."""
+    facts = topology.router_port(db, ref)
+    primary = RouterPortOptions.dhcpv4_primary_ip(facts.options) if facts else ""
+    if facts is not None and primary and agent_network(facts) is None:
+        fact = f'options:dhcpv4_primary_ip "{primary}" is not an IPv4 address of the port; nothing is relayed'
+        yield Problem(PORT, facts.name, fact, nbctl("set", PORT, facts.name, "options:dhcpv4_primary_ip=IP"))
 
 
 def relaying_switch(db: Engine, ref: str) -> Iterator[Problem]:
@@ -270,6 +297,6 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalRouterPolicy, policy), (LogicalRouterStaticRoute, route), (ROUTES_TO, discarding), (BFD, session),
     (StaticMACBinding, static_mac), (DHCPRelay, relay), (LogicalSwitch, relaying_switch), (Copp, control_plane),
     (LogicalRouter, router), (LogicalRouterPort, port), (LogicalRouterPort, interface), (NAT, translation),
-    (NAT, centralized_floating_ip), (LogicalRouterPort, too_many_networks),
+    (NAT, centralized_floating_ip), (LogicalRouterPort, too_many_networks), (LogicalRouterPort, relaying_port),
 )  # fmt: skip
 """The checks of this module, each with the table or collection whose items it checks."""

@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from pyovn.northd import bfd
-from pyovn.northd.addresses import Network
+from pyovn.northd.addresses import Network, number_of
 from pyovn.northd.router.networks import in_network, ports_towards
-from pyovn.northd.topology import RouterPort, router_port, router_port_named
+from pyovn.northd.topology import RouterPort, router_port, router_port_named, switch_port, wires
 from pyovn.query import Engine
 
 
@@ -57,11 +57,31 @@ def egress_towards(db: Engine, router: str, output_port: str | None, next_hop: s
         port = router_port(db, ref) if ref else None
         source = source_towards(port, next_hop, ipv6=ipv6) if port else None
         return (port, source) if port and source else None
-    for port in ports_towards(db, router, next_hop) if next_hop else ():
+    if not next_hop:
+        return None
+    ports = ports_towards(db, router, next_hop)
+    if len(ports) > 1 and is_link_local(next_hop):
+        ports = uplinks(db, ports) or ports
+    for port in ports:
         source = _member(_networks(port, next_hop, ipv6), next_hop)
         if source:
             return port, source
     return None
+
+
+def is_link_local(address: str) -> bool:
+    """Whether an address is in fe80::/64, which every router port has."""
+    return ":" in address and number_of(address) >> 64 == 0xFE80 << 48
+
+
+def uplinks(db: Engine, ports: list[RouterPort]) -> list[RouterPort]:
+    """The ports that lead to a physical network. If some of them have gateway chassis, only these, because tenants can be on VLANs too."""
+    physical = []
+    for port in ports:
+        side = switch_port(db, port.peer) if port.peer else None
+        if side is not None and wires(db, side.switch):
+            physical.append(port)
+    return [port for port in physical if port.redirect] or physical
 
 
 def source_towards(port: RouterPort, next_hop: str | None, *, ipv6: bool) -> Network | None:

@@ -13,9 +13,10 @@ from pyovn.northd.bfd import Session
 from pyovn.northd.router.policies import hops, router_of_policy, watchers
 from pyovn.northd.router.static_routes import configured_route
 from pyovn.northd.southbound.datapaths import KeyRequest
-from pyovn.northd.southbound.port_options import chassis_of
+from pyovn.northd.southbound.ha_groups import gateway_members
+from pyovn.northd.southbound.port_options import chassis_called, chassis_of
 from pyovn.northd.southbound.wanted import Wanted, wanted
-from pyovn.northd.topology import router_port, router_port_named
+from pyovn.northd.topology import RouterPort, gateway_chassis, router_port, router_port_named
 from pyovn.query import Engine, each, index
 from pyovn.schemas import nb, sb
 
@@ -43,8 +44,7 @@ USERS = index((nb.LogicalRouterStaticRoute, _of_routes), (nb.LogicalRouterPolicy
 
 
 def _is_placed(db: Engine, session: Session) -> bool:
-    ref = router_port_named(db, session.logical_port)
-    return ref is not None and router_port(db, ref) is not None and db.get(PortKey, session.logical_port) is not None
+    return _port(db, session) is not None and db.get(PortKey, session.logical_port) is not None
 
 
 def _request(db: Engine, ref: str) -> Iterator[KeyRequest]:
@@ -84,9 +84,11 @@ def session_row(db: Engine, ref: str) -> Iterator[Wanted]:
     allotted = db.get(SessionPort, owner(session)) if session else None
     if row is None or session is None or allotted is None:
         return
-    # Keep the state that the chassis has reported, unless the session is or was administratively down.
+    # Keep the state that the chassis has reported, unless the session is or was administratively down, or that chassis has left it.
     nb_state = northbound_state(db, session)
     state = {"status": nb_state} if nb_state == "admin_down" or bfd.state(db, session) == "admin_down" else {}
+    if not state and is_abandoned(db, session):
+        state = {"status": "down"}
     first = {"disc": discriminator(session), "src_port": FIRST_PORT - 1 + allotted.key}
     # With RBAC, only the chassis in `chassis_name` may update the status.
     chassis = _chassis_name(db, session)
@@ -102,8 +104,29 @@ def discriminator(session: Session) -> int:
     return 1 + int.from_bytes(hashlib.blake2b(owner(session).encode(), digest_size=4).digest()) % ((1 << 31) - 1)
 
 
+def is_abandoned(db: Engine, session: Session) -> bool:
+    """Whether a chassis has run the session, none runs it now, and none can take it over.
+
+    During a failover the status stays, so that the routes are not withdrawn before the next chassis has heard from the next hop.
+    """
+    row, port = bfd.southbound_row(db, session), _port(db, session)
+    if row is None or port is None or not row.chassis_name or _chassis_name(db, session):
+        return False
+    return not any(chassis_called(db, name) for name in _candidates(db, port))
+
+
+def _candidates(db: Engine, port: RouterPort) -> list[str]:
+    """The names of the chassis that may bind a router port."""
+    only = gateway_chassis(db, port.router)
+    return [only] if only else [member.chassis_name for member in gateway_members(db, port.uuid)]
+
+
 def _chassis_name(db: Engine, session: Session) -> str | None:
     """The name of the chassis that runs a BFD session: the chassis that has bound the router port, or its chassis-redirect port."""
-    ref = router_port_named(db, session.logical_port)
-    port = router_port(db, ref) if ref else None
+    port = _port(db, session)
     return chassis_of(db, port.redirect or port.name) if port else None
+
+
+def _port(db: Engine, session: Session) -> RouterPort | None:
+    ref = router_port_named(db, session.logical_port)
+    return router_port(db, ref) if ref else None

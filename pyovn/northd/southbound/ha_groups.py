@@ -12,6 +12,8 @@ from pyovn.query import Engine, some
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import HAChassisIds
 
+Member = nb.HAChassis | nb.GatewayChassis
+
 EXTERNAL_PORTS = some(nb.LogicalSwitchPort, lambda row: row.type == "external")
 """The switch ports of type `external`, the only ones that use an HA chassis group."""
 
@@ -21,7 +23,7 @@ def group_of_external_port(db: Engine, ref: str) -> Iterator[Wanted]:
     port = topology.switch_port(db, ref)
     group = db.get(nb.HAChassisGroup, port.ha_chassis_group or "") if port and port.type == "external" else None
     if group is not None:
-        yield from _named_group(db, group)
+        yield from _group(db, group.name, _members(db, group))
 
 
 def group_of_gateway_port(db: Engine, ref: str) -> Iterator[Wanted]:
@@ -30,19 +32,27 @@ def group_of_gateway_port(db: Engine, ref: str) -> Iterator[Wanted]:
     if port is None or row is None or not port.redirect:
         return
     group = db.get(nb.HAChassisGroup, row.ha_chassis_group or "")
+    yield from _group(db, group.name if group else row.name, gateway_members(db, ref))
+
+
+def gateway_members(db: Engine, ref: str) -> list[Member]:
+    """The members of a router port's `ha_chassis_group`, or else its `gateway_chassis`."""
+    row = db.get(nb.LogicalRouterPort, ref)
+    if row is None:
+        return []
+    group = db.get(nb.HAChassisGroup, row.ha_chassis_group or "")
     if group is not None:
-        yield from _named_group(db, group)
-    else:
-        members = (db.get(nb.GatewayChassis, member) for member in row.gateway_chassis)
-        yield from _group(db, row.name, [member for member in members if member])
+        return _members(db, group)
+    members = (db.get(nb.GatewayChassis, member) for member in row.gateway_chassis)
+    return [member for member in members if member]
 
 
-def _named_group(db: Engine, group: nb.HAChassisGroup) -> Iterator[Wanted]:
+def _members(db: Engine, group: nb.HAChassisGroup) -> list[Member]:
     members = (db.get(nb.HAChassis, member) for member in group.ha_chassis)
-    yield from _group(db, group.name, [member for member in members if member])
+    return [member for member in members if member]
 
 
-def _group(db: Engine, name: str, members: Iterable[nb.HAChassis | nb.GatewayChassis]) -> Iterator[Wanted]:
+def _group(db: Engine, name: str, members: Iterable[Member]) -> Iterator[Wanted]:
     keys = []
     for member in members:
         key = (name, member.chassis_name, member.priority)

@@ -1,4 +1,4 @@
-"""Computes Port_Binding's `nat_addresses`: the addresses that a router's chassis announces to physical switches by gratuitous ARP.
+"""Computes Port_Binding's `nat_addresses`: the addresses that a router's chassis announces to the physical network.
 
 Each entry is "MAC IP…". At a distributed gateway port, it ends with an `is_chassis_resident` condition that selects the announcing
 chassis.
@@ -54,7 +54,7 @@ def _translated(db: Engine, side: SwitchPort, port: RouterPort) -> list[str]:
     """The entries for VIPs and external NAT addresses: one for all centralized addresses, and one for each distributed rule."""
     central, alone = [], []
     for rule in (nat(db, ref) for ref in NATS(db, port.router)):
-        if rule is None or rule.external.is_ipv6 or not belongs(db, rule, port):
+        if rule is None or not belongs(db, rule, port):
             continue
         address = rule.external.address
         if rule.mac:

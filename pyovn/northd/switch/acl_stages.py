@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.northd.drops import drop_actions
-from pyovn.northd.flow import ALWAYS, NEXT, Flow
+from pyovn.northd.flow import ALWAYS, NEXT, UNTRACK, Flow
 from pyovn.northd.global_options import is_on
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import (
@@ -81,6 +81,10 @@ def untracked_port(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     if policy(db, port.switch).stateful_acls:
         yield Flow(PRE[0], 110, f"ip && inport == {port.json}", NEXT, hint=port.uuid, port=port.name)
         yield Flow(PRE[1], 110, f"ip && outport == {port.json}", NEXT, hint=port.uuid, port=port.name)
+        if port.is_localnet:
+            # The `to-lport` ACLs must not see the state of the sender's zone. This is a flow of its own, because previews derive
+            # the flows of OVN 26.03 by leaving it out.
+            yield Flow(PRE[1], 111, f"ip && outport == {port.json}", UNTRACK, hint=port.uuid, port=port.name)
 
 
 def hints(db: Engine, traits: Filtering) -> Iterator[Flow]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.northd.flow import ALWAYS, NEXT, Flow, quoted
+from pyovn.northd.flow import ALWAYS, NEXT, UNTRACK, Flow, quoted
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import (
     ACL_LABEL,
@@ -108,5 +108,5 @@ def router_and_localnet_bypass(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         return
     yield Flow(Stage.LS_IN_PRE_LB, 110, f"ip && inport == {port.json}", NEXT, hint=port.uuid, port=port.name)
     # With stateful ACLs, keep `ct_state` for the `to-lport` ACLs.
-    leave = NEXT if asked.stateful_acls or port.type == "switch" else "flags.pkt_sampled = 0; ct_clear; next;"
+    leave = NEXT if asked.stateful_acls or port.type == "switch" else UNTRACK
     yield Flow(Stage.LS_OUT_PRE_LB, 110, f"ip && outport == {port.json}", leave, hint=port.uuid, port=port.name)

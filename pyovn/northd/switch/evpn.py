@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.northd.flow import ALWAYS, DROP, NEXT, OUTPUT, Flow
+from pyovn.northd.flow import ALWAYS, DROP, NEXT, OUTPUT, UNTRACK, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.settings import number64
 from pyovn.northd.switch.acl_policy import policy
@@ -73,7 +73,7 @@ def _untracked(db: Engine, facts: Switch) -> Iterator[Flow]:
         yield Flow(Stage.LS_IN_PRE_ACL, 110, "from_evpn_vtep", NEXT)
         yield Flow(Stage.LS_OUT_PRE_ACL, 110, "to_evpn_vtep", NEXT)
     yield Flow(Stage.LS_IN_PRE_LB, 110, "from_evpn_vtep", NEXT)
-    yield Flow(Stage.LS_OUT_PRE_LB, 110, "to_evpn_vtep", NEXT if stateful else f"flags.pkt_sampled = 0; ct_clear; {NEXT}")
+    yield Flow(Stage.LS_OUT_PRE_LB, 110, "to_evpn_vtep", NEXT if stateful else UNTRACK)
 
 
 def _unknown_destinations(db: Engine, facts: Switch) -> Iterator[Flow]:

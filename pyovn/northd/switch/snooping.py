@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pyovn.northd.allotted import GroupKey
 from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import DROP, NEXT, OUTPUT, Flow, quoted
-from pyovn.northd.multicast import FLOOD, FLOOD_L2, MROUTERS, STATIC, SnoopedGroup, is_looked_up, snooping, too_many
+from pyovn.northd.multicast import FLOOD, FLOOD_L2, MROUTERS, STATIC, SnoopedGroup, floods_to_routers, is_looked_up, snooping, too_many
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.topology import Switch, SwitchPort, switch
 from pyovn.query import Engine
@@ -49,7 +49,8 @@ def remote_reports(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 def unknown_groups(db: Engine, switch: Switch) -> Iterator[Flow]:
     """Packets to unknown groups go to routers that relay, to ports with `mcast_flood`, and by default to all VMs."""
     asked = snooping(db, switch.uuid)
-    relayed, static = _copy(MROUTERS) if asked.relays else "", _copy(STATIC) if asked.floods else ""
+    relayed = _copy(MROUTERS) if asked.relays else ""
+    static = _copy(STATIC) if asked.floods and floods_to_routers(db, switch.uuid) else ""
     # Routers without `mcast_relay` would drop IP multicast, so they get no copy.
     yield Flow(LOOKUP, 71, "eth.mcast && ip", f'{relayed}{static}outport = "{FLOOD_L2}"; {OUTPUT}')
     if not asked.enabled or asked.floods_unknown:

@@ -48,6 +48,12 @@ _PARTS = (
         "`options:stateless_icmp_helper=false` of the NAT rule turns that off."
     ),
     Paragraph("The DHCP relay forwards the requests of clients that are rebinding."),
+    Paragraph("`options:dhcpv4_primary_ip` of a router port chooses the DHCP relay's address, as in OVN after 26.03."),
+    Entry(
+        "A route or policy has a link-local next hop and no output_port",
+        "It uses a port that leads to a physical network, preferably one with gateway chassis, and `ovn-nbctl problems` reports it. OVN "
+        "uses an arbitrary port.",
+    ),
     Paragraph(
         "Each IPv6 next hop of a static route has its own flow for neighbor solicitations, as in release 26.03.2, whose "
         "`ovn-controller` needs it."
@@ -381,8 +387,8 @@ _PARTS = (
         "fail, as in OVN. It works again when the VM announces the address after the migration."
     ),
     Paragraph(
-        "A distributed IPv6 floating IP is not announced when its VM moves to another host, as in OVN. The physical network keeps using "
-        "the old host until the VM sends to it, or a neighbor entry expires."
+        "A port with `mcast_flood` can get a multicast packet twice, as in OVN, if its switch also has that option on a port to a router, "
+        "or if the port also has `mcast_flood_reports` and a router of the switch has `mcast_relay`."
     ),
     Paragraph(
         "Port forwarding to a router's external address does not work for that router's own VMs if they have a centralized floating IP, "

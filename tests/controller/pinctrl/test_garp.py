@@ -66,11 +66,11 @@ def test_disable_garp_rarp_on_a_router_suppresses_its_garps(disabled: str, annou
     check(db, announced)
 
 
-def test_router_without_an_ipv4_address_announces_its_mac_by_rarp() -> None:
+def test_router_without_an_ipv4_address_sends_rarps_and_neighbor_advertisements() -> None:
     db = physical()
     nat = ('00:00:20:20:12:13 fd00::1 is_chassis_resident("cr")',)
     feed(db, sb.PortBinding, PATCH, logical_port="sw-r", type="patch", datapath=SWITCH, tunnel_key=2, nat_addresses=nat)
-    check(db, {(2, MAC, None)})
+    check(db, {(2, MAC, None), (2, MAC, 0xFD00 << 112 | 1)})
 
 
 def test_addresses_of_a_gateway_port_on_another_chassis_are_not_announced() -> None:
@@ -189,9 +189,9 @@ def test_garp_and_rarp_frames_have_the_expected_bytes() -> None:
 
 @pytest.mark.parametrize(
     ("text", "parsed"),
-    [("00:00:00:00:00:01", (1, ())), ("0:0:0:0:0:2 1.2.3.4 x", (2, (0x01020304,))), ("router", None), ("", None)],
+    [("00:00:00:00:00:01", (1, (), ())), ("0:0:0:0:0:2 1.2.3.4 ::5 x", (2, (0x01020304,), (5,))), ("router", None), ("", None)],
 )
-def test_mac_and_ipv4_addresses_to_announce_are_parsed(text: str, parsed: tuple[int, tuple[int, ...]] | None) -> None:
+def test_addresses_to_announce_are_parsed(text: str, parsed: tuple[object, ...] | None) -> None:
     assert parse_addresses(text) == parsed
 
 

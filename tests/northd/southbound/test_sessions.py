@@ -10,7 +10,7 @@ from pyovn.northd.bfd import Session
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.southbound.bfd import discriminator
 from pyovn.ovsdb.operation import Delete, Insert, Named, Update, by_uuid
-from pyovn.ovsdb.row import Table
+from pyovn.ovsdb.row import Table, replace
 from pyovn.schemas import nb, sb
 from tests.northd.compiled import check_among, router, router_port
 from tests.northd.stores import Pair
@@ -39,6 +39,20 @@ def compiled(found: list[Table]) -> Pair:
 def says(pair: Pair, status: str) -> None:
     """Set the session's southbound status, as its chassis would."""
     pair.hear(Update(sb.BFD, by_uuid(pair.southbound(sb.BFD)[0].uuid), {"status": status}), now=1.0)
+
+
+def binds(pair: Pair, name: str, port: str) -> None:
+    """Register a chassis, and let it bind a port."""
+    (binding,) = (row for row in pair.southbound(sb.PortBinding) if row.logical_port == port)
+    encap = Insert(sb.Encap, {"type": "geneve", "ip": name}, "encap")
+    chassis = Insert(sb.Chassis, {"name": name, "encaps": (Named("encap"),)}, "chassis")
+    pair.hear(encap, chassis, Update(sb.PortBinding, by_uuid(binding.uuid), {"chassis": Named("chassis")}))
+
+
+def leaves(pair: Pair, name: str) -> None:
+    """Delete a chassis."""
+    (chassis,) = (row for row in pair.southbound(sb.Chassis) if row.name == name)
+    pair.hear(Delete(sb.Chassis, by_uuid(chassis.uuid)), now=2.0)
 
 
 def ways(pair: Pair) -> tuple[bool, int]:
@@ -93,9 +107,34 @@ def test_bfd_row_names_the_chassis_that_has_bound_its_gateway_port() -> None:
     out = router_port("out", MAC, "172.16.0.1/24", gateway_chassis=("gateway",))
     session = nb.BFD("bfd", logical_port="out", dst_ip="172.16.0.9")
     pair = compiled([*router(out), nb.GatewayChassis("gateway", chassis_name="hv1"), session])
-    (binding,) = (row for row in pair.southbound(sb.PortBinding) if row.logical_port == "cr-out")
     for name in ("hv1", "hv2"):
-        encap = Insert(sb.Encap, {"type": "geneve", "ip": name}, "encap")
-        chassis = Insert(sb.Chassis, {"name": name, "encaps": (Named("encap"),)}, "chassis")
-        pair.hear(encap, chassis, Update(sb.PortBinding, by_uuid(binding.uuid), {"chassis": Named("chassis")}))
+        binds(pair, name, "cr-out")
         assert pair.southbound(sb.BFD)[0].chassis_name == name
+
+
+@pytest.mark.parametrize(("standby", "expected"), [("absent", "down"), ("hv2", "up")])
+@pytest.mark.parametrize("kind", ["gateway_chassis", "ha_chassis_group"])
+def test_session_goes_down_with_its_chassis_unless_another_can_take_over(kind: str, standby: str, expected: str) -> None:
+    member = nb.GatewayChassis if kind == "gateway_chassis" else nb.HAChassis
+    members = [member(name, chassis_name=name) for name in sorted(("hv1", standby))]
+    if kind == "gateway_chassis":
+        members = [replace(row, name=row.uuid) for row in members]
+    refs = tuple(row.uuid for row in members)
+    group = [nb.HAChassisGroup("group", name="group", ha_chassis=refs)] if kind == "ha_chassis_group" else []
+    found = [replace(row, **{kind: "group" if group else refs}) if row.uuid == "out" else row for row in rows()]
+    pair = compiled([*found, *members, *group])
+    for name in ("hv2", "hv1"):
+        binds(pair, name, "cr-out")
+    says(pair, "up")
+    leaves(pair, "hv1")
+    assert pair.southbound(sb.BFD)[0].status == pair.northbound(nb.BFD)[0].status == expected
+    assert ways(pair)[0] == (expected == "up")
+
+
+def test_session_of_a_gateway_router_goes_down_with_its_chassis() -> None:
+    pair = compiled([replace(row, options={"chassis": "hv1"}) if row.uuid == "lr" else row for row in rows()])
+    binds(pair, "hv1", "out")
+    says(pair, "up")
+    assert ways(pair) == (True, 2)
+    leaves(pair, "hv1")
+    assert ways(pair) == (False, 1)

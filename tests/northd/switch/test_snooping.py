@@ -36,3 +36,10 @@ def test_unregistered_multicast_goes_to_relay_routers_and_flood_ports() -> None:
 def test_igmp_reports_from_other_zones_are_copied_to_ovn_controller() -> None:
     rows = switch(port("afar", type="remote"), other_config={"mcast_snoop": "true", "interconn-ts": "ts"})
     check_among(rows, Stage.LS_OUT_PRE_LB, '120 inport == "afar" && igmp && flags.igmp_loopback == 0 -> clone { igmp; }; next;')
+
+
+def test_port_to_a_router_with_mcast_flood_gets_a_copy_of_flooded_multicast() -> None:
+    side = port("side", "router", type="router", options={"router-port": "end", "mcast_flood": "true"})
+    rows: list[Any] = [PortKey("side", 1), *switch(side), *router(router_port("end", MAC, "10.0.0.1/24"))]
+    actions = 'clone { outport = "_MC_static"; output; }; outport = "_MC_flood_l2"; output;'
+    check_among(rows, Stage.LS_IN_L2_LKUP, f"71 eth.mcast && ip -> {actions}")
