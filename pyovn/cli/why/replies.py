@@ -10,7 +10,6 @@ from pyovn.cli.why.readable import readable_answer, readable_table
 from pyovn.cli.why.text import answer_lines, as_json, as_text, table_lines
 from pyovn.core.value import replace
 from pyovn.diagnostics.endpoints.groups import is_name, single_end
-from pyovn.diagnostics.endpoints.lookup import namesakes
 from pyovn.diagnostics.explain.answer import decide, is_one_kind, traffic_of
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.network.errors import Unclear
@@ -60,10 +59,6 @@ def _decision(
         return None
     question = replace(question, goal=goal)
     decision = decide(question)
-    for text, end in zip(words, (start, goal)):
-        if others := namesakes(network, text, end):
-            note = f"{text} is taken as the name of a port; for the VM with that DNS name, ask about {' or '.join(others)}"
-            decision = replace(decision, notes=(note, *decision.notes))
     if (
         not words[2:]
         and (decision.certain or decision.reached)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from enum import IntEnum
 from typing import TypeAlias
 
 from pyovn.core.value import Value
@@ -16,6 +17,17 @@ from pyovn.schemas import nb
 
 Ids: TypeAlias = Mapping[str, str]
 """The `external_ids` of a row."""
+
+
+class Rank(IntEnum):
+    """How far a word can be trusted to mean its object. A word means the objects of the highest rank, and is ambiguous among them."""
+
+    NAME = 0
+    """A tenant chooses it."""
+    INSTANCE_ID = 1
+    """The cloud usually assigns it, but a tenant can set it to another id."""
+    ID = 2
+    """The cloud assigns it, or keeps it unique."""
 
 
 class Fix(Value, frozen=True):
@@ -47,13 +59,17 @@ class Cloud:
         """The most readable name of one of the cloud's ports."""
         return dns_name
 
-    def aliases(self, port: str, ids: Ids) -> Iterable[str]:
+    def aliases(self, port: str, ids: Ids) -> dict[str, Rank]:
         """The other names by which a user may mean any port."""
-        return ()
+        return {}
 
-    def groups(self, ids: Ids) -> Iterable[str]:
+    def main_ports(self, network: ReadNetwork, ports: list[LogicalPort]) -> list[LogicalPort]:
+        """Of the ports that have one name, those that the name means."""
+        return ports
+
+    def groups(self, ids: Ids) -> dict[str, Rank]:
         """The names of the cloud's groups that contain any port."""
-        return ()
+        return {}
 
     def tenant(self, ids: Ids) -> dict[str, str]:
         """The `project` or the `namespace` of any port."""
@@ -70,6 +86,10 @@ class Cloud:
     def address_of(self, network: ReadNetwork, name: str) -> str:
         """The address of an object that is not a port; empty if none has this name."""
         return ""
+
+    def address_rank(self, name: str) -> Rank:
+        """The rank of a name for which `address_of` has an address."""
+        return Rank.ID
 
     def name_server(self, network: ReadNetwork) -> str:
         """The DNS server of the machines that get none by DHCP."""

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterable
 
 from pyovn.diagnostics.clouds import needs
-from pyovn.diagnostics.clouds.cloud import Cloud, Fix, Ids, address_match, causing, placeholder_notes, port_groups, with_port
+from pyovn.diagnostics.clouds.cloud import Cloud, Fix, Ids, Rank, address_match, causing, placeholder_notes, port_groups, with_port
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import ReadNetwork
@@ -50,9 +50,9 @@ class Incus(Cloud):
             return f"instance {name}"
         return f"network #{_id(name or ids.get(f'{self._prefix}_switch', ''))}"
 
-    def aliases(self, port: str, ids: Ids) -> Iterable[str]:
+    def aliases(self, port: str, ids: Ids) -> dict[str, Rank]:
         """The instance's `volatile.uuid`."""
-        return (port.partition(_INSTANCE)[2][:36],) if _INSTANCE in port and self.owns(port, ids) else ()
+        return {port.partition(_INSTANCE)[2][:36]: Rank.INSTANCE_ID} if _INSTANCE in port and self.owns(port, ids) else {}
 
     def fix(self, network: ReadNetwork, need: needs.Need, direct: Command) -> Fix:
         match need:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.diagnostics.clouds.cloud import Cloud, Ids
+from pyovn.diagnostics.clouds.cloud import Cloud, Ids, Rank
 from pyovn.diagnostics.clouds.incus import Incus
 from pyovn.diagnostics.clouds.kubernetes import Kubernetes
 from pyovn.diagnostics.clouds.openstack import OpenStack
@@ -28,9 +28,9 @@ def display_name(port: str, ids: Ids, dns_name: str = "") -> str:
     return cloud.display_name(port, ids, dns_name) if cloud else ""
 
 
-def aliases(port: str, ids: Ids) -> list[str]:
+def aliases(port: str, ids: Ids) -> dict[str, Rank]:
     """The other names that the clouds have for a port."""
-    return [name for cloud in CLOUDS for name in cloud.aliases(port, ids)]
+    return {name: rank for cloud in CLOUDS for name, rank in cloud.aliases(port, ids).items()}
 
 
 def label(table: type[Table], ids: Ids) -> str:

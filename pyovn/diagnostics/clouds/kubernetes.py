@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
 from zlib import crc32
 
 from pyovn.core.listing import some_of
@@ -12,6 +11,7 @@ from pyovn.diagnostics.clouds.cloud import (
     Cloud,
     Fix,
     Ids,
+    Rank,
     address_match,
     causing,
     ids_of,
@@ -33,6 +33,7 @@ from pyovn.schemas.nb_settings import ACLOptions
 _OWN = "k8s.ovn.org/"
 _KIND, _NAME, _SERVICE = f"{_OWN}owner-type", f"{_OWN}name", f"{_OWN}owner"
 _POLICIES = ("NetworkPolicy", "AdminNetworkPolicy", "BaselineAdminNetworkPolicy")
+_DEFAULT, _PRIMARY = "default", "primary"
 _LABEL, _MAX_LABEL = "pyovn/pod", 63
 """A NetworkPolicy selects pods by their labels, which OVN does not have. So a fix adds this one."""
 
@@ -67,19 +68,32 @@ class Kubernetes(Cloud):
     def display_name(self, port: str, ids: Ids, dns_name: str) -> str:
         return pod_name(port, ids)
 
-    def aliases(self, port: str, ids: Ids) -> Iterable[str]:
+    def aliases(self, port: str, ids: Ids) -> dict[str, Rank]:
         if pod := pod_name(port, ids):
-            return pod, f"pod/{pod}", pod.partition("/")[2]
-        return (f"node/{port.removeprefix('k8s-')}",) if port.startswith("k8s-") else ()
+            return {pod: Rank.ID, f"pod/{pod}": Rank.ID, pod.partition("/")[2]: Rank.NAME}
+        return {f"node/{port.removeprefix('k8s-')}": Rank.ID} if port.startswith("k8s-") else {}
 
-    def groups(self, ids: Ids) -> Iterable[str]:
-        return (ids["namespace"], f"namespace/{ids['namespace']}") if "namespace" in ids else ()
+    def main_ports(self, network: ReadNetwork, ports: list[LogicalPort]) -> list[LogicalPort]:
+        """A pod's port on its primary network. That is the default network, unless the pod also has a user-defined one with this role."""
+        pods = {_pod(network, port) for port in ports}
+        if len(pods) > 1 or "" in pods:
+            return ports
+        roles = {port: _role(network, port) for port in ports}
+        if "" in roles.values() and _PRIMARY not in roles.values():
+            return ports
+        wanted = _PRIMARY if _PRIMARY in roles.values() else _DEFAULT
+        return [port for port in ports if roles[port] == wanted] or ports
+
+    def groups(self, ids: Ids) -> dict[str, Rank]:
+        return {ids["namespace"]: Rank.NAME, f"namespace/{ids['namespace']}": Rank.ID} if "namespace" in ids else {}
 
     def tenant(self, ids: Ids) -> dict[str, str]:
         return {"namespace": ids.get("namespace", "")}
 
     def address_of(self, network: ReadNetwork, name: str) -> str:
         """A service's cluster IP. Unlike the addresses of its node ports, no router has it."""
+        if "/" not in name:
+            return ""
         start, addresses = f"Service_{name.removeprefix('service/')}_", set[str]()
         for balancer in network.northbound.where(nb.LoadBalancer):
             if start in balancer.name:
@@ -88,6 +102,10 @@ class Kubernetes(Cloud):
             addresses.difference_update(each.partition("/")[0] for each in port.networks)
         # The link-local VIP is only for the node itself, and a public one is an external IP.
         return min(addresses, key=lambda each: (":" in each, each.startswith("169.254."), not is_private(each), each), default="")
+
+    def address_rank(self, name: str) -> Rank:
+        """Without its prefix, the name of a service yields to that of a pod."""
+        return Rank.ID if name.startswith("service/") else Rank.NAME
 
     def name_server(self, network: ReadNetwork) -> str:
         return self.address_of(network, "kube-system/kube-dns") or self.address_of(network, "openshift-dns/dns-default")
@@ -114,6 +132,12 @@ class Kubernetes(Cloud):
 def _pod(network: ReadNetwork, port: LogicalPort | None) -> str:
     row = network.northbound.named(nb.LogicalSwitchPort, port.name) if port else None
     return pod_name(row.name, row.external_ids) if row else ""
+
+
+def _role(network: ReadNetwork, port: LogicalPort) -> str:
+    """The role of a port's network: `default`, `primary` or `secondary`. Empty if an older release has not recorded it."""
+    ids = ids_of(network, nb.LogicalSwitch, uuid=network.datapath(port.datapath).northbound)
+    return ids.get(f"{_OWN}role", "") if ids.get(f"{_OWN}network", _DEFAULT) != _DEFAULT else _DEFAULT
 
 
 def _labelled(pod: str) -> tuple[Command, dict[str, object]]:

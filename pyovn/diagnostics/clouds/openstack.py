@@ -6,12 +6,13 @@ from collections.abc import Iterable
 
 from pyovn.core.listing import counted, some_of
 from pyovn.diagnostics.clouds import needs
-from pyovn.diagnostics.clouds.cloud import Cloud, Fix, Ids, address_match, causing, ids_of, placeholder_notes, port_groups, prefix
+from pyovn.diagnostics.clouds.cloud import Cloud, Fix, Ids, Rank, address_match, causing, ids_of, placeholder_notes, port_groups, prefix
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import is_within
 from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import Command, called
+from pyovn.ovsdb.data.types import is_uuid
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 
@@ -69,12 +70,14 @@ class OpenStack(Cloud):
             return "metadata service"
         return f"instance/{device}" if device and owner.startswith("compute:") else ""
 
-    def aliases(self, port: str, ids: Ids) -> Iterable[str]:
-        device = ids.get("neutron:device_id")
-        return (device, f"instance/{device}", f"tap{port[:11]}") if device else ()
+    def aliases(self, port: str, ids: Ids) -> dict[str, Rank]:
+        if not (device := ids.get("neutron:device_id")):
+            return {}
+        rank = Rank.INSTANCE_ID if is_uuid(device) else Rank.NAME
+        return {device: rank, f"instance/{device}": rank, f"tap{port[:11]}": Rank.ID}
 
-    def groups(self, ids: Ids) -> Iterable[str]:
-        return f"{ids.get('neutron:security_group_ids', '')} {ids.get(_PROJECT, '')}".split()
+    def groups(self, ids: Ids) -> dict[str, Rank]:
+        return dict.fromkeys(f"{ids.get('neutron:security_group_ids', '')} {ids.get(_PROJECT, '')}".split(), Rank.ID)
 
     def tenant(self, ids: Ids) -> dict[str, str]:
         return {"project": ids.get(_PROJECT, "")}
@@ -86,6 +89,8 @@ class OpenStack(Cloud):
         return ids.get(f"neutron:{_KIND_BY_TABLE[table]}_name", "")
 
     def address_of(self, network: ReadNetwork, name: str) -> str:
+        if not is_uuid(name):
+            return ""
         (rules,) = network.northbound.fetch(nb.NAT, [[]], ("_uuid", "external_ip", "external_ids"))
         addresses = [rule.external_ip for rule in rules if rule.external_ids.get("neutron:fip_id") == name]
         (balancers,) = network.northbound.fetch(nb.LoadBalancer, [[]], ("_uuid", "name", "vips", "external_ids"))

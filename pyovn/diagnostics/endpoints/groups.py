@@ -5,23 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TypeAlias
 
-from pyovn.core.listing import some_of
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.endpoints.lookup import (
     INTERNET,
     NEIGHBOR,
     End,
+    candidates,
     check_compiled,
     end_of,
     find_end,
-    plain_address,
-    ports_called,
+    resolve,
     unknown_name,
 )
-from pyovn.diagnostics.endpoints.names import cloud_group, vm_ports
 from pyovn.diagnostics.endpoints.translations import as_target, balanced, external_addresses, meanings
 from pyovn.diagnostics.network.addresses import is_within, parse_address
-from pyovn.diagnostics.network.errors import Ambiguous, Unclear
+from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
 from pyovn.schemas import nb, sb
 
@@ -63,29 +61,22 @@ def everybody(network: ReadNetwork) -> EndGroup:
 def single_end(network: ReadNetwork, text: str, sender: End | None = None) -> End | None:
     """The endpoint that `text` names, or None if it names a group. With a `sender`, the name is its destination.
 
-    A port's own name takes precedence. Tenants choose the other names, so a name that matches both a VM and a group raises `Unclear`.
+    A port's own name takes precedence. See `resolve` for the other names.
     """
     if text == "any" or text.startswith(("@", "switch:")) or (parse_address(text) and "/" in text and not network.port(text)):
         return None
-    is_plain = network.port(text) or text == INTERNET.key or plain_address(text.rpartition("@")[2])
-    if is_plain or not (groups := _groups_called(network, text)):
-        end = find_end(network, text, sender)
-        return as_target(network, text, end, [sender]) if end and sender else end
-    if machines := ports_called(network, text):
-        raise Ambiguous(f"{text} is ambiguous; name one of these: {some_of([*(port.name for port in machines), *groups])}")
-    return None
+    end = find_end(network, text, sender)
+    return as_target(network, text, end, [sender]) if end and sender else end
 
 
 def is_name(network: ReadNetwork, text: str) -> bool:
-    """Whether a port, a VM, a switch or a port group has this name."""
-    return bool(network.port(text) or _groups_called(network, text) or ports_called(network, text))
+    """Whether a port, a VM or a group has this name."""
+    return bool(network.port(text) or candidates(network, text))
 
 
-def _groups_called(network: ReadNetwork, name: str) -> list[str]:
-    """The unambiguous names, `switch:NAME` and `@NAME`, of the switches and the port group that are called `name`."""
-    switches = _switches(network, name)
-    words = [f"switch:{name if len(switches) == 1 else network.datapath(each).northbound}" for each in switches]
-    return words if _port_group(network, name) is None else [*words, f"@{name}"]
+def _has_own_name(network: ReadNetwork, text: str) -> bool:
+    """Whether the column `name` of a port, a switch or a port group has this text. A cloud lets no tenant choose it freely."""
+    return bool(network.port(text) or network.northbound.named(nb.PortGroup, text)) or any(each.name == text for each in network.switches())
 
 
 @remembered
@@ -123,7 +114,7 @@ def find_group(network: ReadNetwork, text: str, wide: bool = False, senders: End
 def _named(network: ReadNetwork, word: str, *, wide: bool, senders: EndSet = frozenset()) -> EndGroup:
     if word == "any":
         return everybody(network) | ({OUTSIDE: frozenset([INTERNET, NEIGHBOR])} if wide else {})
-    if wide and word == NEIGHBOR.key and not network.port(word) and not _switches(network, word) and _port_group(network, word) is None:
+    if wide and word == NEIGHBOR.key and not _has_own_name(network, word):
         return grouped([NEIGHBOR])
     if "/" in word and parse_address(word):
         return grouped(_in_subnet(network, word, wide=wide, is_target=bool(senders)))
@@ -132,14 +123,9 @@ def _named(network: ReadNetwork, word: str, *, wide: bool, senders: EndSet = fro
         return grouped(meanings(network, word, end) if wide else [as_target(network, word, end, senders)])
     if end is not None:
         return grouped([end])
-    switches, members = _switches(network, word.removeprefix("switch:")), _port_group(network, word.removeprefix("@"))
-    if len(switches) + (members is not None) > 1:
-        raise Ambiguous(f"{word} is ambiguous; name one of these: {some_of(_groups_called(network, word.removeprefix('switch:')))}")
-    if not switches and members is None:
-        members = [end_of(network, port) for port in cloud_group(network, word)]
-        if not members:
-            raise unknown_name(network, word)
-    return grouped(machines_on(network, switches[0]) if members is None else members)
+    if (found := resolve(network, word)) is None:
+        raise unknown_name(network, word)
+    return grouped(machines_on(network, found.switch) if found.switch else (end_of(network, port) for port in found.members))
 
 
 def _in_subnet(network: ReadNetwork, subnet: str, *, wide: bool, is_target: bool) -> list[End]:
@@ -155,16 +141,3 @@ def _in_subnet(network: ReadNetwork, subnet: str, *, wide: bool, is_target: bool
             if is_within(address, subnet):
                 found.append(End(address, address, None, (address,)))
     return found
-
-
-def _switches(network: ReadNetwork, name: str) -> list[str]:
-    return [each.uuid for each in network.switches() if name and name in (each.name, each.friendly, each.northbound)]
-
-
-@remembered
-def _port_group(network: ReadNetwork, name: str) -> list[End] | None:
-    row = network.northbound.named(nb.PortGroup, name)
-    if row is None:
-        return None
-    names = [each.name for each in network.northbound.among(nb.LogicalSwitchPort, "_uuid", row.ports, columns="name")]
-    return [end_of(network, port) for port in vm_ports(network, names)]

@@ -6,9 +6,21 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from pyovn.core.listing import some_of
+from pyovn.diagnostics.clouds.cloud import Rank
+from pyovn.diagnostics.clouds.known import CLOUDS
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.endpoints.names import addresses_of_record, cloud_address, cloud_group, ports_by_machine, ports_with_alias
+from pyovn.diagnostics.endpoints.names import (
+    Candidate,
+    addresses_of_record,
+    cloud_addresses,
+    cloud_groups,
+    names_by_address,
+    own_groups,
+    ports_by_machine,
+    ports_with_alias,
+    readable_names,
+)
 from pyovn.diagnostics.network.addresses import (
     NO_UNICAST,
     PortAddress,
@@ -79,22 +91,65 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
         return end and (end.at(own)._replace(name=end.name) if end.port else End(own, own, None, (own,)))
     if address and text.startswith(ADDRESS):
         return End(address, address, None, (address,))
-    ports = owners(network, address) if address else ports_called(network, text)
-    if not ports and not address:
-        ports = ports_with_alias(network, text) or _ports_in_dns(network, text.lower(), in_any_domain=True)
-        if ports and cloud_group(network, text):
-            raise Ambiguous(f"{text} is both a group and the VM of {some_of([each.name for each in ports])}; use a longer name or an id")
-        address = "" if ports else cloud_address(network, text)
-    if len(ports) > 1 and address and asker and asker.port:
+    if not address:
+        found = resolve(network, text)
+        if found and found.port:
+            return end_of(network, found.port)
+        if not found or not found.address:
+            return None
+        return End(found.address, found.address, None, (found.address,))
+    ports = owners(network, address)
+    if len(ports) > 1 and asker and asker.port:
         far = distances(network, asker.port.datapath)
         nearest_links = min(far.get(each.datapath, len(far)) for each in ports)
         ports = [each for each in ports if far.get(each.datapath, len(far)) == nearest_links]
     if len(ports) > 1:
-        fits = "is the address of" if address else "fits"
-        names = [each.name if each.friendly in ("", text, each.name) else f"{each.name} ({each.friendly})" for each in ports]
-        raise Ambiguous(f"{text} {fits} {len(ports)} ports; name one of them: {some_of(names)}")
+        raise Ambiguous(f"{text} is the address of {len(ports)} ports; name one of them: {some_of(_told_apart(network, text, ports))}")
     end = end_of(network, ports[0]) if ports else None
-    return End(end.key if end else address, address, end.port if end else None, (address,)) if address else end
+    return End(end.key if end else address, address, end.port if end else None, (address,))
+
+
+@remembered
+def candidates(network: ReadNetwork, text: str) -> list[Candidate]:
+    """The objects of the highest rank that a name or id may mean, the ports first. A list of names means none."""
+    if text.startswith(("@", "switch:")):
+        found = list(own_groups(network, text))
+    elif text and "," not in text:
+        named = [*map(network.port, sorted(ports_by_machine(network).get(text, ()))), *_ports_in_dns(network, text.lower())]
+        found = [Candidate(Rank.NAME, port.name, port=port) for port in named if port]
+        for search in (ports_with_alias, own_groups, cloud_groups, cloud_addresses):
+            found += search(network, text)
+    else:
+        return []
+    highest = max((each.rank for each in found), default=Rank.NAME)
+    found = list({each.word: each for each in found if each.rank == highest}.values())
+    ports = sorted((each.port for each in found if each.port), key=lambda port: port.name)
+    for cloud in CLOUDS:
+        if len(ports) > 1:
+            ports = cloud.main_ports(network, ports)
+    return [Candidate(highest, port.name, port=port) for port in ports] + [each for each in found if not each.port]
+
+
+def resolve(network: ReadNetwork, text: str) -> Candidate | None:
+    """The object that a name or id means. Ids outrank the names that tenants choose. Raises `Ambiguous` for any other collision."""
+    found = candidates(network, text)
+    if len(found) < 2:
+        return found[0] if found else None
+    ports = _told_apart(network, text, [each.port for each in found if each.port])
+    if others := [each.word for each in found if not each.port]:
+        raise Ambiguous(f"{text} is ambiguous; name one of these: {some_of([*ports, *others])}")
+    raise Ambiguous(f"{text} fits {len(ports)} ports; name one of them: {some_of(ports)}")
+
+
+def _told_apart(network: ReadNetwork, text: str, ports: list[LogicalPort]) -> list[str]:
+    """The names of the ports that `text` fits. Each has the name that `pyovn graph` shows, or if that is `text` too, its address."""
+    readable, names = readable_names(network, (port.name for port in ports)), []
+    for port in ports:
+        hint = readable.get(port.name, port.friendly)
+        if hint.partition(" (…")[0] == text:
+            hint = next(iter(ips_of(port)), "") if port.name in readable else ""
+        names.append(port.name if hint in ("", text, port.name) else f"{port.name} ({hint})")
+    return names
 
 
 def end_of(network: ReadNetwork, port: LogicalPort) -> End:
@@ -217,23 +272,13 @@ def _address_texts(network: ReadNetwork) -> tuple[list[sb.PortBinding], list[str
     return rows, ["".join(row.mac).lower() for row in rows]
 
 
-def ports_called(network: ReadNetwork, text: str) -> list[LogicalPort]:
-    """The ports whose VM has this name, or that have the address of this name in the `DNS` table."""
-    found = list(filter(None, map(network.port, sorted(ports_by_machine(network).get(text, ())))))
-    return found or _ports_in_dns(network, text.lower(), in_any_domain=False)
-
-
-def namesakes(network: ReadNetwork, text: str, end: End) -> list[str]:
-    """The other ports whose VM is called `text` in DNS, although that name has been resolved to `end`."""
-    ports = _ports_in_dns(network, text.lower(), in_any_domain=True) if end.port and text != end.key and not plain_address(text) else []
-    return [port.name for port in ports if port is not end.port]
-
-
-def _ports_in_dns(network: ReadNetwork, name: str, *, in_any_domain: bool) -> list[LogicalPort]:
-    """The ports with the addresses of a name. Tenants may share addresses, so the switches that use the record are preferred."""
+def _ports_in_dns(network: ReadNetwork, name: str) -> list[LogicalPort]:
+    """The ports with the addresses of a name in any domain. Tenants may share addresses, so the switches that use the record are
+    preferred.
+    """
     found = set()
     for row in network.northbound.where(nb.DNS):
-        keys = [key for key in row.records if key.partition(".")[0] == name] if in_any_domain else [name]
+        keys = [key for key in row.records if name in (key, key.partition(".")[0])]
         for address in addresses_of_record(" ".join(row.records.get(key, "") for key in keys)):
             ports = owners(network, address)
             if len(ports) > 1:
@@ -260,8 +305,9 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
     if text in (*groups, *switches):
         kind = "port group" if text in groups else "switch"
         return Unclear(f"{text} is a {kind}; name one of its VMs, or ask about all of them with `pyovn why --from` and `--to`")
-    near = nearest(text, {*(row.name for row in rows), *ports_by_machine(network), *groups, *switches, INTERNET.key}, 0.6)
-    advice = f"did you mean {' or '.join(near)}?" if near else "`ovn-nbctl show` lists the ports"
+    in_dns = names_by_address(network.northbound.where(nb.DNS)).values()
+    near = nearest(text, {*(row.name for row in rows), *ports_by_machine(network), *in_dns, *groups, *switches, INTERNET.key}, 0.6)
+    advice = f"did you mean {' or '.join(near)}?" if near else "`pyovn graph` shows the names"
     if any(row.type == "remote" for row in rows):
         advice += " " if near else ". "
         advice += "If it is in another availability zone or on another Kubernetes node, use the databases there"

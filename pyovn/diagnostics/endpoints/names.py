@@ -5,19 +5,31 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
+from typing import NamedTuple
 
-from pyovn.core.listing import some_of
+from pyovn.diagnostics.clouds.cloud import Rank
 from pyovn.diagnostics.clouds.known import CLOUDS, aliases, describe, display_name, owner_of
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import addresses_in, parse_address
-from pyovn.diagnostics.network.errors import Ambiguous
-from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
+from pyovn.diagnostics.network.view import MACHINES, ReadNetwork, datapath_of
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
 _WORD = re.compile(r'(?:iface-id |[="]*)[\w.-]+')
 """A word. The value of a setting or in a match includes its prefix, so that it is not taken for a name."""
+
+
+class Candidate(NamedTuple):
+    """An object that a word may mean: a port, an address, the VMs of a switch, or the members of another group."""
+
+    rank: Rank
+    word: str
+    """A word that means only this object."""
+    port: LogicalPort | None = None
+    address: str = ""
+    switch: str = ""
+    members: tuple[LogicalPort, ...] = ()
 
 
 def machine_names(port: str, ids: Mapping[str, str], options: Mapping[str, str]) -> list[str]:
@@ -52,38 +64,55 @@ def vm_ports(network: ReadNetwork, names: Iterable[str]) -> list[LogicalPort]:
     return [port for port in map(network.port, distinct) if port and port.kind in MACHINES]
 
 
-def ports_with_alias(network: ReadNetwork, text: str) -> list[LogicalPort]:
+def ports_with_alias(network: ReadNetwork, text: str) -> Iterator[Candidate]:
     """The ports that have this MAC address, or this name or id in their cloud."""
-    names = [row.name for row in _all_ports(network) if text in aliases(row.name, row.external_ids)]
+    ranks = {row.name: rank for row in _all_ports(network) if (rank := aliases(row.name, row.external_ids).get(text)) is not None}
     if text.count(":") == 5:
         for row in network.northbound.where(nb.LogicalSwitchPort, columns="name addresses dynamic_addresses"):
             if text.lower() in " ".join((*row.addresses, row.dynamic_addresses or "")).lower().split():
-                names.append(row.name)
-    return vm_ports(network, names)
+                ranks[row.name] = Rank.ID
+    return (Candidate(ranks[port.name], port.name, port=port) for port in vm_ports(network, ranks))
 
 
-def cloud_group(network: ReadNetwork, text: str) -> list[LogicalPort]:
-    """The VMs of a cloud's group, such as a project, or those on the private networks of a cloud's router."""
-    names = [row.name for row in _all_ports(network) if any(text in cloud.groups(row.external_ids) for cloud in CLOUDS)]
-    routers, sides = [], []
+def cloud_groups(network: ReadNetwork, text: str) -> Iterator[Candidate]:
+    """A cloud's group of VMs, such as a project, and the VMs on the private networks of a cloud's router."""
+    for cloud in CLOUDS:
+        rows = [row for row in _all_ports(network) if row.external_ids and text in cloud.groups(row.external_ids)]
+        if members := _group_members(network, (row.name for row in rows)):
+            names = cloud.groups(rows[0].external_ids)
+            yield Candidate(names[text], max(names, key=lambda name: (text in name, names[name])), members=members)
     for row in network.southbound.where(sb.DatapathBinding):
-        datapath = network.datapath(row.uuid)
-        title = describe(nb.LogicalRouter, datapath.name, {}) if datapath.is_router else ""
-        if text and title and text in (datapath.friendly, title.removeprefix("router ")):
-            routers.append(title)
-            sides = network.peers(datapath.uuid)
-    if len(routers) > 1:
-        raise Ambiguous(f"{text} fits {len(routers)} routers; name one of them: {some_of(routers)}")
-    if not names:
-        for side in sides:
-            if not network.localnets(side.datapath):
-                names += (port.name for port in network.ports(side.datapath))
-    return [port for port in vm_ports(network, names) if port.kind != "localport"]
+        datapath = datapath_of(row)
+        router = describe(nb.LogicalRouter, datapath.name, {}).removeprefix("router ") if datapath.is_router else ""
+        if router and text in (datapath.friendly, router):
+            private = [side.datapath for side in network.peers(datapath.uuid) if not network.localnets(side.datapath)]
+            if members := _group_members(network, (port.name for switch in private for port in network.ports(switch))):
+                yield Candidate(Rank.ID if text == router else Rank.NAME, router, members=members)
 
 
-def cloud_address(network: ReadNetwork, text: str) -> str:
-    """The address of a cloud's object that is not a port, such as a service; empty if none has this name."""
-    return next(filter(None, (cloud.address_of(network, text) for cloud in CLOUDS)), "")
+def _group_members(network: ReadNetwork, names: Iterable[str]) -> tuple[LogicalPort, ...]:
+    return tuple(port for port in vm_ports(network, names) if port.kind != "localport")
+
+
+def cloud_addresses(network: ReadNetwork, text: str) -> Iterator[Candidate]:
+    """The address of a cloud's object that is not a port, such as a service."""
+    for cloud in CLOUDS:
+        if address := cloud.address_of(network, text):
+            yield Candidate(cloud.address_rank(text), address, address=address)
+
+
+def own_groups(network: ReadNetwork, text: str) -> Iterator[Candidate]:
+    """The switches and the port group with this name, which may have the prefix `switch:` or `@`."""
+    name = text.removeprefix("switch:")
+    switches = [each for each in network.switches() if name in (each.name, each.friendly, each.northbound)] if name[:1] not in "@" else []
+    for switch in switches:
+        is_id = name == switch.northbound or (name == switch.name and owner_of(name, {}) is not None)
+        word = f"switch:{name if len(switches) == 1 else switch.northbound}"
+        yield Candidate(Rank.ID if is_id else Rank.NAME, word, switch=switch.uuid)
+    name = text.removeprefix("@")
+    if row := network.northbound.named(nb.PortGroup, name):
+        names = [each.name for each in network.northbound.among(nb.LogicalSwitchPort, "_uuid", row.ports, columns="name")]
+        yield Candidate(Rank.ID if owner_of(name, {}) else Rank.NAME, f"@{name}", members=tuple(vm_ports(network, names)))
 
 
 def addresses_of_record(value: str) -> Iterator[str]:

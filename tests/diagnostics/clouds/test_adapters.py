@@ -119,16 +119,47 @@ def test_fix_opens_every_backend_of_a_service(monkeypatch):
     assert found["effect"].startswith("the traffic passes")
 
 
-def test_port_with_the_name_of_another_instance_gets_a_note(monkeypatch):
-    instance = answer(NEUTRON, "web1 db1 tcp/22")["destination"]
+def mark_app1(monkeypatch, key, value):
+    def edit(row):
+        return replace(row, external_ids={**row.external_ids, key: value}) if " 10.0.2.77 " in row.addresses[0] else row
 
-    def rename(row):
-        is_other = " 10.0.2.77 " in row.addresses[0]
-        return replace(row, external_ids={**row.external_ids, "neutron:port_name": "db1"}) if is_other else row
+    edit_northbound(monkeypatch, nb.LogicalSwitchPort, edit)
 
-    assert "DNS name" not in NEUTRON.why("web1 db1 tcp/22").text
-    edit_northbound(monkeypatch, nb.LogicalSwitchPort, rename)
-    assert f"for the VM with that DNS name, ask about {instance}" in NEUTRON.why("--no-preview web1 db1 tcp/22").text
+
+@pytest.mark.parametrize("key", ["neutron:port_name", "neutron:device_id"])
+@pytest.mark.parametrize("name", ["db1", "shop"])
+def test_name_that_another_port_takes_too_is_ambiguous(monkeypatch, key, name):
+    assert NEUTRON.why(f"web1 {name} tcp/22").status == 0
+    mark_app1(monkeypatch, key, name)
+    reply = NEUTRON.why(f"web1 {name} tcp/22")
+    assert reply.status == 2 and "name one of the" in reply.text and "(app1)" in reply.text, reply.text
+
+
+def ids_of_db1():
+    port = next(row for row in NEUTRON.rows(nb.LogicalSwitchPort) if " 10.0.2.220 " in row.addresses[0])
+    ids, group = port.external_ids, port.external_ids["neutron:security_group_ids"][:36]
+    return {
+        "project": ids["neutron:project_id"], "security group": group, "port group": f"pg_{group.replace('-', '_')}",
+        "instance": ids["neutron:device_id"], "tap": f"tap{port.name[:11]}", "MAC": port.addresses[0][:17],
+        "network": ids["neutron:network_name"], "router": NEUTRON.rows(nb.LogicalRouter)[0].name.removeprefix("neutron-"),
+        "floating IP": "3389d210-c8c6-45e1-9e98-77b449fbf3b5", "list": "db1,web3",
+    }  # fmt: skip
+
+
+@pytest.mark.parametrize("key", ["neutron:port_name", "neutron:device_id"])
+@pytest.mark.parametrize("kind", ids_of_db1())
+def test_no_tenant_takes_over_an_id(monkeypatch, kind, key):
+    question = f"--json --no-preview web1 {ids_of_db1()[kind]} tcp/22"
+    before = NEUTRON.why(question)
+    mark_app1(monkeypatch, key, ids_of_db1()[kind])
+    after = NEUTRON.why(question)
+    assert "fits 2 ports" in after.text if (kind, key) == ("instance", "neutron:device_id") else after == before
+    assert before.text.startswith("{")
+
+
+def test_unknown_name_gets_the_names_in_dns_as_suggestions():
+    assert "did you mean web1" in NEUTRON.why("web11 db1").text
+    assert "`pyovn graph` shows the names" in NEUTRON.why("zzz db1").text
 
 
 def test_nat_fix_lists_the_servers_that_only_an_acl_names():

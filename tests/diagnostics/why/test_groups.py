@@ -136,4 +136,4 @@ def test_pod_is_shown_by_its_name_and_cannot_take_the_name_of_a_namespace(net, o
     assert "shop/vm2" in net.sh("node1", "ovn-nbctl --preview acl-add db to-lport 5 tcp drop").out
     assert "shop/vm2" in net.sh("node1", "echo never vm1 shop tcp/80 | pyovn check -").out
     type_in(net, "lsp-add web lab_shop -- set Logical_Switch_Port lab_shop external_ids:namespace=lab external_ids:pod=true")
-    assert "both a group and the VM of lab_shop" in net.sh("node1", "pyovn why vm1 shop").err
+    assert "shop is ambiguous; name one of these: lab_shop (lab/shop), namespace/shop" in net.sh("node1", "pyovn why vm1 shop").err
