@@ -89,10 +89,25 @@ def own_log():
 
 @pytest.fixture(autouse=True)
 def own_collector():
-    """Restore the garbage collector's thresholds, which an in-process program may have changed."""
-    before = gc.get_threshold()
+    """Restore the garbage collector's settings, which an in-process program may have changed."""
+    thresholds, was_enabled, callbacks = gc.get_threshold(), gc.isenabled(), list(gc.callbacks)
     yield
-    gc.set_threshold(*before)
+    gc.set_threshold(*thresholds)
+    (gc.enable if was_enabled else gc.disable)()
+    gc.callbacks[:] = callbacks
+
+
+@pytest.fixture(autouse=True, scope="module")
+def thawed():
+    """Free the garbage that a test file has frozen. Daemons and the loading of large databases freeze all objects of the process, and
+    Python never frees a frozen cycle, such as a simulated network.
+    """
+    before = gc.get_freeze_count()
+    yield
+    if gc.get_freeze_count() > before:
+        gc.unfreeze()
+        gc.collect()
+        gc.freeze()
 
 
 @pytest.fixture(autouse=True, scope="module")

@@ -1,6 +1,8 @@
 """Pauses Python's cyclic garbage collector during bulk work, where it would repeatedly scan all rows although rows contain no cycles.
 
-The objects are then frozen (`gc.freeze`) so that later collections skip them. Reference counting still frees them.
+If the work has left many objects, they are frozen (`gc.freeze`) so that later collections skip them. Reference counting still frees them.
+Python can freeze only all objects at once, and never frees a frozen cycle. So small work freezes nothing: a process that builds one
+simulated network after another would otherwise keep them all.
 """
 
 from __future__ import annotations
@@ -15,17 +17,20 @@ BULK = 2_000
 LARGE = 1024 * 1024
 """The size of a JSON text, in bytes, above which pausing the garbage collector is worthwhile."""
 
+MANY_OBJECTS = 100_000
+"""The number of new objects above which freezing them is worthwhile."""
+
 
 @contextmanager
 def gc_paused(bulk: bool = True) -> Iterator[None]:
-    """If `bulk` is true, disable the garbage collector within the block and freeze all objects afterwards."""
-    was_enabled = gc.isenabled()
+    """If `bulk` is true, disable the garbage collector within the block and freeze all objects if it has made many."""
+    was_enabled, before = gc.isenabled(), gc.get_count()[0]
     if bulk:
         gc.disable()
     try:
         yield
     finally:
-        if bulk:
+        if bulk and gc.get_count()[0] - before > MANY_OBJECTS:
             gc.freeze()
         if was_enabled:
             gc.enable()
