@@ -108,7 +108,7 @@ def test_printed_model_reads_back_and_a_mistake_gets_one_line(lab):
     assert "no logical switch is on a network" in run(lab, UPLINK.replace("outside", "typo"), "pyovn why FACTS a c").err
     for command, status in (("pyovn why FACTS a c", 2), ("ovn-nbctl --preview FACTS ls-add x", 1)):
         done = run(lab, "[[routers]]", command)
-        assert (done.status, done.out, done.err.count("\n")) == (status, "", 1) and "unknown field `routers`" in done.err
+        assert (done.status, done.out, done.err.count("\n")) == (status, "", 1) and "unknown key routers" in done.err
 
 
 @pytest.mark.parametrize(
@@ -117,7 +117,7 @@ def test_printed_model_reads_back_and_a_mistake_gets_one_line(lab):
         ("[[router", "Expected"),
         (UPLINK.replace("/24", ""), "with a prefix length"),
         (UPLINK + ROUTES.replace("172.16.0.10", "172.17.0.10"), "no interface for the route"),
-        (UPLINK.replace("true", '"yes"'), "Expected `bool`"),
+        (UPLINK.replace("true", '"yes"'), "must be true or false"),
         ('[[machine]]\naddress = "10.0.0.1"', "either a network or a port"),
         ('[[machine]]\naddress = "10.0.0.1"\nnetwork = "n"\nvlan = 4096', "out of range"),
         ('[[guest]]\nport = "a"\n' * 2, "a has two entries"),
