@@ -18,7 +18,7 @@ UNEXPECTED = 2
 """The exit status after an unexpected exception. Python's own, 1, is the answer "no" of several commands."""
 
 COMMANDS = {
-    "demo": ("pyovn.programs.subcommands.demo:main", "run five tutorials on simulated hosts"),
+    "demo": ("pyovn.programs.subcommands.demo:main", "run five tutorials on simulated hosts, and show a network at work"),
     "lab": ("pyovn.programs.subcommands.lab:main", "run a simulated network: at a prompt, from a topology file, or from a tutorial page"),
     "why": ("pyovn.programs.subcommands.why:main", "explain whether one VM reaches another, and which row blocks the traffic"),
     "check": ("pyovn.programs.subcommands.why:check", "check the network against a file of required and forbidden traffic"),

@@ -1,27 +1,40 @@
-"""`pyovn demo` prints a tutorial section by section, with any differences from the expected output."""
+"""`pyovn demo` prints the differences from the tutorials' output, and ends by showing a network."""
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
+from pyovn.lab.shell import Outcome
+from pyovn.lab.showcase import Shown
 from pyovn.programs.subcommands import demo
 
 
-def test_demo_prints_a_tutorial_by_section(monkeypatch, capsys):
+def test_demo_checks_the_tutorials_and_then_shows_a_connection_that_is_dropped_and_repaired(monkeypatch, capsys):
     monkeypatch.setattr(demo, "PAGES", ("zones",))
     assert demo.main([]) == 0
     printed = capsys.readouterr().out
-    assert "\nTwo availability zones\n  The zones " in printed
-    assert "64 commands on 2 simulated hosts, all as written" in printed
+    assert "\n  Two availability zones\n64 commands on 2 simulated hosts, all as written" in printed
+    story = ("router r1", "DHCPACK of 10.0.1.2", "2 received", "timed out", "no: ACL to-lport 1000", "lab> ovn-nbctl acl-add", "succeeded")
+    assert re.search(".*".join(story), printed, re.DOTALL), printed
+
+
+def test_demo_fails_if_the_network_does_not_do_what_it_says(monkeypatch, capsys):
+    monkeypatch.setattr(demo, "PAGES", ())
+    monkeypatch.setattr(demo, "showcase", lambda: [Shown("A ping", "vm1 ping vm2", Outcome(status=1), should_succeed=True)])
+    assert demo.main([]) == 1
+    assert "should have succeeded" in capsys.readouterr().out
 
 
 def test_demo_shows_unexpected_output_below_its_section(monkeypatch, capsys):
     page = b"# Title\n## Names\n```console\nnode1# hostname\nnode9\n```\n"
     monkeypatch.setattr(demo, "PAGES", ("page",))
+    monkeypatch.setattr(demo, "showcase", list)
     monkeypatch.setattr(demo, "load", lambda name: page)
     assert demo.main([]) == 1
     printed = capsys.readouterr().out
-    assert "1 not as written" in printed and "node9" in printed
+    assert "1 not as written" in printed and "Names" in printed and "node9" in printed
 
 
 @pytest.mark.parametrize(("words", "status"), [(["--help"], 0), (["--fast"], 2)])

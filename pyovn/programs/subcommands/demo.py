@@ -1,4 +1,4 @@
-"""`pyovn demo`: runs the bundled tutorials section by section, on hosts simulated in this process, and checks their output."""
+"""`pyovn demo`: checks the bundled tutorials on hosts that are simulated in this process, and then shows a network at work."""
 
 from __future__ import annotations
 
@@ -7,11 +7,13 @@ import sys
 from collections.abc import Sequence
 from functools import partial
 from itertools import groupby
+from textwrap import indent
 
 from pyovn.lab.network import Network
 from pyovn.lab.page.page import Page, PageSites, read_page
 from pyovn.lab.page.player import Played, Verdict
 from pyovn.lab.page.report import Report, transcript
+from pyovn.lab.showcase import showcase
 from pyovn.programs.subcommands.lab_pages import PAGES, load, play
 from pyovn.programs.subcommands.lab_terminal import has_color, prepare, say
 
@@ -19,19 +21,20 @@ USAGE = """\
 usage: pyovn demo [-v]
 
 Run five tutorials on simulated hosts, with the code of the real daemons, and check all output.
+Then show a small network, in which a connection is dropped, explained and repaired.
 
-  -v, --verbose  show every command with its output
+  -v, --verbose  show every command of the tutorials with its output
   -h, --help     display this help message
 """
 NEXT = """
 What next?
-  pyovn lab                       a prompt on a small network: `vm1 ping db2`, `node1 ovn-nbctl show`, `help`
-  pyovn demo --verbose            these tutorials with every command and its output
+  pyovn lab                       a prompt on such a network: `vm1 ping db2`, `why vm1 db2`, `map`, `help`
+  pyovn demo --verbose            the tutorials with every command and its output
   pyovn lab PAGE.md               run the commands of a saved tutorial or blog post
+  pyovn why --help                ask the same question about an existing OVN
   docs/README.md                  the manual, with a tutorial for real hosts
 """
 HEADING = re.compile(r"#{1,2} (.+)")
-WIDTH = 60
 
 
 def main(words: Sequence[str]) -> int:
@@ -44,12 +47,14 @@ def main(words: Sequence[str]) -> int:
         return 2
     prepare()
     try:
-        return _play_all(verbose=bool(words))
+        results = _play_all(verbose=bool(words)), _show_network()
     except KeyboardInterrupt:
         return 1
+    say(NEXT)
+    return 0 if all(results) else 1
 
 
-def _play_all(*, verbose: bool) -> int:
+def _play_all(*, verbose: bool) -> bool:
     networks: list[Network] = []
 
     def new_network() -> Network:
@@ -57,22 +62,33 @@ def _play_all(*, verbose: bool) -> int:
         return networks[-1]
 
     sites, reports = PageSites(new_network), [Report(name, read_page(load(name))) for name in PAGES]
+    say("Five tutorials run on simulated hosts, with the code of the real daemons:\n")
     for report in reports:
         page = report.page
-        say(f"\n{page.text.splitlines()[0].lstrip('# ')}\n")
+        say(f"  {page.text.splitlines()[0].lstrip('# ')}\n")
         for heading, group in groupby(play(report, sites), partial(_heading_above, page)):
-            steps = list(group)
-            different = [step for step in steps if step.verdict is not Verdict.AS_WRITTEN]
-            say(f"  {heading:{WIDTH}} {'differs' if different else 'ok'}\n")
-            say("".join(transcript(step, colored=has_color()) for step in (steps if verbose else different)))
+            steps = [step for step in group if verbose or step.verdict is not Verdict.AS_WRITTEN]
+            if steps:
+                say(f"\n    {heading}\n" + "".join(transcript(step, colored=has_color()) for step in steps))
         if report.stopped:
-            say(f"  stopped: {report.stopped}\n")
+            say(f"    stopped: {report.stopped}\n")
     verdicts = [played.verdict for report in reports for played in report.played]
     wrong = len(verdicts) - verdicts.count(Verdict.AS_WRITTEN)
     hosts, passed = sum(len(network.nodes) for network in networks), sum(network.now for network in networks)
     result = f"{wrong} not as written" if wrong else "all as written"
-    say(f"\n{len(verdicts)} commands on {hosts} simulated hosts, {result}; {passed:.0f} s of simulated time.\n{NEXT}")
-    return 0 if all(report.fine for report in reports) else 1
+    say(f"{len(verdicts)} commands on {hosts} simulated hosts, {result}; {passed:.0f} s of simulated time.\n")
+    return all(report.fine for report in reports)
+
+
+def _show_network() -> bool:
+    for step in showcase():
+        if step.caption:
+            say(f"\n{step.caption}:\n\n")
+        say(indent(f"lab> {step.line}\n{step.outcome.out}{step.outcome.err}", "  "))
+        if not step.is_as_expected:
+            say(f"This command should have {'succeeded' if step.should_succeed else 'failed'}.\n")
+            return False
+    return True
 
 
 def _heading_above(page: Page, played: Played) -> str:
