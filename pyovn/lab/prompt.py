@@ -165,6 +165,14 @@ def on_central_node(command: str) -> Callable[[Prompt, list[str]], Outcome]:
     return run
 
 
+def why(prompt: Prompt, words: list[str]) -> Outcome:
+    """Run `pyovn why`. The machine `outside` is in no database, so the question names it by its address."""
+    physical = prompt.cloud.switches.get(OUTSIDE)
+    if physical is not None and not any(vm.switch is physical for vm in prompt.cloud.vms.values()):
+        words = [str(physical.numbered(1)[0]) if word == OUTSIDE else word for word in words]
+    return on_central_node("why")(prompt, words)
+
+
 def show_map(prompt: Prompt, words: list[str]) -> Outcome:
     """Start to serve the network map, and print its URL."""
     if prompt.open_map is None:
@@ -288,7 +296,7 @@ COMMANDS = {
     "graph": PromptCommand("[network|hosts]", "draw the network", on_central_node("graph")),
     "map": PromptCommand("", "show the network in a browser, until the lab ends", show_map),
     "pingall": PromptCommand("", "ping between all VMs", ping_all),
-    "why": PromptCommand("VM VM [tcp/PORT]", "show the path between two VMs, or the row that blocks it", on_central_node("why")),
+    "why": PromptCommand("VM VM [tcp/PORT]", "show the path between two VMs, or the row that blocks it", why),
     "tcpdump": PromptCommand("NAME [FILTER]", "show the packets of a VM or host after each line, until `tcpdump off`", tcpdump),
     "links": PromptCommand("[NAME SETTING...]", "the cables of hosts and VMs, and their faults: `links vm1 loss=5%`", links),
     "stop": PromptCommand("HOST [DAEMON]", "power a host off, or stop one of its daemons", stop),

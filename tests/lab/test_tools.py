@@ -104,6 +104,8 @@ def test_iperf3_reports_the_rate_of_a_rate_limited_link(net: Network) -> None:
     run(net, 1, "tc qdisc del dev vm1 root")
     rates = [float(rate) for rate in re.findall(r"([\d.]+) Mbits/sec", printed)]
     assert len(rates) == 4 and all(3.5 < rate < 4 for rate in rates)
+    sent, received = re.findall(r"([\d.]+ \wBytes) .* (?:sender|receiver)", printed)
+    assert sent == received
     assert "0/87 (0%)  receiver" in run(net, 1, "iperf3 -c 10.0.2.1 -u -t 1")[1]
     run(net, 2, "fg")
 

@@ -15,7 +15,7 @@ from pyovn.lab.shell.arguments import unsupported
 ROUTER_METRIC = 1024
 """The metric that is shown for an IPv6 route that was added without a metric."""
 VALUES = {
-    **dict.fromkeys((*SHOW, "flush"), ("dev", "table")), "get": (), "del": ("via", "dev", "metric", "table"),
+    **dict.fromkeys((*SHOW, "flush"), ("dev", "table")), "get": ("from",), "del": ("via", "dev", "metric", "table"),
     **dict.fromkeys(("add", "append", "change", "replace"), ("via", "dev", "metric", "proto", "src", "scope", "table")),
 }  # fmt: skip
 """The keywords that each subcommand accepts with a value."""
@@ -31,7 +31,7 @@ def route(view: View, command: str, words: list[str]) -> str:
     if command in SHOW:
         return _show(view, alone[0] if alone else "", values.get("dev", ""))
     if command == "get":
-        return _get(view, alone)
+        return _get(view, alone, _address(values["from"]) if "from" in values else None)
     if command == "flush":
         _flush(view, "".join(alone), values.get("dev", ""))
         return ""
@@ -145,7 +145,7 @@ def _text(record: Record) -> str:
     return f"{text}{expires} pref {record['pref']}" if "pref" in record else f"{text} "
 
 
-def _get(view: View, alone: list[str]) -> str:
+def _get(view: View, alone: list[str], source: Address | None) -> str:
     destination = _address(alone[0]) if alone else None
     if destination is None:
         raise IpError("need at least a destination address", 1)
@@ -153,6 +153,11 @@ def _get(view: View, alone: list[str]) -> str:
     if guest is None:
         raise IpError("RTNETLINK answers: Network is unreachable", 2)
     record = _way(guest, destination, view.now)
+    if source is not None:
+        if source.version != destination.version or not any(each.stack.routing.is_own(source) for each in view.guests()):
+            raise unsupported("a source that is no address of this machine")
+        # Linux reports the address that it would have chosen only for IPv6.
+        record = {key: value for key, value in record.items() if key != "prefsrc" or source.version == 6} | {"from": str(source)}
     return view.printed([record], [_way_text(record)])
 
 
@@ -168,7 +173,7 @@ def _way(guest: Guest, destination: Address, now: float) -> Record:
 
 
 def _way_text(record: Record) -> str:
-    words = {"gateway": "via", "dev": "dev", "prefsrc": "src", "uid": "uid"}
+    words = {"from": "from", "gateway": "via", "dev": "dev", "prefsrc": "src", "uid": "uid"}
     first = [f"local {record['dst']}" if "type" in record else record["dst"]]
     first += [f"{word} {record[name]}" for name, word in words.items() if name in record]
     path = f"expires {record['expires']}sec mtu {record['metrics'][0]['mtu']} " if "metrics" in record else ""

@@ -89,6 +89,10 @@ def _tcp(call: Call, options: ToolArguments, target: Target) -> list[str]:
         return [*lines, f"{line(0.0, seconds, size)}                  receiver"]
     connection.withdraw()
     target.guest.close_tcp(connection)
+    # The bytes that are still on their way reach the receiver, so the sender's total has them too, and the time that they take.
+    stopped, size = call.world.now, size + connection.unsent
+    call.world.run_until(lambda: connection.over or not connection.unsent, stopped + PATIENCE_S)
+    seconds += call.world.now - stopped
     call.world.run_until(lambda: connection.over or connection.peer_done, call.world.now + PATIENCE_S)
     lines.append(f"{line(0.0, seconds, size)} {connection.repeated:4}             sender")
     if connection.received:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import ExitStack, closing
 from posixpath import basename
+from types import ModuleType
 
 from pyovn import schemas
 from pyovn.cli import nbctl, sbctl, vsctl
@@ -15,13 +16,13 @@ from pyovn.cli.ovsdb_client.program import OPTIONS, carry_out, command_of, refus
 from pyovn.core.number import whole_number
 from pyovn.lab.databases import PLACES, LabClient
 from pyovn.lab.node import Node
-from pyovn.lab.ovn_tools.node_storage import NodeStorage
+from pyovn.lab.ovn_tools.database_files import is_file, read_database, stored
 from pyovn.lab.ovn_tools.run import NodeRun, outcome_of
 from pyovn.lab.shell.arguments import ToolError
 from pyovn.lab.shell.jobs import Job
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.storage.database_file import World, load
+from pyovn.ovsdb.storage.database_file import load
 from pyovn.schemas import nb, sb
 
 FIXED = "the databases of simulated daemons keep their schemas"
@@ -77,7 +78,7 @@ def ovsdb_client(run: NodeRun) -> int:
 
 def ovsdb_tool(run: NodeRun) -> int:
     """Run `ovsdb-tool` on the node's files."""
-    given, world = parse_options(run.words, tool.OPTIONS), _stored(run.node)
+    given, world = parse_options(run.words, tool.OPTIONS), stored(run.node)
     invocation = tool.Invocation(
         world, run.out, "/etc/openvswitch/conf.db", "/usr/share/openvswitch/vswitch.ovsschema", schemas.schema_of_file,
         len(given.all("more")), given.last("cid", ""), given.last("rbac-role", ""), given.last("election-timer", ""),
@@ -92,11 +93,13 @@ def graph(run: NodeRun) -> int:
 
     options = parse_options(run.words, (*COMMON, *command.OPTIONS))
     if "help" in options:
-        run.out.write(f"usage: {command.NAME} [--nb=REMOTE] [--sb=REMOTE] [-o FILE.svg] [{'|'.join(command.PARTS)}]\n")
+        run.out.write(f"usage: {command.NAME} [--nb=REMOTE|FILE] [--sb=REMOTE|FILE] [-o FILE.svg] [{'|'.join(command.PARTS)}]\n")
         return 0
-    remotes = {nb.SCHEMA: options.last("nb", nbctl.default_remote(run.env)), sb.SCHEMA: options.last("sb", sbctl.default_remote(run.env))}
+    northbound = options.last("nb", nbctl.default_remote(run.env))
+    southbound = options.last("sb", "" if is_file(northbound) else sbctl.default_remote(run.env))
     with ExitStack() as opened:
-        stores = [opened.enter_context(closing(Local(run.node.reach(remote, name).named(name)))) for name, remote in remotes.items()]
+        places = [(nb, northbound), (sb, southbound)] if southbound else [(nb, northbound)]
+        stores = [opened.enter_context(closing(_store(run.node, *place))) for place in places]
         image = command.drawn(stores, options, run.err)
     file = options.last("output", "-")
     if file == "-":
@@ -104,6 +107,10 @@ def graph(run: NodeRun) -> int:
     else:
         run.node.shell.files.write(file, image)
     return 0
+
+
+def _store(node: Node, module: ModuleType, where: str) -> Local:
+    return read_database(node, module, where) if is_file(where) else Local(node.reach(where, module.SCHEMA).named(module.SCHEMA))
 
 
 def undo(run: NodeRun) -> int:
@@ -115,12 +122,8 @@ def undo(run: NodeRun) -> int:
         run.out.write(f"usage: {command.NAME} [--dry-run] [--all] [--json] [COMMIT...]\n{command.DESCRIPTION}\n")
         return 0
     try:
-        copy, contents = load(_stored(run.node), options.last("file", "/var/lib/ovn/ovnnb_db.db"))
+        copy, contents = load(stored(run.node), options.last("file", "/var/lib/ovn/ovnnb_db.db"))
         print(*command.carry_out(options, copy, contents, run.node.connect, nbctl.default_remote(run.env)), sep="\n", file=run.out)
     except (OvsdbError, ServerError) as error:
         raise ToolError(str(error)) from None
     return 0
-
-
-def _stored(node: Node) -> World:
-    return World(NodeStorage(node), node.new_uuid, lambda: int(node.world.now * 1000), schemas.classes_for)

@@ -31,7 +31,7 @@ def _observe(run: NodeRun) -> int:
 
 
 def _inspect(command: Callable[..., int], run: NodeRun) -> int:
-    run_ctl = partial(session.run, out=run.out, err=run.err, connect=run.node.connect, read_file=NodeAccess(run).read)
+    run_ctl = partial(session.run, out=run.out, err=run.err, connect=run.connect, read_file=NodeAccess(run).read)
     return command(run.words, run.env, run.out, run.err, run_ctl)
 
 
@@ -51,7 +51,7 @@ def ovn_tools(node: Node) -> dict[str, Program]:
 
 
 def _connected(program: Callable[..., int], run: NodeRun) -> int:
-    return program(run.words, run.env, out=run.out, err=run.err, connect=run.node.connect)
+    return program(run.words, run.env, out=run.out, err=run.err, connect=run.connect)
 
 
 def _with_switch(program: Callable[..., int], run: NodeRun) -> int:
@@ -82,7 +82,7 @@ def _vtep_ctl(run: NodeRun) -> int:
 
 
 def _detrace(run: NodeRun) -> int:
-    return detrace.run(run.words, run.env, run.stdin.splitlines(keepends=True), out=run.out, err=run.err, connect=run.node.connect)
+    return detrace.run(run.words, run.env, run.stdin.splitlines(keepends=True), out=run.out, err=run.err, connect=run.connect)
 
 
 _CTL = (nbctl, sbctl, icnbctl, icsbctl, vsctl)

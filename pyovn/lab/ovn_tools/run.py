@@ -5,13 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from io import StringIO
+from typing import TYPE_CHECKING
 
-from pyovn.cli.client import CommandError, TimedOut, Unreachable
+from pyovn.cli.client import CommandError, Target, TimedOut, Unreachable
 from pyovn.cli.getopt import OptionError
 from pyovn.lab.files import FileError
 from pyovn.lab.node import Node
+from pyovn.lab.ovn_tools import database_files
 from pyovn.lab.shell import Outcome, Program
 from pyovn.lab.shell.arguments import ToolError
+
+if TYPE_CHECKING:
+    from pyovn.cli.client import Client
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +40,10 @@ class NodeRun:
             return self.stdin.encode(errors="surrogateescape") if name == "-" else self.node.shell.files.read_bytes(name)
         except FileError as error:
             raise CommandError(f"{name}: open: {error}") from None
+
+    def connect(self, target: Target) -> Client:
+        """Connect to a database server, or read a database file of the node."""
+        return database_files.connect(self.node, target)
 
     def call(self, *words: str) -> str:
         """Run another program on the node and return its output. Raises `CommandError` if it fails."""
