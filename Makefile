@@ -1,11 +1,11 @@
-# pyovn: `make demo` plays tutorials on networks in one process, `make test` and `make test-long` run the tests.
+# pyovn: `make demo` plays tutorials and shows a network in one process, `make test` and `make test-long` run the tests.
 # The search runs at most once, on first use, because it takes a second where pyenv is installed.
 PYTHON ?= $(eval PYTHON := $(shell for p in python3.14 python3.13 python3.12 python3.11 python3; do command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done))$(PYTHON)
 VENV := .venv
 BIN := $(VENV)/bin
 # These conflict with pyovn's package and would start daemons, so they are only unpacked, into $(VENV)/debian.
 PEERS := openvswitch-switch openvswitch-common ovn-common
-SYSTEM_PACKAGES := openssl procps uuid-runtime iproute2 iputils-ping isc-dhcp-client tcpdump curl ethtool nftables tshark
+SYSTEM_PACKAGES := openssl procps uuid-runtime iproute2 iputils-ping isc-dhcp-client bind9-dnsutils tcpdump curl ethtool nftables tshark
 BROWSER := chromium
 TESTS ?= tests
 COMPILED_TESTS := tests/ovsdb tests/query tests/northd tests/runtime tests/vswitch tests/controller/test_lookahead.py tests/controller/test_sequence_numbers.py tests/api/test_stored.py

@@ -5,6 +5,9 @@ import pytest
 from tests.docs.pages import PAGES, ROOT, sections
 
 RUN_WHOLE = {
+    "docs/guides/acls.md": "tests/docs/test_network_guides.py",
+    "docs/guides/diagnose.md": "tests/docs/test_network_guides.py",
+    "docs/guides/dhcp-dns.md": "tests/integration/test_guides.py",
     "docs/tutorials/lab.md": "tests/lab/test_docs.py",
     "docs/guides/testing.md": "tests/lab/test_docs.py",
     "docs/guides/clusters.md": "tests/integration/test_clusters_page.py",
@@ -25,11 +28,20 @@ BY_HEADING = (
 WITH_COMMANDS = [str(page.relative_to(ROOT)) for page in PAGES if page.parent in (ROOT, ROOT / "docs/tutorials", ROOT / "docs/guides")]
 
 
+def sources_of_tests_for(page):
+    """The test files that name a page, and those that import them. Others do not count, because several pages have the same headings."""
+    files = [file.relative_to(ROOT) for pattern in BY_HEADING for file in ROOT.glob(pattern)]
+    texts = {".".join(file.with_suffix("").parts): (ROOT / file).read_text() for file in files}
+    marks = [f'"{page}"', *(f"from {module} import" for module, text in texts.items() if f'"{page}"' in text)]
+    is_client = page == "docs/guides/clients.md"  # The fixture `machine` of tests/clients/ follows this page.
+    return "".join(text for text in texts.values() if any(mark in text for mark in marks) or (is_client and "tests.clients" in text))
+
+
 @pytest.mark.parametrize("page", WITH_COMMANDS)
 def test_every_code_block_of_the_page_is_run_by_a_test(page):
     if page in RUN_WHOLE:
         assert page in (ROOT / RUN_WHOLE[page]).read_text()
         return
-    tests = "".join(file.read_text() for pattern in BY_HEADING for file in ROOT.glob(pattern))
-    assert f'"{page}"' in tests
+    tests = sources_of_tests_for(page)
+    assert tests
     assert [heading for heading, _, _ in sections(page) if f'"{heading}"' not in tests and f"'{heading}'" not in tests] == []

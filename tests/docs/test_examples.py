@@ -2,6 +2,8 @@
 
 import re
 import subprocess
+import sys
+from pathlib import Path
 
 import pytest
 
@@ -9,37 +11,23 @@ from pyovn.lab import load
 from pyovn.lab.page.compare import matches
 from tests.docs.pages import ROOT, blocks, console
 
-NETWORK = """
-switch:
-  web: {subnet: 10.0.1.0/24}
-  db: {subnet: 10.0.2.0/24}
-vm:
-  vm1: {switch: web, host: node1, address: 10.0.1.2, mac: "02:00:00:00:01:02"}
-  vm3: {switch: web, host: node2, address: 10.0.1.3, mac: "02:00:00:00:01:03"}
-  db1: {switch: db, host: node2, address: 10.0.2.2}
-router:
-  r1: {switches: [web, db]}
-"""
-
 
 @pytest.fixture
 def net():
     """The network of the README's picture."""
-    network = load(NETWORK)
-    network.nbctl("acl-add", "db", "to-lport", "1001", "ip4.src == 10.0.1.2 && tcp.dst == 5432", "allow-related")
-    network.nbctl("--wait=hv", "acl-add", "db", "to-lport", "1000", 'outport == "db1" && ip', "drop")
-    return network
+    return load(ROOT / "docs/example.toml")
 
 
-def test_readme_shows_the_real_why_output(net):
-    ((command, shown),) = console("README.md", "pyovn")
-    printed = net.sh("node1", command).out
-    assert matches(shown, printed), printed
+def test_readme_command_prints_the_answer_that_the_readme_shows():
+    (block,) = blocks("README.md", "Ask why", language="console")
+    command, *shown = block.removeprefix("$ ").replace(".venv/bin", str(Path(sys.executable).parent)).splitlines()
+    done = subprocess.run(["sh", "-c", command], cwd=ROOT, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 1 and matches(tuple(shown), done.stdout), done
 
 
 def test_the_make_targets_exist():
-    """Only check that the targets exist: `make test` cannot run itself, and tests/lab/test_tutorials.py runs the demo."""
-    (block,) = blocks("README.md", "Try it")
+    """Only check that the targets exist: `make test` cannot run itself, and tests/lab/test_demo.py runs the demo."""
+    (block,) = blocks("README.md", "pyovn")
     done = subprocess.run(["sh", "-ec", block.replace("make ", "make --question ").replace("#", "|| [ $? = 1 ] #")], cwd=ROOT)
     assert done.returncode == 0
 

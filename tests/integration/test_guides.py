@@ -49,3 +49,14 @@ def test_guides_for_provider_network_firewall_tls_and_host_replacement_work_in_s
         follow(hosts, blocks(REPLACE, "Stop the old machine", "Join the new host"))
         assert hostnames(hosts) == ["host1", "host3"]
         run(hosts, "outside", FLOATING_IP)
+
+
+def test_dhcp_guide_continues_the_tutorial_in_one_shell():
+    needs.need("dhclient", "dig")
+    with machines("host1", "host2") as hosts:
+        # The guide writes to /etc, which the machines share with the real one.
+        run(hosts, "host1", "mkdir /run/upper /run/work; mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work etc /etc")
+        follow_tutorial(hosts)
+        printed = run(hosts, "host1", "".join(blocks("docs/guides/dhcp-dns.md")))
+        assert "10.0.0.100" in printed and printed.split()[-1] == "10.0.0.3"
+        assert "default via 10.0.0.254" in run(hosts, "host1", "ip -n vm2 route")
