@@ -8,8 +8,10 @@ from typing import Any
 import pytest
 
 from pyovn.core.machine import Closed, Progress, Reading, Slow
+from pyovn.ovsdb.data.difference import difference
 from pyovn.ovsdb.engine.history import MAX_COMMITS
 from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode, messages
+from pyovn.ovsdb.serving import monitor
 from pyovn.ovsdb.serving.server import ENOUGH, REQUESTS_A_TURN
 from tests.ovsdb.wires import Client, deliver, empty_database, new_server
 
@@ -493,6 +495,24 @@ def test_commit_is_encoded_only_for_affected_clients():
         Client(server, port).call("monitor_cond", NB, "m", {"Logical_Switch": [{"where": [["name", "==", str(port)]]}]})
     Client(server, 0).call("transact", NB, {**INSERT, "row": {"name": "7"}})
     assert [port for port, session in server.sessions.items() if any(watch.view.updates for watch in session.watches.values())] == [7]
+
+
+def test_differences_of_a_commit_are_computed_once_for_clients_with_different_conditions(monkeypatch):
+    server, computed = new_server(empty_database()), []
+    monkeypatch.setattr(monitor, "difference", lambda *values: computed.append(values) or difference(*values))
+    writer = Client(server, 0)
+    writer.call("transact", NB, *({**INSERT, "row": {"name": str(number)}} for number in range(20)))
+    clients = [Client(server, port) for port in range(1, 11)]
+    for number, each in enumerate(clients):
+        each.call("monitor_cond", NB, "m", {"Logical_Switch": [{"columns": ["external_ids"], "where": [["name", "!=", str(number)]]}]})
+    for value in ("first", "second"):
+        computed.clear()
+        ids = ["map", [["key", value]]]
+        writer.send(Request("transact", [NB, {"op": "update", "table": "Logical_Switch", "where": [], "row": {"external_ids": ids}}], 1))
+        deliver(server, *clients)
+        assert len(computed) == 20
+        for each in clients:
+            assert list(each.updates()[-1][-1][-1]["Logical_Switch"].values()) == [{"modify": {"external_ids": ids}}] * 19
 
 
 def test_memory_for_a_client_that_stops_reading_is_bounded():

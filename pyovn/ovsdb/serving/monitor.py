@@ -2,7 +2,7 @@
 (ovsdb-server(7)).
 
 A `View` is the selection of tables, columns and rows in a monitor request. Clients with equal requests share a view, and each update
-is encoded once for all of them.
+is encoded once for all of them. Views that differ only in their conditions share a commit's `Modifications`.
 """
 
 from __future__ import annotations
@@ -58,6 +58,12 @@ class WatchedColumn:
     events: frozenset[str]
 
 
+Modifications = dict[tuple[Form, tuple[WatchedColumn, ...]], dict[str, msgspec.Raw | None]]
+"""The cache of one commit: for each form and selection of columns, the encoded updates of its modified rows by UUID. None means that none
+of those columns has changed.
+"""
+
+
 @dataclass(frozen=True, slots=True)
 class WatchedTable:
     """One monitored table of a `View`. `matches` tests a row against the monitor's conditions, and is None if all rows match."""
@@ -87,7 +93,7 @@ class View:
         with gc_paused(sum(len(rows) for _, rows in selected) > BULK):
             return encode_json({table.data.schema.name: _new_rows(self.form, table, "initial", rows) for table, rows in selected if rows})
 
-    def update(self, transaction_id: str, changes: Iterable[Change], position: int = 0) -> bytes:
+    def update(self, transaction_id: str, changes: Iterable[Change], position: int = 0, shared: Modifications | None = None) -> bytes:
         """A commit's changes as JSON, or b"" if none is visible; cached for all clients that share the view.
 
         The commit's `position` in the history is part of the cache key, because a relay that switches to a lagging source sees the same
@@ -97,33 +103,40 @@ class View:
         if known is None:
             if len(self.updates) >= CACHED_UPDATES:
                 del self.updates[next(iter(self.updates))]
-            known = self.updates[transaction_id, position] = self.compose(changes)
+            known = self.updates[transaction_id, position] = self.compose(changes, (), shared)
         return known
 
-    def compose(self, changes: Iterable[Change], omitted: Container[str] = ()) -> bytes:
+    def compose(self, changes: Iterable[Change], omitted: Container[str] = (), shared: Modifications | None = None) -> bytes:
         """Encode changes as an update, or b"" if none is visible. New rows of the `omitted` tables are sent without their columns; see
-        `own_rows`.
+        `own_rows`. `shared` is the cache of the commit, if the changes come from a single one.
         """
+        shared = {} if shared is None else shared
         by_table: dict[str, dict[str, Any]] = {}
         for kind, run in groupby(changes, itemgetter(0)):
             table = self.tables.get(kind.__table__)
-            if table is not None and (rows := self._compose(table, run, is_omitted=kind.__table__ in omitted)):
+            if table is not None and (rows := self._compose(table, run, shared, is_omitted=kind.__table__ in omitted)):
                 by_table.setdefault(kind.__table__, {}).update(rows)
         return encode_json(by_table) if by_table else b""
 
-    def _compose(self, table: WatchedTable, changes: Iterable[Change], *, is_omitted: bool) -> dict[str, Any]:
+    def _compose(self, table: WatchedTable, changes: Iterable[Change], shared: Modifications, *, is_omitted: bool) -> dict[str, Any]:
         encode_update = _row_update if self.form == "update" else _row_update2
         updates: dict[str, Any] = {}
         inserted = []
+        modified = shared.setdefault((self.form, table.columns), {})
         for _, uuid, old, new in changes:
             if table.matches is not None:
                 old, new = _if_visible(table, old), _if_visible(table, new)
             if old is None:
                 inserted.append(new)
-            elif (event := "delete" if new is None else "modify") in table.events and (
-                update := encode_update(table, event, old, new)
-            ) is not None:
-                updates[uuid] = update
+            elif new is None:
+                if "delete" in table.events:
+                    updates[uuid] = encode_update(table, "delete", old, None)
+            elif "modify" in table.events:
+                if uuid not in modified:
+                    update = encode_update(table, "modify", old, new)
+                    modified[uuid] = None if update is None else msgspec.Raw(encode_json(update))
+                if (encoded := modified[uuid]) is not None:
+                    updates[uuid] = encoded
         rows = [*filter(None, inserted)] if "insert" in table.events else []
         if is_omitted and self.form != "update":
             return {row.uuid: OMITTED for row in rows} | updates
@@ -315,9 +328,8 @@ def _row2(columns: Iterable[WatchedColumn], event: str) -> Row2:
     return encode_row
 
 
-@lru_cache(maxsize=4)
 def _modification(columns: tuple[WatchedColumn, ...], old: Table, new: Table) -> dict[str, Any] | None:
-    """The differences of a modified row. They are cached, because clients with different conditions get the same ones in turn."""
+    """The differences of a modified row; None if there are none in these columns."""
     row = {}
     for column in columns:
         before, after = getattr(old, column.attribute), getattr(new, column.attribute)

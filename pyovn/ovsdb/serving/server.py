@@ -22,12 +22,13 @@ from pyovn.ovsdb.engine.lock import Locks
 from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, ProtocolError, Reply, Request, decode
 from pyovn.ovsdb.protocol.reconnect import LATE_S
 from pyovn.ovsdb.protocol.undecoded import decode_long
+from pyovn.ovsdb.serving.monitor import Modifications
 from pyovn.ovsdb.serving.rbac import Actor
 from pyovn.ovsdb.serving.request import answer, cancel, run_transaction
 from pyovn.ovsdb.serving.rights import largest_request, may_lock
 from pyovn.ovsdb.serving.served import Forward, Served, ServerState
 from pyovn.ovsdb.serving.serverdb import forget, record, set_connected
-from pyovn.ovsdb.serving.session import Session
+from pyovn.ovsdb.serving.session import Session, Share
 
 log = logging.getLogger("jsonrpc")
 
@@ -212,8 +213,9 @@ class Server(ServerState):
     def committed(self, served: Served, committed: Committed) -> None:
         """Record a commit from any source: queue it for the monitors that it affects, and append it to the history."""
         COMMITS.count += 1
-        for watch, share in served.audience.shares(committed.changes).items():
-            watch.shares[served.history.end] = share
+        modifications: Modifications = {}
+        for watch, changes in served.audience.shares(committed.changes).items():
+            watch.shares[served.history.end] = Share(changes, modifications)
             self._busy[served.audience.sessions[watch]] = None
         served.history.append(committed, trim=False)
         self._new_commits.add(served.name)

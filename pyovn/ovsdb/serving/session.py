@@ -13,13 +13,21 @@ from pyovn.core.machine import NEVER
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.history import History, NetChanges, add_to
 from pyovn.ovsdb.protocol.jsonrpc import Framer, Reply
-from pyovn.ovsdb.serving.monitor import View
+from pyovn.ovsdb.serving.monitor import Modifications, View
 from pyovn.ovsdb.serving.rbac import ANYBODY, Actor
 
 UPDATES = counter("ovsdb_monitor_update")
 
 LARGEST_REQUEST = 256 * 1024 * 1024
 """The maximum size of a client's message in bytes, unless `rights.largest_request` allows more."""
+
+
+@dataclass(slots=True, eq=False)
+class Share:
+    """The changes of one commit for one monitor. All shares of the commit have the same `modifications`, which end with the last."""
+
+    changes: list[list[Change]]
+    modifications: Modifications
 
 
 @dataclass(slots=True, eq=False)
@@ -35,7 +43,7 @@ class Watch:
     position: int
     missed: NetChanges = field(default_factory=dict)
     """The merged changes for this monitor from commits that the history has dropped while the client was slow."""
-    shares: dict[int, list[list[Change]]] = field(default_factory=dict)
+    shares: dict[int, Share] = field(default_factory=dict)
     """The changes not yet sent to this monitor, keyed by the commit's position in the history."""
     omitted: dict[int, Sequence[str]] = field(default_factory=dict)
     """For a commit of this client, the tables whose new rows are sent without contents (see `own_rows`). Keyed by the commit's position
@@ -45,7 +53,7 @@ class Watch:
     def sum_up(self, end: int) -> None:
         """Merge the unsent changes of the commits before position `end` into `missed`."""
         while self.shares and (position := next(iter(self.shares))) < end:
-            add_to(self.missed, _unique_changes(self.shares.pop(position)))
+            add_to(self.missed, _unique_changes(self.shares.pop(position).changes))
 
 
 def _unique_changes(share: list[list[Change]]) -> Iterable[Change]:
@@ -133,8 +141,11 @@ def flush_watches(session: Session, histories: dict[str, History]) -> None:
             watch.missed.clear()
         for position, share in watch.shares.items():
             ident = history.commits[position - history.start].transaction_id
-            changes, omitted = _unique_changes(share), watch.omitted.get(position)
-            update = watch.view.compose(changes, omitted) if omitted else watch.view.update(ident, changes, position)
+            changes, omitted = _unique_changes(share.changes), watch.omitted.get(position)
+            if omitted:
+                update = watch.view.compose(changes, omitted, share.modifications)
+            else:
+                update = watch.view.update(ident, changes, position, share.modifications)
             _queue(session, watch, history.told(ident), update)
         watch.shares.clear()
         watch.omitted.clear()
