@@ -76,6 +76,13 @@ class Session:
     _sent: int = 0
     _packets: list[Bfd] = field(default_factory=list)
     sent_flags: int = 0
+    _offered: Terms = DEFAULT_TERMS
+    """The terms whose intervals the packets carry. They lag behind `terms` until an earlier poll sequence has ended."""
+    _confirmed: Terms = DEFAULT_TERMS
+    """The terms whose intervals the peer is known to have. They lag behind `_offered` during a poll sequence."""
+
+    def __post_init__(self) -> None:
+        self._offered = self._confirmed = self.terms
 
     def receive(self, packet: Bfd, now: float) -> None:
         """Receive a control packet (6.8.6); packets of other sessions are ignored."""
@@ -86,9 +93,11 @@ class Session:
         before = (self.remote.state, self.remote.diagnostic)
         self.remote = packet
         if packet.flags & FINAL:
-            self.is_polling = False
+            self.is_polling, self._confirmed = False, self._offered
         self.expires_at = now + self.detection_s
         self._become(_NEXT_STATE.get((self.state, packet.state), self.state), SIGNALED, now)
+        if not self.is_polling and self._offered != self.terms:
+            self._poll(now)
         if packet.flags & POLL:
             self._send(FINAL, now)
         elif self.next_at > now + self.interval_s:
@@ -124,9 +133,19 @@ class Session:
         if terms.diagnostic != self.terms.diagnostic:
             self.diagnostic = terms.diagnostic
         self.terms = terms
-        if self.state == UP:
-            self.is_polling = True
+        if self.state != UP:
+            self._offered = self._confirmed = terms
+        elif self.is_polling:
+            # New intervals wait, because the answer to the running poll would be taken for their confirmation.
             self.next_at = now
+        else:
+            self._poll(now)
+
+    def _poll(self, now: float) -> None:
+        before = self.detection_s
+        self._offered, self.is_polling, self.next_at = self.terms, True, now
+        # A peer that is asked to send less often does so at once.
+        self.expires_at += self.detection_s - before
 
     @property
     def forwarding(self) -> bool:
@@ -135,8 +154,16 @@ class Session:
 
     @property
     def min_tx_us(self) -> int:
-        """The current minimum send interval."""
-        return self.terms.min_tx_us if self.state == UP else max(self.terms.min_tx_us, SLOW_US)
+        """The current minimum send interval. A longer one applies only when the peer has confirmed it (6.8.3)."""
+        return self._slowed(min(self._offered.min_tx_us, self._confirmed.min_tx_us))
+
+    @property
+    def min_rx_us(self) -> int:
+        """The current minimum receive interval. A shorter one applies only when the peer has confirmed it (6.8.3)."""
+        return max(self._offered.min_rx_us, self._confirmed.min_rx_us)
+
+    def _slowed(self, interval_us: int) -> int:
+        return interval_us if self.state == UP else max(interval_us, SLOW_US)
 
     @property
     def interval_s(self) -> float:
@@ -146,7 +173,7 @@ class Session:
     @property
     def detection_s(self) -> float:
         """The detection time: the session goes down after this many seconds without a packet from the peer."""
-        return self.remote.multiplier * max(self.terms.min_rx_us, self.remote.min_tx_us) / 1e6
+        return self.remote.multiplier * max(self.min_rx_us, self.remote.min_tx_us) / 1e6
 
     def _become(self, state: int, diagnostic: int, now: float) -> None:
         if state == self.state:
@@ -156,14 +183,15 @@ class Session:
             self.is_polling = True
         elif state == DOWN:
             self.diagnostic, self.is_polling = self.terms.diagnostic or diagnostic, False
+            self._offered = self._confirmed = self.terms
         self.state = state
         self.next_at = min(self.next_at, now)
         self.on_change()
 
     def _send(self, flags: int, now: float) -> None:
-        terms, remote = self.terms, self.remote
+        min_tx_us, min_rx_us = self._slowed(self._offered.min_tx_us), self._offered.min_rx_us
         packet = Bfd(
-            self.state, terms.multiplier, self.discriminator, remote.my_discriminator, self.min_tx_us, terms.min_rx_us,
+            self.state, self.terms.multiplier, self.discriminator, self.remote.my_discriminator, min_tx_us, min_rx_us,
             flags=flags, diagnostic=self.diagnostic,
         )  # fmt: skip
         self._packets.append(packet)

@@ -135,3 +135,41 @@ def test_each_state_change_is_reported_once() -> None:
     states.clear()
     wire.run(60)
     assert not states
+
+
+FAST, SLOW_TX, SLOW_RX = Terms(100_000, 100_000), Terms(1_000_000, 100_000), Terms(100_000, 1_000_000)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "peer", "loser"),
+    [(SLOW_RX, FAST, SLOW_RX, 0), (FAST, SLOW_TX, FAST, 0), (SLOW_TX, Terms(1_000_000, 1_000_000), FAST, 1)],
+    ids=["shorter min_rx, poll lost", "longer min_tx, poll lost", "longer min_rx, final lost"],
+)
+@pytest.mark.parametrize("moment", [10.0, 10.3, 10.6])
+def test_session_survives_a_lost_packet_of_a_poll_sequence(before: Terms, after: Terms, peer: Terms, loser: int, moment: float) -> None:
+    wire = Wire((Session(1, before), Session(2, peer)))
+    wire.run(moment)
+    wire.passed.clear()
+    wire.ends[0].offer(after, wire.now)
+    wire.cut = {loser}
+    wire.run(0)
+    wire.cut = set()
+    wire.run(8)
+    assert {packet.state for _, _, packet in wire.passed} == {UP}
+    assert (wire.ends[0].min_tx_us, wire.ends[0].min_rx_us) == after[:2]
+
+
+def test_change_during_a_poll_sequence_gets_a_sequence_of_its_own() -> None:
+    wire = Wire((Session(1, FAST), Session(2, FAST)))
+    ours, theirs = wire.ends
+    wire.run(5)
+    ours.offer(SLOW_RX, wire.now)
+    ours.tick(wire.now)
+    (poll,) = ours.take()
+    theirs.receive(poll, wire.now)
+    ours.offer(SLOW_TX, wire.now)
+    (final,) = theirs.take()
+    ours.receive(final, wire.now)
+    assert ours.is_polling and ours.interval_s == 0.1
+    wire.run(5)
+    assert wire.states == (UP, UP) and (ours.interval_s, theirs.interval_s) == (1.0, 0.1)
