@@ -178,8 +178,9 @@ def test_mtu_request_changes_the_device_and_an_invalid_one_is_reported(veths):
     # ovs-vswitchd does not bring the bridge's internal device up.
     assert "state DOWN" in veths.run("ip", "link", "show", "br0", host="a")
     # An invalid MTU is reported in the `error` column, and the port keeps working.
-    veths.vsctl("a", "set", "interface", "g2", "mtu_request=70000")
-    eventually(lambda: "to MTU 70000 (Invalid argument)" in interface(veths, "g2", "error"))
+    for mtu in (70000, 2**32 - 1):
+        veths.vsctl("a", "set", "interface", "g2", f"mtu_request={mtu}")
+        eventually(lambda mtu=mtu: f"to MTU {mtu} (Invalid argument)" in interface(veths, "g2", "error"))
     assert "3 received" in veths.ping("m1", "10.0.0.2")
 
 

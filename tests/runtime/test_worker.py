@@ -93,3 +93,24 @@ def test_close_finishes_the_queued_changes(seen):
         worker.submit(change)
         worker.turn(loop.now())
     assert seen == [0, 1]
+
+
+def test_exception_in_a_change_ends_neither_its_other_parts_nor_later_changes(worker, seen, left_out):
+    async def part(*texts):
+        seen.append([await in_worker(int, text) for text in texts])
+
+    worker.submit(lambda: together([part("x"), part("1", "2")]))
+    worker.submit(lambda: part("3"))
+    assert worker.loop.run(lambda: "done" in seen, PATIENCE_S)
+    assert seen == [[1, 2], [3], "done"] and len(left_out) == 1
+
+
+def test_chore_that_fails_runs_again(worker, seen, left_out, monkeypatch):
+    monkeypatch.setattr("pyovn.runtime.io.worker.RETRY_S", 0.01)
+    texts = iter("x1")
+
+    async def work():
+        seen.append(await in_worker(int, next(texts)))
+
+    Chore(worker, work).request()
+    assert worker.loop.run(lambda: seen == [1], PATIENCE_S) and len(left_out) == 1

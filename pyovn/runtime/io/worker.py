@@ -15,7 +15,7 @@ from queue import SimpleQueue
 from types import coroutine
 from typing import Any, ParamSpec, TypeAlias, TypeVar
 
-from pyovn.core.failure import LeftOut
+from pyovn.core.failure import LeftOut, log_skipped
 from pyovn.core.machine import NEVER
 from pyovn.runtime.io.loop import Loop
 
@@ -29,6 +29,8 @@ _Outcome: TypeAlias = tuple[object, Exception | None]
 
 CHORE_PAUSE_S = 0.05
 """While changes wait, chores run only at this interval, and so handle the notifications of several changes at once."""
+RETRY_S = 1.0
+"""The time after which work that has failed is tried again."""
 
 
 async def in_worker(function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
@@ -43,15 +45,24 @@ def _hand_over(call: _Call) -> Generator[_Call, Any, Any]:
 
 
 async def together(parts: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
-    """The results of several coroutines that advance in step. Their calls are handed over together, which saves most thread switches."""
+    """The results of several coroutines that advance in step. Their calls are handed over together, which saves most thread switches.
+
+    If one raises an exception, the others are still completed.
+    """
     results: dict[int, T] = {}
+    errors: list[Exception] = []
 
     async def run(number: int, part: Coroutine[Any, Any, T]) -> None:
-        results[number] = await part
+        try:
+            results[number] = await part
+        except Exception as error:
+            errors.append(error)
 
     outcomes: dict[Job, _Outcome] = {run(*each): (None, None) for each in enumerate(parts)}
     while calls := {job: call for job, outcome in outcomes.items() if (call := _resume(job, outcome)) is not None}:
         outcomes = dict(zip(calls, await in_worker(list, map(_outcome_of, calls.values()))))
+    if errors:
+        raise errors[0]
     return [results[number] for number in sorted(results)]
 
 
@@ -79,7 +90,9 @@ def _outcome_of(call: _Call) -> _Outcome:
 
 
 class Worker:
-    """Runs jobs. *Changes* run once and in order. A `Chore` follows the host's state, and runs between changes."""
+    """Runs jobs. *Changes* run once and in order. A `Chore` follows the host's state, and runs between changes. An exception
+    ends only its job, and is logged.
+    """
 
     def __init__(self, loop: Loop, on_changes_done: Callable[[], None], *, has_thread: bool = True) -> None:
         """Without `has_thread`, the calls block the loop. A recording needs that, because it cannot replay the timing of a thread."""
@@ -148,10 +161,9 @@ class Worker:
         self._pause_ends = self.loop.now() + CHORE_PAUSE_S
 
     async def _run_change(self) -> None:
-        try:
+        with LeftOut(lambda: "the rest of a change of the host"):
             await self.changes[0]()
-        finally:
-            self.changes.popleft()
+        self.changes.popleft()
         if not self.changes:
             self._on_changes_done()
 
@@ -174,7 +186,7 @@ class Worker:
 
 class Chore:
     """A job that runs on request, whenever one of `descriptors` is readable, and every `interval_s`. Requests that arrive before it starts
-    cause only one run. An exception is logged.
+    cause only one run. After an exception, it runs again in `RETRY_S`.
     """
 
     def __init__(self, worker: Worker, job: Callable[[], Job], descriptors: Sequence[int] = (), interval_s: float = NEVER) -> None:
@@ -196,8 +208,11 @@ class Chore:
         return is_due
 
     async def run(self) -> None:
-        with LeftOut(lambda: f"the work of {self._job.__qualname__}"):
+        try:
             await self._job()
+        except Exception as error:
+            log_skipped(f"the work of {self._job.__qualname__}", error)
+            self.request(self._worker.loop.now() + RETRY_S)
         self._await_cause()
 
     def cancel(self) -> None:

@@ -7,6 +7,7 @@ next process takes them over.
 
 from __future__ import annotations
 
+import errno
 import hashlib
 import os
 import struct
@@ -15,7 +16,7 @@ from contextlib import suppress
 
 from pyovn.runtime.linux import links
 from pyovn.runtime.linux.links import Link, by_index, by_name
-from pyovn.runtime.linux.netdev import LinkState, NetdevError, name_field, refusal, set_up, silence
+from pyovn.runtime.linux.netdev import LinkState, NetdevError, name_field, refusal, set_up, silence, unless_missing
 from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute
 
 _VETH_INFO_PEER = 1
@@ -87,7 +88,7 @@ class InternalPorts:
 
     def _ask(self, request: bytes) -> Link | None:
         """Query a device over netlink; None if the device does not exist."""
-        try:
+        # The kernel answers EINVAL if the device's namespace has just been deleted.
+        with unless_missing(errno.EINVAL):
             return links.get(self._netlink, request)
-        except OSError:
-            return None
+        return None

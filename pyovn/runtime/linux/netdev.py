@@ -9,7 +9,8 @@ import socket
 import struct
 import time
 from array import array
-from contextlib import closing, suppress
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 
 from pyovn.core.coverage import counter
@@ -45,19 +46,33 @@ class LinkState:
     running: bool
 
 
-def read_link(name: str) -> LinkState | None:
-    """The state of the device `name`, None if it does not exist in this namespace."""
-    LINKS_READ.count += 1
+@contextmanager
+def unless_missing(*also: int) -> Iterator[None]:
+    """Suppress ENODEV, and the error numbers in `also`. Any other `OSError` becomes a `NetdevError`: the device may well exist."""
     try:
+        yield
+    except OSError as error:
+        if error.errno not in (errno.ENODEV, *also):
+            raise refusal(error) from None
+
+
+def is_shortage(reason: str) -> bool:
+    """Whether an error's text says that descriptors or memory are lacking. No notification announces the end of that."""
+    return any(os.strerror(number) in reason for number in (errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN))
+
+
+def read_link(name: str) -> LinkState | None:
+    """The state of the device `name`; None if it does not exist in this namespace, and `NetdevError` if it cannot be read."""
+    LINKS_READ.count += 1
+    with unless_missing():
         request = struct.pack("40s", name_field(name))
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
             (ifindex,) = struct.unpack_from("i", fcntl.ioctl(sock, _SIOCGIFINDEX, request), 16)
             (flags,) = struct.unpack_from("H", fcntl.ioctl(sock, _SIOCGIFFLAGS, request), 16)
             (mtu,) = struct.unpack_from("i", fcntl.ioctl(sock, _SIOCGIFMTU, request), 16)
             mac = fcntl.ioctl(sock, _SIOCGIFHWADDR, request)[18:24]
-    except OSError:
-        return None
-    return LinkState(name, ifindex, mac.hex(":"), mtu, bool(flags & links.IFF_UP), bool(flags & links.IFF_RUNNING))
+        return LinkState(name, ifindex, mac.hex(":"), mtu, bool(flags & links.IFF_UP), bool(flags & links.IFF_RUNNING))
+    return None
 
 
 def must_read_link(name: str) -> LinkState:
@@ -94,7 +109,7 @@ def owner_of(name: str) -> str:
 
 def is_tap(name: str) -> bool:
     """Whether a TAP device with this name exists."""
-    with suppress(OSError), closing(Netlink()) as netlink:
+    with unless_missing(), closing(Netlink()) as netlink:
         return dict(attributes(read_attributes(netlink, name).get(links.IFLA_LINKINFO, b""))).get(links.IFLA_INFO_KIND) == b"tun\0"
     return False
 
@@ -103,7 +118,7 @@ def is_unused_tap(name: str) -> bool:
     """Whether a TAP device with this name exists and no process has it open. Only an open TAP device has a carrier, so this needs no
     access to /dev/net/tun.
     """
-    with suppress(OSError), closing(Netlink()) as netlink:
+    with suppress(OSError, NetdevError), closing(Netlink()) as netlink:
         return is_tap(name) and read_attributes(netlink, name).get(links.IFLA_CARRIER) == b"\0"
     return False
 
@@ -155,6 +170,8 @@ def set_mac(name: str, mac: str) -> None:
 
 
 def set_mtu(name: str, mtu: int) -> None:
+    if mtu >= 1 << 31:
+        raise NetdevError(os.strerror(errno.EINVAL))
     try:
         _ioctl(_SIOCSIFMTU, name, struct.pack("i", mtu))
     except OSError as error:

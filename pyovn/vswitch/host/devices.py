@@ -20,7 +20,7 @@ from pyovn.packet import offload as offloads
 from pyovn.packet.offload import HEADER_SIZE, Offload
 from pyovn.runtime.linux.batch import NUMBER, shared, shared_sender
 from pyovn.runtime.linux.device_users import TYPE_AND_VLAN_ID
-from pyovn.runtime.linux.netdev import NetdevError, disable_lro, name_field, owner_of, refusal, socket_drops, tx_dropped
+from pyovn.runtime.linux.netdev import NetdevError, disable_lro, must_read_link, name_field, owner_of, refusal, socket_drops, tx_dropped
 from pyovn.runtime.linux.socket_buffers import set_buffer_size
 from pyovn.runtime.linux.socket_filter import Program, attach_filter
 from pyovn.vswitch.effects import OffloadedFrame, Transmit, make_offloaded_frame
@@ -296,9 +296,9 @@ def open_packet(name: str, *, send_only: bool = False) -> PacketPort:
     owner = owner_of(name)
     if owner:
         raise NetdevError(f"{os.strerror(errno.EBUSY)}: it is part of {owner}")
+    member = struct.pack("iHH8s", must_read_link(name).ifindex, _PACKET_MR_PROMISC, 0, b"")
     try:
         sock = _bound_socket(name, 0 if send_only else ETH_P_ALL)
-        member = struct.pack("iHH8s", socket.if_nametoindex(name), _PACKET_MR_PROMISC, 0, b"")
         sock.setsockopt(_SOL_PACKET, _PACKET_ADD_MEMBERSHIP, member)
     except OSError as error:
         raise NetdevError(os.strerror(errno.ENODEV if error.errno is None else error.errno)) from None

@@ -145,10 +145,12 @@ class Examiner:
         try:
             (answer,) = self._netlink.request(_GET_ROUTE, question)
             name = socket.if_indextoname(struct.unpack("=I", dict(attributes(answer.body[12:]))[_RTA_OIF])[0])
+            link = read_link(name)
+        except NetdevError as error:
+            return Examined(error=f"could not read network device {name} ({error})")
         except (OSError, KeyError) as error:
             reason = os.strerror(getattr(error, "errno", None) or errno.ENETUNREACH)
             return Examined(error=f"there is no route to remote_ip {address} ({reason})")
-        link = read_link(name)
         carrier = "up" if link is not None and link.running else "down"
         return Examined({"tunnel_egress_iface": name, "tunnel_egress_iface_carrier": carrier})
 

@@ -12,8 +12,9 @@ from functools import partial
 from typing import Any, TypeAlias
 
 from pyovn.core.coverage import counter
+from pyovn.core.failure import LeftOut, log_skipped
 from pyovn.packet.address import format_mac
-from pyovn.runtime.io.worker import Chore, Job, Worker, in_worker, together
+from pyovn.runtime.io.worker import RETRY_S, Chore, Job, Worker, in_worker, together
 from pyovn.runtime.linux import netdev, netlink
 from pyovn.runtime.linux.netdev import LinkState, NetdevError
 from pyovn.vswitch.config.wanted import mac_number
@@ -55,6 +56,10 @@ class _Device:
     """The name of the device that has the port's QoS queues."""
     link: LinkState
     qos: Qos | None = None
+    is_unread: bool = False
+    """Whether the last attempt to read `link` has failed."""
+    is_unshaped: bool = False
+    """Whether a shortage has prevented the last attempt to apply `qos`."""
 
 
 class PortDevices:
@@ -75,6 +80,7 @@ class PortDevices:
         self._batch_change: Callable[[], Job] | None = None
         self._survey = Survey(switch, worker)
         self._watch = netlink.Watch(netlink.LINKS)
+        self._retrying = Chore(worker, self._retry)
 
     def follow_host(self) -> None:
         """Start following the host's notifications, and polling what it does not announce."""
@@ -146,6 +152,8 @@ class PortDevices:
     async def _open_all(self, requests: Sequence[OpenDevice]) -> None:
         """Open devices. The `Switch` hears of them in the order of its requests, which decides their port numbers."""
         if (provider := self.provider) is None:
+            for wanted in requests:
+                self._tell(wanted.interface, DeviceFailed("there is no datapath"))
             return
         requests = [wanted for wanted in requests if wanted.interface not in self.open]
         failed = set()
@@ -173,22 +181,38 @@ class PortDevices:
             log.warning("could not open network device %s (%s)", name, reason)
         self._refusals[name] = reason
         self._tell(name, DeviceFailed(reason))
+        if netdev.is_shortage(reason):
+            self._retry_later()
+
+    def _retry_later(self) -> None:
+        self._retrying.request(self._now() + RETRY_S)
+
+    async def _retry(self) -> None:
+        """Repeat the work that has failed for a reason whose end no notification announces."""
+        await self._check([name for name, device in self.open.items() if device.is_unread])
+        await together([self._shape(name, device.qos) for name, device in self.open.items() if device.is_unshaped])
+        if any(map(netdev.is_shortage, self._refusals.values())):
+            self._switch.receive(None, DevicesChanged(), self._now())
 
     async def _change(self, wanted: SetDevice) -> None:
-        name, error = wanted.interface, await in_worker(_set, wanted)
-        if not wanted.may_fail:
-            self._tell(name, DeviceSet(error))
-        await self._check([name] if name in self.open else [])
-        if (device := self.open.get(name)) and wanted.up not in (None, device.link.up):
-            self._report_link(name, device.link)
-        self._link_requests -= _sets_link(wanted)
+        try:
+            name, error = wanted.interface, await in_worker(_set, wanted)
+            if not wanted.may_fail:
+                self._tell(name, DeviceSet(error))
+            await self._check([name] if name in self.open else [])
+            if (device := self.open.get(name)) and wanted.up not in (None, device.link.up):
+                self._report_link(name, device.link)
+        finally:
+            self._link_requests -= _sets_link(wanted)
 
     async def _close(self, name: str) -> None:
         self._refusals.pop(name, None)
-        await self._release(name, delete=True)
-        self._closing[name] -= 1
-        if not self._closing[name]:
-            del self._closing[name]
+        try:
+            await self._release(name, delete=True)
+        finally:
+            self._closing[name] -= 1
+            if not self._closing[name]:
+                del self._closing[name]
 
     async def _shape_all(self, requests: Sequence[ShapeDevice]) -> None:
         await together(self._shape(*request) for request in requests)
@@ -197,8 +221,11 @@ class PortDevices:
         refused = ""
         if (device := self.open.get(name)) is not None:
             device.qos, refused = qos, await in_worker(shape, device.queued, qos, device.link.mtu)
-        if refused:
-            log.warning("%s", refused)
+            if refused and not device.is_unshaped:
+                log.warning("%s", refused)
+            device.is_unshaped = netdev.is_shortage(refused)
+            if device.is_unshaped:
+                self._retry_later()
         self._tell(name, DeviceShaped(refused))
 
     async def _lose_if_open(self, name: str, device: _Device | None, reason: str) -> None:
@@ -241,7 +268,7 @@ class PortDevices:
         if self.provider is None:
             return
         changed = []
-        for name, link in zip(names, await together(map(self.provider.link, names))):
+        for name, link in zip(names, await together(map(self._link, names))):
             if link is None:
                 await self._lose(name, os.strerror(errno.ENODEV))
             elif link != self.open[name].link:
@@ -249,6 +276,21 @@ class PortDevices:
                 self._report_link(name, link)
                 changed.append(name)
         await together(map(self._examine, changed))
+
+    async def _link(self, name: str) -> LinkState | None:
+        """The state of an open device, or None if it is gone. If it cannot be read, it keeps its last state until a later attempt."""
+        assert self.provider is not None
+        device = self.open[name]
+        try:
+            link = await self.provider.link(name)
+        except (NetdevError, OSError) as error:
+            if not device.is_unread:
+                log.warning("could not read network device %s (%s)", name, _reason(error))
+            device.is_unread = True
+            self._retry_later()
+            return device.link
+        device.is_unread = False
+        return link
 
     def _report_link(self, name: str, link: LinkState) -> None:
         self._tell(name, DeviceChanged(mac_number(link.mac), link.mtu, link.ifindex, link.up, link.running))
@@ -265,17 +307,25 @@ async def _open(provider: Provider, wanted: OpenDevice) -> tuple[_Device | None,
     try:
         await in_worker(remove_policer, name)
         queued = await provider.open_device(name, wanted.kind)
-    except (NetdevError, OSError) as error:
+        link, refused = await provider.link(name), ""
+        if link is not None and (missing := _missing(link, wanted)) != SetDevice(name):
+            refused = await in_worker(_set, missing)
+            link = await provider.link(name)
+        if link is not None:
+            return _Device(wanted.kind, queued, link), refused
+        reason = os.strerror(errno.ENODEV)
+    except Exception as error:
+        # The `Switch` needs an answer in any case, because it does not report the configuration as applied before.
+        if not isinstance(error, NetdevError | OSError):
+            log_skipped(f"the device {name}", error)
+        reason = _reason(error)
+    with LeftOut(lambda: f"the release of the device {name}"):
         await provider.close_device(name, delete=False)
-        return None, str(netdev.refusal(error) if isinstance(error, OSError) else error)
-    link, refused = await provider.link(name), ""
-    if link is not None and (missing := _missing(link, wanted)) != SetDevice(name):
-        refused = await in_worker(_set, missing)
-        link = await provider.link(name)
-    if link is None:
-        await provider.close_device(name, delete=False)
-        return None, os.strerror(errno.ENODEV)
-    return _Device(wanted.kind, queued, link), refused
+    return None, reason
+
+
+def _reason(error: Exception) -> str:
+    return str(netdev.refusal(error) if isinstance(error, OSError) else error)
 
 
 def _sets_link(effect: object) -> bool:

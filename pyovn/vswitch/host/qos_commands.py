@@ -8,7 +8,6 @@ from functools import partial
 from pyovn.core.management import CommandError, Commands, Later
 from pyovn.runtime.io.worker import Worker, in_worker
 from pyovn.runtime.linux.internal import near_end
-from pyovn.runtime.linux.netdev import NetdevError
 from pyovn.vswitch.host.shaping import Class, Usage, queues_of
 from pyovn.vswitch.model.qos import HTB, TYPES
 from pyovn.vswitch.switch import Switch
@@ -38,7 +37,7 @@ def offer_qos(commands: Commands, switch: Switch, worker: Worker) -> None:
 async def _answer(name: str, later: Later) -> None:
     try:
         later.text = await in_worker(_queues_text, name)
-    except NetdevError as error:
+    except Exception as error:
         later.finish(str(error))
     else:
         later.finish()

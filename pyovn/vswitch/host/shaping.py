@@ -6,14 +6,13 @@ Queue N is class 1:N+1 (hexadecimal), below class 1:fffe, which has the device's
 from __future__ import annotations
 
 import logging
-import os
 import socket
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from struct import Struct
 from typing import NamedTuple
 
-from pyovn.runtime.linux.netdev import LinkState, read_link
+from pyovn.runtime.linux.netdev import LinkState, NetdevError, read_link, refusal
 from pyovn.runtime.linux.netlink import CREATE, DUMP, ECHO, EXCLUSIVE, Netlink, attribute, attributes
 from pyovn.vswitch.model.qos import MAX_QUEUES, NOOP, TYPES, Qos, Queue
 
@@ -73,14 +72,15 @@ def shape(name: str, qos: Qos | None, mtu: int = 1500) -> str:
     """Configure exactly these queues on a device with packets of up to `mtu` bytes; returns the error, if any."""
     if qos is not None and qos.kind not in TYPES:
         return f"{name}: QoS type {qos.kind} is not one of {', '.join(TYPES)}"
-    link = read_link(name)
-    if link is None or (qos is not None and qos.kind == NOOP):
+    if qos is not None and qos.kind == NOOP:
         return ""
     try:
-        with closing(Netlink()) as kernel:
-            _shape(kernel, link, qos, mtu)
-    except OSError as error:
-        return f"{name}: could not {'remove its QoS' if qos is None else f'set up QoS {qos.kind}'} ({os.strerror(error.errno or 0)})"
+        if (link := read_link(name)) is not None:
+            with closing(Netlink()) as kernel:
+                _shape(kernel, link, qos, mtu)
+    except (OSError, NetdevError) as error:
+        reason = refusal(error) if isinstance(error, OSError) else error
+        return f"{name}: could not {'remove its QoS' if qos is None else f'set up QoS {qos.kind}'} ({reason})"
     return ""
 
 

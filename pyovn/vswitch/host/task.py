@@ -21,6 +21,7 @@ from pyovn.vswitch.effects import (
     CloseBridge,
     CloseDevice,
     Connect,
+    DevicesChanged,
     Disconnect,
     DisconnectClients,
     Effect,
@@ -84,6 +85,7 @@ class SwitchTask:
         self._has_begun = False
         """Whether the current provider has released the stale ports of a previous process."""
         self._must_renew = False
+        self._choosing = Chore(self.worker, self._choose_again)
         self.is_final = False
         """Whether to delete the kernel's datapath when this process exits."""
         process.at_exit.append(self.close)
@@ -103,7 +105,7 @@ class SwitchTask:
             with LeftOut(lambda: "the upkeep of the datapath"):
                 if not self._has_begun and self.switch.is_settled:
                     self._has_begun = True
-                    self.worker.submit(partial(_release_stale_ports, self._provider))
+                    self.worker.submit(self._provider.release_stale_ports)
                 self._provider.turn(now)
         return self.worker.turn(now) or has_news
 
@@ -193,12 +195,21 @@ class SwitchTask:
     def _choose(self) -> None:
         """Open the best provider. If it replaces another, move the devices and tunnels to it."""
         old = self._provider
-        new = self._provider = open_provider(self._chosen, self._around, old, self._end)
+        try:
+            new = self._provider = open_provider(self._chosen, self._around, old, self._end)
+        except Exception:
+            self._choosing.request(self._now() + RETRY_S)
+            raise
         if new is not old:
             run_blocking(self._devices.move_to(new))
             run_blocking(new.open_tunnels())
             self.switch.use_datapath(new.datapath)
+            self.switch.receive(None, DevicesChanged(), self._now())
         log.info("datapath provider: %s", new.datapath.description)
+
+    async def _choose_again(self) -> None:
+        if self._provider is None and self._chosen.provider:
+            self._ask_to_renew()
 
     def _ask_to_renew(self) -> None:
         if not self._must_renew:
@@ -217,11 +228,6 @@ class SwitchTask:
             self.switch.use_datapath(self.switch.userspace)
             self._provider.close(is_final=is_final)
         self._provider = self._devices.provider = None
-
-
-async def _release_stale_ports(provider: Provider) -> None:
-    with LeftOut(lambda: "the release of the previous process's ports"):
-        await provider.release_stale_ports()
 
 
 async def _import_openflow() -> None:

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
-from pyovn.runtime.io.worker import Job
+from pyovn.core.failure import LeftOut, log_skipped
+from pyovn.runtime.io.worker import RETRY_S, Chore, Job
+from pyovn.runtime.linux.netdev import NetdevError, is_shortage
 from pyovn.vswitch.datapath.interface import DatapathError, PortPending
 from pyovn.vswitch.effects import DevicesChanged
 from pyovn.vswitch.host.provider import ProviderContext
@@ -26,6 +28,7 @@ class TunnelPorts:
         self._results: dict[str, str] = {}
         """The error of each port that was opened for the current configuration, or "". Such a port stays open even without users."""
         self._is_closed = False
+        self._retrying = Chore(self._worker, self._retry)
 
     def add(self, port: BridgePort) -> None:
         """Like `Datapath.add_port`."""
@@ -65,10 +68,15 @@ class TunnelPorts:
     def close(self) -> None:
         """Abandon the queued changes."""
         self._is_closed = True
+        self._retrying.cancel()
+
+    async def _retry(self) -> None:
+        self._switch.receive(None, DevicesChanged(), self._loop.now())
 
     async def _open_and_report(self, name: str, kind: Kind, udp_port: int) -> None:
         # Close the unused ports first, because one of them may have the same UDP port.
-        await self._close_unused()
+        with LeftOut(lambda: "the removal of unused tunnel ports"):
+            await self._close_unused()
         if not self._is_closed:
             await self._open(name, kind, udp_port)
         self._queued.remove(name)
@@ -77,8 +85,12 @@ class TunnelPorts:
     async def _open(self, name: str, kind: Kind, udp_port: int) -> None:
         try:
             await self._open_port(name, kind, udp_port)
-        except DatapathError as error:
+        except Exception as error:
+            if not isinstance(error, DatapathError | NetdevError):
+                log_skipped(f"the tunnel port {name}", error)
             self._results[name] = str(error)
+            if is_shortage(str(error)):
+                self._retrying.request(self._loop.now() + RETRY_S)
         else:
             self._results[name], self.users[name] = "", 0
 

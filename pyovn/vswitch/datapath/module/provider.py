@@ -167,9 +167,10 @@ class ModuleProvider:
         return None if port is None else await in_worker(self._read_link, name, port)
 
     def _read_link(self, name: str, port: vports.Port) -> LinkState | None:
-        try:
+        attrs = None
+        with netdev.unless_missing():
             attrs = parsed(self._families.request(self._families.vport, Cmd.GET, u32(Vport.PORT_NO, port.number)))
-        except OSError:
+        if attrs is None:
             return None
         if not port.is_internal:
             state = netdev.read_link(name) if _name_in(attrs) == name and vports.is_attached(self._families, name) else None

@@ -12,6 +12,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 
 from pyovn.runtime.linux import links, netdev
+from pyovn.runtime.linux.netdev import unless_missing
 from pyovn.runtime.linux.netlink import CREATE, ECHO, EXCLUSIVE, Netlink, attribute
 from pyovn.vswitch.datapath.module import uapi
 from pyovn.vswitch.datapath.module.encoding import u32
@@ -69,7 +70,7 @@ def is_attached(families: Families, name: str) -> bool:
     """Whether the device with this name belongs to the datapath. The vport alone does not show this, because it outlives a deleted or
     moved device for a moment.
     """
-    with suppress(OSError), closing(Netlink()) as netlink:
+    with unless_missing(), closing(Netlink()) as netlink:
         return links.get(netlink, links.by_name(name)).attributes.get(links.IFLA_MASTER) == U32.pack(families.ifindex)
     return False
 
