@@ -84,6 +84,19 @@ def test_running_northd_fills_a_lost_southbound_database_with_the_same_keys():
     assert keys(pair) == before
 
 
+@pytest.mark.parametrize("name", ["0", "z"])
+def test_port_does_not_get_its_former_key_back_if_another_binding_has_it_now(name):
+    """A restored southbound database can have given the key to another port, whose hosts still use it."""
+    pair = with_host()
+    lost = add(pair, name)
+    bindings = {row.logical_port: by_uuid(row.uuid) for row in pair.southbound(sb.PortBinding)}
+    restoration = [Delete(sb.PortBinding, bindings[name]), Update(sb.PortBinding, bindings["a"], {"tunnel_key": lost})]
+    assert pair.sb.transact(restoration).error is None
+    pair.northd.compare_everything()
+    pair.northd.tick(0.0)
+    assert keys(pair) == {"sw": 1, "a": lost, name: lost + 1}
+
+
 @pytest.mark.parametrize(("encap", "expected"), [("geneve", {"sw": 4096, "a": 2048}), ("vxlan", {"sw": 1, "a": 1})])
 def test_keys_fit_vxlan_before_the_hosts_have_returned_to_a_lost_database(encap, expected):
     pair = with_host(encap, external_ids={LAST: "2047"})

@@ -157,6 +157,22 @@ def test_port_that_joins_too_many_groups_loses_only_its_own():
     assert receivers(board, "p1", data(GROUP)) == "p2"
 
 
+def test_repeated_report_makes_a_group_the_last_to_be_displaced():
+    board = snooping_board(table_size="10", disable_flood_unregistered="true")
+    for low in (*range(10), 0, 10):
+        board.send("p2", join(f"239.2.2.{low}"))
+    assert [receivers(board, "p1", data(f"239.2.2.{low}")) for low in range(3)] == ["p2", "", "p2"]
+
+
+def test_repeated_report_does_not_delay_the_expiry_of_other_groups():
+    board = snooping_board(aging_time="200", disable_flood_unregistered="true")
+    for board.now, group in ((0, GROUP), (10, GROUP6), (100, GROUP)):
+        board.send("p2", join(group))
+    board.now = 211
+    board.settle()
+    assert [receivers(board, "p1", data(group)) for group in (GROUP, GROUP6)] == ["p2", ""]
+
+
 @pytest.mark.parametrize("frame", [join(GROUP), record(GROUP, TO_EXCLUDE), join(GROUP6), record(GROUP6, TO_EXCLUDE)])
 def test_damaged_report_joins_nothing(frame):
     board = snooping_board()

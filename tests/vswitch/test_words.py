@@ -117,6 +117,25 @@ def test_tunnel_option_of_more_than_eight_bytes_needs_the_other_translation(rule
     assert not compare(board.switch.ofproto, board.switch.ofproto.ingress_ports["g1"].point, flow)
 
 
+OVERWRITING = (
+    "ct_clear", "set_field:10.9.9.9->ip_dst", "set_field:02:00:00:00:00:09->eth_dst", "set_field:7->pkt_mark", "mod_vlan_vid:7",
+    "set_field:7->reg0", "set_field:9->udp_dst",
+)  # fmt: skip
+
+
+@pytest.mark.parametrize("action", OVERWRITING)
+@pytest.mark.parametrize("scope", ["clone({},2)", "clone(clone({}),2)", "clone({},resubmit(,3))"])
+def test_fields_that_a_clone_has_overwritten_are_matched_again_after_it(scope, action):
+    board = make_board("p1", "p2", "p3")
+    board.add("udp actions=ct(table=1)")
+    board.add(f"table=1,udp actions={scope.format(action)},resubmit(,2)")
+    unicast = "dl_dst=00:00:00:00:00:00/01:00:00:00:00:00"
+    board.add(f"table=2,udp,ct_state=+trk+new,nw_dst=10.0.0.2,{unicast},vlan_tci=0,pkt_mark=0,reg0=0,tp_dst=2 actions=3")
+    assert "p3" in [name for name, _ in board.send("p1", udp("10.0.0.1", "10.0.0.2", 1, 2))]
+    ofproto = board.switch.ofproto
+    assert [compare(ofproto, megaflow.point, megaflow.key) for megaflow in list(ofproto.changes.every)] == [True, True]
+
+
 def test_all_traffic_of_an_ovn_network_fits_into_words():
     net = load("hosts = 2")
     web, store = net.switch("web", "10.0.0.0/24"), net.switch("store", "10.0.1.0/24")

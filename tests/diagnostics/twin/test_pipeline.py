@@ -63,6 +63,13 @@ def test_pipeline_confirms_a_no_and_the_answer_keeps_its_row(tenants):
     assert answer["pipeline"] == ["request: a → node1 → node2 (lost)", "the request gets no further than node2"]
 
 
+def test_connection_that_loses_its_segments_after_the_handshake_does_not_work():
+    lab = serving(TENANTS)
+    change(lab, "acl-add red to-lport 1000 'tcp.dst == 80 && tcp.flags == 0x000/0x002' drop")
+    status, answer = ask(lab, "a c tcp/80")
+    assert status != 0 and answer["pipeline"][-1] == "the sender's second packet gets no further than node2"
+
+
 def test_real_databases_stay_as_they_are(tenants):
     tables = sb.Chassis, sb.PortBinding, sb.MACBinding, sb.HAChassisGroup
     before = [tenants.rows(table) for table in tables]
