@@ -92,9 +92,8 @@ def test_acl_blocks_a_forward(site, operator):
     operator.repair(asked, f"internet {FORWARD} tcp/443", "network ACLs of web", CIDR=f"{UPLINK}/32")
 
 
-def test_forward_lacks_the_port(site, operator):
-    asked = Connection(site.outside, FORWARD, "tcp/80")
-    operator.repair(asked, f"internet {FORWARD} tcp/80", f"network forward {FORWARD}", "forward port add", CIDR=f"{UPLINK}/32")
+def test_forward_lacks_the_port(operator):
+    operator.ask(f"internet {FORWARD} tcp/80", f"network forward or load balancer {FORWARD}", "add the port tcp/80")
 
 
 def test_instance_has_no_forward(site, operator):

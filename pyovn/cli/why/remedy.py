@@ -76,6 +76,8 @@ def tried(
         return replace(found, effect=f"a copy of the database rejects the fix: {error}")
     is_enough = after.reached and after.always is not False
     effect = "the traffic passes in a test copy of the network" if is_enough else f"not enough; in a test copy, {after.sentence}"
+    if is_enough and not all(each.startswith("ovn-nbctl ") for each in commands):
+        effect += ", assuming that the cloud writes the expected rows"
     if is_enough and after.always is None:
         effect += ", but perhaps not through every backend or route"
     if is_enough and OTHER_ZONE in after.sentence:

@@ -63,7 +63,9 @@ def _details(answer: Answer) -> Iterator[str]:
         "path": [" → ".join(map(_place, answer.way))],
         "back": [] if is_mirrored else [" → ".join(map(_place, answer.back))],
         "hosts": answer.pipeline,
-        "row": [f"{answer.row.table} {answer.row.name}, column {answer.row.column}"] if answer.row and not answer.owner else [],
+        "row": [f"{answer.row.table} {answer.row.name}, column {answer.row.column}"]
+        if answer.row and (answer.advice or not answer.owner)
+        else [],
         "packet": [answer.packet],
         "owner": answer.owner,
         "passes": [answer.passes],

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from enum import IntEnum
 from typing import TypeAlias
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.clouds import needs
 from pyovn.diagnostics.clouds.needs import Allow, Need
 from pyovn.diagnostics.database.fetch import elements
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
 from pyovn.diagnostics.network.words import CIDR, Command, any_address, cidr_note, command, notes_of
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
@@ -55,6 +56,10 @@ class Cloud:
         """The cloud's object behind one of its rows, such as `floating IP ID`; empty if there is none."""
         return ""
 
+    def describe_holder(self, table: type[Table], name: str, acl_ids: Ids) -> str:
+        """Like `describe`, for the switch or port group that has an ACL with these `external_ids`."""
+        return self.describe(table, name, {})
+
     def display_name(self, port: str, ids: Ids, dns_name: str) -> str:
         """The most readable name of one of the cloud's ports."""
         return dns_name
@@ -95,18 +100,41 @@ class Cloud:
         """The DNS server of the machines that get none by DHCP."""
         return ""
 
-    def advice(self, subject: str = "") -> str:
-        """The advice for a cause that has no `Fix`."""
-        return f"correct {subject or 'this'} in {self.title}, which would revert a change in OVN"
+    def reaction(self) -> str:
+        """The end of a sentence about the cloud that tells why a change must be made there."""
+        return "would revert a change in OVN"
+
+    def advice(self, direct: Sequence[Command], subject: str = "") -> str:
+        """The advice for a cause that has no `Fix`. `direct` would correct it in the northbound database."""
+        changes = " and ".join(f"`{command(*each.words)}`" for each in direct if each.words)
+        advice = f"correct {subject or 'this'} in {self.title}, which {self.reaction()}"
+        return f"{advice}; it has to make the change that {changes} makes" if changes else advice
 
     def fix(self, network: ReadNetwork, need: Need, direct: Command) -> Fix:
-        """The cloud's way to meet a need. `direct` would meet it in the northbound database."""
+        """The cloud's way to meet a need. `direct` would meet it in the northbound database. It has commands only if the rows prove
+        that they are of the kind to which these commands apply.
+        """
         return Fix()
+
+    def fix_for(self, network: ReadNetwork, direct: Command) -> Fix:
+        """Like `fix`, unless the port or router that would be changed is not the cloud's."""
+        match direct.need:
+            case None:
+                return Fix()
+            case needs.EnablePort(port=port) | needs.EnableDhcp(port=port) | needs.AllowAddress(port=port) | needs.Connect(port=port):
+                is_own = port.kind not in OUTWARD and self.owns(port.name, ids_of(network, nb.LogicalSwitchPort, name=port.name))
+            case needs.Publish(port=port):
+                is_own = self.owns(port.name, ids_of(network, nb.LogicalSwitchPort, name=port.name))
+            case needs.EnableRouter(router=router) | needs.RemoveRoute(router=router) | needs.Masquerade(router=router):
+                is_own = self.owns(router, ids_of(network, nb.LogicalRouter, name=router))
+            case _:
+                is_own = True
+        return self.fix(network, direct.need, direct) if is_own else Fix()
 
     def fix_line(self, network: ReadNetwork, direct: Command, subject: str) -> str:
         """The replacement for a northbound change as one line for the shell, with its notes or the advice as a comment."""
-        fix = self.fix(network, direct.need, direct) if direct.need else Fix()
-        comment = "; ".join(notes_of(fix.commands) if fix.commands else (fix.advice or self.advice(subject), *direct.notes))
+        fix = self.fix_for(network, direct)
+        comment = "; ".join(notes_of(fix.commands) if fix.commands else (fix.advice or self.advice([direct], subject), *direct.notes))
         return f"{' && '.join(fix.commands)}  # {comment}".removesuffix("  # ").lstrip()
 
 

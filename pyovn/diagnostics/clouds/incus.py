@@ -11,14 +11,15 @@ from collections.abc import Iterable
 from pyovn.diagnostics.clouds import needs
 from pyovn.diagnostics.clouds.cloud import Cloud, Fix, Ids, Rank, address_match, causing, placeholder_notes, port_groups, with_port
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import Command, called, command
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 
 _ALLOW_PRIORITY = 300
-"""Rules that drop or reject have higher priorities, and default actions lower ones."""
+"""Rules that drop or reject have higher priorities, and default actions lower ones. Incus has port groups `*_reversed` in which a rule
+that allows comes first.
+"""
 _INSTANCE = "-instance-"
 
 
@@ -45,7 +46,7 @@ class Incus(Cloud):
         if name.startswith(f"{self._prefix}_acl"):
             return f"network ACL #{_id(name)}"
         if table is nb.LoadBalancer:
-            return f"network forward {name.partition('-lb-')[2].rpartition('-')[0]}"
+            return f"network forward or load balancer {name.partition('-lb-')[2].rpartition('-')[0]}"
         if _INSTANCE in name:
             return f"instance {name}"
         return f"network #{_id(name or ids.get(f'{self._prefix}_switch', ''))}"
@@ -66,8 +67,10 @@ class Incus(Cloud):
                 return Fix(advice=f"set ipv{6 if ':' in address else 4}.dhcp=true in network #{_id(port.name)}, and restart the instance")
             case needs.Publish() if direct.is_complete:
                 return self._add_forward(need)
-            case needs.Listen():
-                return self._add_forward_port(need)
+            case needs.Listen(protocol=protocol, number=number, address=address):
+                # A forward and a load balancer have the same rows.
+                lookup = f"`{self._client} network forward list` has {address} if it is a forward"
+                return Fix(advice=f"add the port {protocol}/{number} to that forward or load balancer; {lookup}")
         return Fix()
 
     def _command(self, rows: Iterable[object] | None, line: str, row: str, notes: Iterable[str] = ()) -> Command:
@@ -84,6 +87,9 @@ class Incus(Cloud):
 
     def _add_rule(self, network: ReadNetwork, need: needs.Allow) -> Fix:
         """Add a rule with both addresses. One rule at either end suffices, but an egress rule applies only on the sender's host."""
+        if found := re.search(rf"@{self._prefix}_acl(\d+)_(ingress|egress)_reversed\b", need.acl.match):
+            reason = "it outranks the other rules for a NIC whose default action is allow"
+            return Fix(advice=f"add an {found[2]} rule with action=allow to network ACL #{found[1]}; {reason}")
         if need.acl.priority >= _ALLOW_PRIORITY:
             return Fix(advice="no rule that allows can outrank that rule; narrow or remove it")
         way, port, field = "ingress", need.outport, "outport"
@@ -111,15 +117,7 @@ class Incus(Cloud):
         line = f"network forward port add NETWORK LISTEN_ADDRESS {need.protocol} {need.number} {need.address}"
         return Fix(fact, (create, self._command(rows, line, need.router)))
 
-    def _add_forward_port(self, need: needs.Listen) -> Fix:
-        targets = set(map(without_port, ",".join(need.balancer.vips.values()).split(",")))
-        if len(targets) != 1 or need.protocol not in ("tcp", "udp"):
-            return Fix(advice=f"choose a target, and add {need.protocol}/{need.number} to the forward")
-        name, target = need.balancer.name, targets.pop()
-        line = f"network forward port add NETWORK {need.address} {need.protocol} {need.number} {target}"
-        return Fix(commands=(self._command(self._forward_rows(need, name, need.address, target), line, name),))
-
-    def _forward_rows(self, need: needs.Publish | needs.Listen, row: str, listen: str, target: str) -> list[str]:
+    def _forward_rows(self, need: needs.Publish, row: str, listen: str, target: str) -> list[str]:
         """A forward is a load balancer on the router and the inner switch of the network that the name `row` belongs to."""
         stem = f"{self._prefix}-net{_id(row)}"
         name = f"{stem}-lb-{listen}-{need.protocol}"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pyovn.diagnostics.clouds.cloud import Cloud, Ids, Rank
 from pyovn.diagnostics.clouds.incus import Incus
 from pyovn.diagnostics.clouds.kubernetes import Kubernetes
+from pyovn.diagnostics.clouds.marked import marked_by
 from pyovn.diagnostics.clouds.openstack import OpenStack
 from pyovn.ovsdb.row import Table
 
@@ -13,13 +14,19 @@ CLOUDS = (OpenStack(), Kubernetes(), Incus("Incus", "incus", "incus admin"), Inc
 
 def owner_of(name: str, ids: Ids) -> Cloud | None:
     """The cloud that has made a row."""
-    return next((cloud for cloud in CLOUDS if cloud.owns(name, ids)), None)
+    return next((cloud for cloud in CLOUDS if cloud.owns(name, ids)), None) or marked_by(ids)
 
 
 def describe(table: type[Table], name: str, ids: Ids) -> str:
     """The cloud's object behind a row; empty if there is none."""
     cloud = owner_of(name, ids)
     return cloud.describe(table, name, ids) if cloud else ""
+
+
+def describe_holder(table: type[Table], name: str, acl_ids: Ids) -> str:
+    """The cloud's object behind the switch or port group that has an ACL with these `external_ids`; empty if there is none."""
+    cloud = owner_of(name, {})
+    return cloud.describe_holder(table, name, acl_ids) if cloud else ""
 
 
 def display_name(port: str, ids: Ids, dns_name: str = "") -> str:

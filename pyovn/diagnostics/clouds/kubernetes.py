@@ -34,6 +34,7 @@ _OWN = "k8s.ovn.org/"
 _KIND, _NAME, _SERVICE = f"{_OWN}owner-type", f"{_OWN}name", f"{_OWN}owner"
 _POLICIES = ("NetworkPolicy", "AdminNetworkPolicy", "BaselineAdminNetworkPolicy")
 _DEFAULT, _PRIMARY = "default", "primary"
+_DEFAULT_CONTROLLER = "default-network-controller"
 _LABEL, _MAX_LABEL = "pyovn/pod", 63
 """A NetworkPolicy selects pods by their labels, which OVN does not have. So a fix adds this one."""
 
@@ -57,7 +58,8 @@ class Kubernetes(Cloud):
         if _SERVICE in ids:
             return f"{ids.get(f'{_OWN}kind', 'Service')} {ids[_SERVICE]}"
         if kind == "NetpolNamespace":
-            return f"the NetworkPolicies of the namespace {title}"
+            is_default = ids.get(f"{_OWN}owner-controller", _DEFAULT_CONTROLLER) == _DEFAULT_CONTROLLER
+            return f"the {'NetworkPolicies' if is_default else 'network policies'} of the namespace {title}"
         if kind == "EgressFirewall":
             return f"egress[{ids.get('rule-index', '')}] of the EgressFirewall of the namespace {title}"
         if kind in _POLICIES:
@@ -163,7 +165,14 @@ def _add_policy(network: ReadNetwork, need: needs.Allow) -> Fix:
         return Fix()
     owners = [ids_of(network, nb.PortGroup, uuid=group.uuid) for group in port_groups(network, port)]
     policies = sorted(ids.get(_NAME, "").replace(":", "/") for ids in owners if ids.get(_KIND) == "NetworkPolicy")
-    fact = f"{pod} is selected by NetworkPolicy {some_of(policies)}, and no {way} rule allows it"
+    role = _role(network, port)
+    kind = {_DEFAULT: "NetworkPolicy", _PRIMARY: "NetworkPolicy", "secondary": "MultiNetworkPolicy"}.get(role, "the policy")
+    fact = f"{pod} is selected by {kind} {some_of(policies)}, and no {way} rule allows it"
+    if role not in (_DEFAULT, _PRIMARY):
+        # ovn-kubernetes writes the same rows for both kinds. A NetworkPolicy would isolate the pod on its primary network.
+        attachment = ids_of(network, nb.LogicalSwitchPort, name=port.name).get(f"{_OWN}nad", "this network")
+        otherwise = "" if role else ", or in a NetworkPolicy if that is the pod's primary network"
+        return Fix(fact, advice=f"add an {way} rule that allows it in a MultiNetworkPolicy for {attachment}{otherwise}")
     if not need.number:
         return Fix(fact, advice="a NetworkPolicy can allow this only with a rule without ports, which allows all protocols")
 
@@ -214,7 +223,8 @@ def _add_firewall_rule(network: ReadNetwork, need: needs.Allow) -> Fix:
 
 
 def _add_service_port(network: ReadNetwork, need: needs.Listen) -> Fix:
-    balancer, service = need.balancer, ids_of(network, nb.LoadBalancer, uuid=need.balancer.uuid).get(_SERVICE)
+    balancer, ids = need.balancer, ids_of(network, nb.LoadBalancer, uuid=need.balancer.uuid)
+    service = ids.get(_SERVICE) if ids.get(f"{_OWN}kind") == "Service" else None
     if not service or not balancer.name.endswith(f"_{need.protocol.upper()}_cluster") or not all(balancer.vips.values()):
         return Fix(advice=f"use one of these ports, or add {need.protocol}/{need.number} to a Service")
     rows: list[object] = []

@@ -12,6 +12,7 @@ class Allow(Need, frozen=True):
     """Allow a packet that an ACL has dropped between two ports of a switch."""
 
     acl: nb.ACL
+    """A row without a uuid if no ACL has dropped the packet."""
     inport: LogicalPort | None
     outport: LogicalPort | None
     version: int

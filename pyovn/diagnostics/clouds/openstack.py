@@ -13,7 +13,7 @@ from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import Command, called
 from pyovn.ovsdb.data.types import is_uuid
-from pyovn.ovsdb.row import Table
+from pyovn.ovsdb.row import NO_UUID, Table
 from pyovn.schemas import nb
 
 _RULE_PRIORITY = 1002
@@ -21,7 +21,12 @@ _CLIENT_PORTS = 32768, 65535
 """The source ports of Linux and Windows."""
 _GROUP_LENGTH = len("pg_") + 36
 _PROJECT = "neutron:project_id"
+_GROUP, _FIREWALL_RULE = "neutron:security_group_id", "neutron:firewall_rule_id"
+_DEFAULT_DROP = "neutron_pg_drop"
+"""The port group whose ACLs drop the packets that no security group allows."""
 _KIND_BY_KEY = {
+    _FIREWALL_RULE: "firewall rule",
+    "neutron:firewall_group_id": "firewall group",
     "neutron:security_group_rule_id": "rule",
     "neutron:fip_id": "floating IP",
     "subnet_id": "subnet",
@@ -39,7 +44,7 @@ _KIND_BY_TABLE = {
 
 
 def _is_group(name: str) -> bool:
-    """Whether a port group or an address set is named after the UUID of a security group."""
+    """Whether a port group or an address set is named after the UUID of a security group or a firewall group."""
     return name.startswith("pg_") and [len(part) for part in name.split("_")[1:6]] == [8, 4, 4, 4, 12]
 
 
@@ -61,6 +66,9 @@ class OpenStack(Cloud):
             if ids.get(key):
                 return f"{kind} {ids[key]}"
         return f"{_KIND_BY_TABLE[table]} {_id(name)}" if table in _KIND_BY_TABLE else ""
+
+    def describe_holder(self, table: type[Table], name: str, acl_ids: Ids) -> str:
+        return f"firewall group {_id(name)}" if _FIREWALL_RULE in acl_ids and _is_group(name) else self.describe(table, name, {})
 
     def display_name(self, port: str, ids: Ids, dns_name: str) -> str:
         owner, device = ids.get("neutron:device_owner", ""), ids.get("neutron:device_id")
@@ -143,13 +151,23 @@ def _router(network: ReadNetwork, name: str) -> str:
     return f"router {ids_of(network, nb.LogicalRouter, name=name).get('neutron:router_name') or _id(name)}"
 
 
+def _is_security_group(network: ReadNetwork, group: nb.PortGroup) -> bool:
+    return _is_group(group.name) and _GROUP in ids_of(network, nb.PortGroup, uuid=group.uuid)
+
+
 def _add_rule(network: ReadNetwork, need: needs.Allow) -> Fix:
     """Add a rule to the port's smallest security group."""
     is_ingress = need.acl.direction == "to-lport"
     port, way = (need.outport, "ingress") if is_ingress else (need.inport, "egress")
+    if _FIREWALL_RULE in need.acl.external_ids:
+        return Fix(advice=f"put a rule that allows it into the {way} policy of that firewall group, before any rule that denies it")
     if port is None or need.acl.priority >= _RULE_PRIORITY:
         return Fix(advice="no security group rule outranks this ACL; change the firewall rule behind it, or remove it if it has none")
-    groups = [group for group in port_groups(network, port) if _is_group(group.name)]
+    holder = network.northbound.one(nb.PortGroup, "acls", need.acl.uuid)
+    is_default = need.acl.uuid == NO_UUID or (holder is not None and holder.name == _DEFAULT_DROP)
+    if not is_default and not (holder and _is_security_group(network, holder)):
+        return Fix()
+    groups = [group for group in port_groups(network, port) if _is_security_group(network, group)]
     if not groups:
         return Fix(f"{called(port)} has port security, but no security group", advice="give its port a security group that allows it")
     rules = network.northbound.among(nb.ACL, "_uuid", [acl for group in groups for acl in group.acls])
@@ -193,9 +211,11 @@ def _project(network: ReadNetwork, port: LogicalPort) -> str | None:
 
 
 def _remove_route(network: ReadNetwork, need: needs.RemoveRoute, direct: Command) -> Fix:
-    route = need.route
-    if "neutron:is_ext_gw" in ids_of(network, nb.LogicalRouterStaticRoute, uuid=route.uuid):
+    route, ids = need.route, ids_of(network, nb.LogicalRouterStaticRoute, uuid=need.route.uuid)
+    if "neutron:is_ext_gw" in ids:
         return Fix(advice="correct the gateway of the external subnet")
+    if "neutron:is_static_route" not in ids:
+        return Fix(advice=f"remove the route to {route.ip_prefix} via {route.nexthop}: in Neutron if the router has it there, else in OVN")
     setting, note = f"destination={route.ip_prefix},gateway={route.nexthop}", f"this reroutes all traffic to {route.ip_prefix}"
     return _fix("", direct.words, "router remove route --route", setting, _id(need.router), note=note)
 
@@ -205,8 +225,20 @@ def _enable_snat(network: ReadNetwork, need: needs.Masquerade) -> Fix:
     if router is None or any(rule.type == "snat" for rule in network.northbound.among(nb.NAT, "_uuid", router.nat)):
         return Fix(advice="attach the sender's subnet to this router, or set ovn_router_indirect_snat in Neutron's configuration")
     fact = f"the sender has no floating IP, and SNAT is disabled on {_router(network, need.router)}"
+    if sum(_is_gateway(network, port) for port in network.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)) > 1:
+        return Fix(fact, advice="enable SNAT on the router, and name all its external gateways, because Neutron removes the others")
     rows = "lr-nat-add", need.router, "snat", need.external, "0.0.0.0/0"
     return _fix(fact, rows, "router set --enable-snat --external-gateway", _id(need.uplink), _id(need.router))
+
+
+def _is_gateway(network: ReadNetwork, port: nb.LogicalRouterPort) -> bool:
+    """Whether a router port may be an external gateway. Older releases do not mark them."""
+    mark = ids_of(network, nb.LogicalRouterPort, uuid=port.uuid).get("neutron:is_ext_gw")
+    if mark is not None:
+        return mark.lower() == "true"
+    own = network.port(port.name)
+    side = network.peer(own) if own else None
+    return side is None or bool(network.localnets(side.datapath))
 
 
 def _associate(need: needs.Publish, direct: Command) -> Fix:

@@ -10,6 +10,7 @@ from typing import NamedTuple
 from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.daemons import local_northd
 from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.services import with_own_service
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.schemas import sb
@@ -51,7 +52,7 @@ class LocalFault(NamedTuple):
 def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
     """The faults on this machine: that of `ovn-northd` if it should run here, and with `as_host` the findings of the `CHECKS`."""
     if node.expects_northd and (finding := local_northd(node)):
-        yield LocalFault("", "", finding)
+        yield LocalFault("", "", with_own_service(node, finding))
     if not as_host or not node.is_host:
         return
     # Import late: a central node does not need these modules, and loading them would delay every answer.

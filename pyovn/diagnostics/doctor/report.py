@@ -9,6 +9,7 @@ from typing import NamedTuple
 from pyovn.diagnostics.doctor import daemons, datapath, listeners, mtus, optional, physical, port_config, ports, probes, redundancy, tunnels
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.owners import with_owners_fix
+from pyovn.diagnostics.doctor.services import with_own_service
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, Note
 
 Test = Callable[[Node], Iterator[Finding]]
@@ -139,7 +140,7 @@ def result_of(name: str, check: Test, node: Node) -> Result:
             # A daemon whose socket this user may not open seems not to answer, but may well be healthy.
             if finding.evidence.endswith(_DENIED):
                 raise CannotCheck(f"{finding.evidence}; run pyovn doctor as root")
-            (notes if isinstance(finding, Note) else findings).append(with_owners_fix(node, finding))
+            (notes if isinstance(finding, Note) else findings).append(with_own_service(node, with_owners_fix(node, finding)))
     except CannotCheck as error:
         return Result(name, findings, str(error), notes)
     return Result(name, findings, "", notes)

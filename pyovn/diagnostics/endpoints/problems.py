@@ -32,7 +32,7 @@ def with_owners_fixes(problems: Iterable[Problem], northbound: Store, southbound
             yield problem._replace(remedy=cloud.fix_line(network, direct, ""))
         else:
             is_changed = problem.row in direct.words or problem.uuid in direct.words
-            yield problem._replace(remedy=f"# {cloud.advice(describe(table, name, ids) if table and is_changed else '')}")
+            yield problem._replace(remedy=f"# {cloud.advice([direct], describe(table, name, ids) if table and is_changed else '')}")
 
 
 def _is_owned(northbound: Store, port: str) -> bool:

@@ -8,7 +8,7 @@ from enum import IntEnum
 
 from pyovn.catalogue.upstream import Difference, optional_groups
 from pyovn.core.listing import some_of
-from pyovn.diagnostics.clouds.cloud import port_groups
+from pyovn.diagnostics.clouds.cloud import ids_of, port_groups
 from pyovn.diagnostics.clouds.known import describe
 from pyovn.diagnostics.endpoints.lookup import INTERNET
 from pyovn.diagnostics.explain.causes.permissions import HeldAcl, acl_behind
@@ -111,7 +111,10 @@ def _holds(question: Question, leg: Leg, step: TraceStep, condition: str, *, on_
 
 def _by_port_group(question: Question, leg: Leg, step: TraceStep, condition: str) -> str:
     """The reason if a condition fails because a port group is empty, or because of the way in which hosts see port groups."""
-    titles = {name: describe(nb.PortGroup, name, {}) or f"port group {name}" for name in re.findall(r"@([\w.]+)", condition)}
+    titles = {}
+    for name in re.findall(r"@([\w.]+)", condition):
+        ids = ids_of(question.network, nb.PortGroup, name=name) if name.startswith("pg_") else {}
+        titles[name] = describe(nb.PortGroup, name, ids) or f"port group {name}"
     if titles and _holds(question, leg, step, condition, on_one_host=True):
         groups = some_of(list(titles.values()))
         return f"{called(leg.port)} is on another host, and a host knows only its own members of {groups}; ovn-trace does not show this"

@@ -36,6 +36,17 @@ _SOLICITED_NODE, _SOLICITED_MAC = 0xFF0200000000000000000001FF << 24, 0x3333FF <
 ARP_TRIES, ARP_WAIT_S = 3, 0.3
 
 
+def _connect_to_daemon(daemon: str) -> blocking.BlockingClient:
+    """Connect to a daemon's control socket. Its name has no process id for OVN's database servers, and with Kolla-Ansible."""
+    plain = f"{paths_of(f'{daemon[:3]}-', os.environ).rundir}/{daemon}.ctl"
+    try:
+        return blocking.connect(f"unix:{plain if daemon.endswith('_db') else socket_of(f'{daemon[:3]}-appctl', daemon, os.environ)}")
+    except (AppctlError, blocking.ConnectError):
+        if daemon.endswith("_db") or not os.path.exists(plain):
+            raise
+    return blocking.connect(f"unix:{plain}")
+
+
 class LocalSystem:
     """The `System` that `pyovn doctor` uses on a real machine. From `limit_s` after its creation, calls that wait raise `OutOfTime`."""
 
@@ -99,12 +110,8 @@ class LocalSystem:
         """Do nothing: a thread may still be waiting on a connection, so connections stay open until the process ends."""
 
     def ask(self, daemon: str, *words: str) -> str:
-        """See `System`. The control sockets of OVN's database servers have no process id in their names."""
-        is_server = daemon.endswith("_db")
-        target = f"{paths_of('ovn-', os.environ).rundir}/{daemon}.ctl" if is_server else daemon
-
         def call() -> str:
-            with closing(blocking.connect(f"unix:{socket_of(f'{daemon[:3]}-appctl', target, os.environ)}")) as client:
+            with closing(_connect_to_daemon(daemon)) as client:
                 return str(client.call(words[0], list(words[1:])))
 
         return self._bounded(daemon, call)

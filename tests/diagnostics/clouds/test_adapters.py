@@ -55,7 +55,7 @@ def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
         (LXD, "web db tcp/5432", ["network ACLs of db", "lxc network acl rule add ACL ingress action=allow source=10.1.0.2"]),
         (LXD, "backup web tcp/80", ["change:", "backup is on another host"]),
         (LXD, "db dhcp", ["yes: db gets 10.1.0.3 by DHCP and an IPv6 prefix"]),
-        (LXD_FORWARD, "internet 203.0.113.200 tcp/22", ["no: network forward 203.0.113.200", "lxc network forward port add"]),
+        (LXD_FORWARD, "internet 203.0.113.200 tcp/22", ["no: network forward or load balancer 203.0.113.200", "change:  add the port"]),
     ],
 )
 def test_answer_is_in_the_words_of_the_cloud(zone, question, phrases):
@@ -75,7 +75,7 @@ def test_answer_is_in_the_words_of_the_cloud(zone, question, phrases):
 )
 def test_command_of_the_cloud_is_tested_with_all_that_it_opens(zone, question, opened):
     effect, _, opens = zone.why(question).text.partition("  opens:")
-    assert "the traffic passes in a test copy" in effect and opened in opens.splitlines()[0]
+    assert "the traffic passes in a test copy" in effect and "assuming that the cloud writes" in effect and opened in opens.splitlines()[0]
 
 
 @pytest.mark.parametrize(("zone", "name"), [(NEUTRON, "db1"), (KUBERNETES, "shop/web-n1"), (LXD, "backup")])

@@ -1,5 +1,6 @@
 """The adapters on less common rows, which are built here as the clouds' sources write them."""
 
+import json
 import shlex
 from io import StringIO
 
@@ -71,3 +72,117 @@ def test_ambiguous_address_lists_the_names_in_dns():
         northbound.add(port(switch, f"id-of-{switch}", "10.0.0.5", neutron_revision_number=1))
         northbound.add(f"-- --id=@d create DNS records:{name}=10.0.0.5 -- add Logical_Switch {switch} dns_records @d")
     assert "id-of-blue (backend), id-of-red (frontend)" in northbound.why("10.0.0.5 internet")
+
+
+def acl(group, direction, priority, match, action="drop", **marks):
+    columns = f"direction={direction} priority={priority} action={action} {shlex.quote(f'match={json.dumps(match)}')} {ids(**marks)}"
+    return f"-- --id=@a create ACL {columns} -- add Port_Group {group} acls @a"
+
+
+def assert_advice(text, *phrases):
+    """The answer has no command, but it has the cause, the row and the needed change."""
+    assert text.startswith("no: ") and "  row: " in text and "  change: " in text and "  fix: " not in text, text
+    assert [phrase for phrase in phrases if phrase not in text] == [], text
+
+
+def closed_pod(role):
+    owner = {"k8s_owner__controller": "blue-network-controller"}
+    return two_pods(role).add(
+        "pg-add a1 shop.blue_shop_db -- pg-add a2 shop.blue_shop_db",
+        f"set Port_Group a2 {ids(k8s_owner__type='NetworkPolicy', k8s_name='shop:closed')}",
+        acl("a1", "to-lport", 1000, "outport == @a1 && ip", k8s_owner__type="NetpolNamespace", k8s_name="shop", **owner),
+    )
+
+
+@pytest.mark.parametrize("role", ["secondary", ""])
+def test_no_network_policy_is_printed_unless_the_network_is_primary(role):
+    assert_advice(closed_pod(role).why("192.168.0.3 192.168.0.4 tcp/5432"), "shop/closed", "in a MultiNetworkPolicy for shop/blue")
+
+
+def test_network_policy_is_printed_for_a_primary_user_defined_network():
+    assert '"kind":"NetworkPolicy"' in closed_pod("primary").why("shop/web shop/db tcp/5432")
+
+
+def uuid(number):
+    return f"{number:08}-0000-4000-8000-000000000000"
+
+
+ROUTER, GROUP = f"neutron-{uuid(1)}", f"pg_{uuid(2).replace('-', '_')}"
+
+
+def neutron(gateways=0):
+    """Two networks with one VM each, behind a router with this number of external gateways."""
+    northbound = Northbound(f"lr-add {ROUTER}")
+    for at in (1, 2):
+        switch = f"neutron-{uuid(10 + at)}"
+        northbound.add(port(switch, uuid(20 + at), f"10.0.{at}.5", neutron_port_name=f"vm{at}", neutron_device_owner="compute:nova"))
+        northbound.add(f"lrp-add {ROUTER} lrp-{at} 02:00:00:00:00:0{at} 10.0.{at}.1/24 -- lsp-add-router-port {switch} link{at} lrp-{at}")
+    for at in range(3, 3 + gateways):
+        switch = f"neutron-{uuid(10 + at)}"
+        northbound.add(
+            f"ls-add {switch} -- lsp-add-localnet-port {switch} provnet-{at} physnet{at}",
+            f"lrp-add {ROUTER} lrp-{at} 02:00:00:00:00:0{at} 203.0.{at}.2/24 -- lsp-add-router-port {switch} link{at} lrp-{at}",
+            f"lrp-set-gateway-chassis lrp-{at} h1 -- set Logical_Router_Port lrp-{at} {ids(neutron_is_ext_gw='True')}",
+        )
+    return northbound.add(f"lr-route-add {ROUTER} 0.0.0.0/0 203.0.3.1") if gateways else northbound
+
+
+def test_firewall_group_is_not_taken_for_a_security_group():
+    northbound = neutron().add(
+        f"pg-add {GROUP} link1 -- set Port_Group {GROUP} {ids(neutron_firewall_group_id=uuid(2))}",
+        acl(GROUP, "to-lport", 1001, f"outport == @{GROUP} && ip4", neutron_firewall_rule_id="default_rule"),
+    )
+    text = northbound.why("vm1 vm2 tcp/22")
+    assert_advice(text, f"firewall rule default_rule of firewall group {uuid(2)}", "policy of that firewall group")
+    assert "security group" not in text
+
+
+def test_acl_that_neutron_has_not_made_gets_no_security_group_rule():
+    northbound = neutron().add(f"pg-add {GROUP} {uuid(22)}", acl(GROUP, "to-lport", 1001, f"outport == @{GROUP} && ip4"))
+    assert_advice(northbound.why("vm1 vm2 tcp/22"), "`acl-add ")
+
+
+def test_snat_is_enabled_by_a_command_only_with_one_gateway():
+    assert "openstack router set --enable-snat" in neutron(gateways=1).why("--no-preview vm1 internet")
+    assert_advice(neutron(gateways=2).why("vm1 internet"), "SNAT is disabled", "name all its external gateways")
+
+
+@pytest.mark.parametrize("is_marked", [False, True])
+def test_route_is_removed_by_a_command_only_if_neutron_has_marked_it(is_marked):
+    marks = ids(neutron_is_static_route="true") * is_marked
+    route = f"-- --id=@r create Logical_Router_Static_Route ip_prefix=10.0.2.5/32 nexthop=10.0.1.77 {marks}"
+    text = neutron().add(f"{route} -- add Logical_Router {ROUTER} static_routes @r").why("--no-preview vm1 vm2")
+    assert ("openstack router remove route" in text, "change:  remove the route to 10.0.2.5/32" in text) == (is_marked, not is_marked), text
+
+
+def test_port_that_neutron_has_not_made_gets_no_command_of_neutron():
+    northbound = neutron().add(port(f"neutron-{uuid(11)}", "own", "10.0.1.6"), "lsp-set-enabled own disabled")
+    assert_advice(northbound.why("vm1 own"), "lsp-set-enabled own enabled")
+
+
+def test_advice_keeps_the_row_and_the_needed_change():
+    northbound = neutron(gateways=1).add(
+        f"lb-add dns 10.0.3.10:53 10.0.2.5:5353 udp -- lr-lb-add {ROUTER} dns -- ls-lb-add neutron-{uuid(12)} dns"
+    )
+    assert_advice(northbound.why("vm1 10.0.3.10 udp/53"), "column load_balancer", f"`ls-lb-add neutron-{uuid(11)} dns`", "in Neutron")
+
+
+def test_rule_that_allows_outranks_a_drop_in_a_reversed_group_of_incus():
+    group, switch = "incus_acl7_ingress_reversed", "incus-net2-ls-int"
+    northbound = Northbound(*(port(switch, f"incus-net2-instance-{uuid(at)}-eth0", f"10.1.0.{at}") for at in (2, 3)))
+    northbound.add(f"pg-add {group} incus-net2-instance-{uuid(3)}-eth0", acl(group, "to-lport", 300, f"outport == @{group} && tcp"))
+    assert_advice(northbound.why("10.1.0.2 10.1.0.3 tcp/22"), "add an ingress rule with action=allow to network ACL #7")
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "title"),
+    [("vendor", "kube-ovn", "Kube-OVN"), ("ovirt_device_id", "1", "oVirt"), ("example.org/id", "1", "example.org"), ("note", "mine", "")],
+)
+def test_any_cloud_that_marks_its_rows_gets_advice(key, value, title):
+    marks = {key: value}
+    northbound = Northbound(port("net", "web", "10.16.0.3", **marks), port("net", "db", "10.16.0.4", **marks), "pg-add closed db")
+    text = northbound.add(acl("closed", "to-lport", 2000, "outport == @closed && ip", **marks)).why("--no-preview web db tcp/5432")
+    if title:
+        assert_advice(text, "ACL to-lport 2000 of port group closed", f"correct this in {title}, which may revert", "`acl-add closed")
+    else:
+        assert "fix:     ovn-nbctl acl-add closed" in text

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pyovn.core.value import replace
-from pyovn.diagnostics.clouds.cloud import Cloud, Fix, ids_of
-from pyovn.diagnostics.clouds.known import describe, owner_of
+from pyovn.diagnostics.clouds.cloud import Cloud, ids_of
+from pyovn.diagnostics.clouds.known import describe, describe_holder, owner_of
 from pyovn.diagnostics.database.fetch import elements
 from pyovn.diagnostics.endpoints.lookup import INTERNET
 from pyovn.diagnostics.explain.question import Question
@@ -23,10 +23,10 @@ def with_safe_fix(question: Question, found: Answer) -> Answer:
     cloud = cloud or cloud_on_path(question)
     # A command for the address that stands for `internet` would make the answer *yes* while all other servers stay unreachable.
     remedy = () if question.has_internet and any(map(_has_sample_address, found.remedy)) else found.remedy
-    direct = next((each for each in remedy if isinstance(each, Command)), None)
-    if cloud is not None and direct is not None:
-        fix = cloud.fix(question.network, direct.need, direct) if direct.need else Fix()
-        advice = () if fix.commands else (fix.advice or cloud.advice(),)
+    direct = [each for each in remedy if isinstance(each, Command)]
+    if cloud is not None and direct:
+        fix = cloud.fix_for(question.network, direct[0])
+        advice = () if fix.commands else (fix.advice,) if fix.advice else (cloud.advice(direct), *notes_of(direct))
         owner = f"{subject}, in {cloud.title}" if subject else cloud.title
         found, remedy = replace(found, sentence=fix.sentence or found.sentence, owner=(owner,), advice=advice), fix.commands
     elif cloud is not None and subject:
@@ -53,7 +53,7 @@ def _owner_of_row(question: Question, row: Row | None) -> tuple[Cloud | None, st
     ids = ids_of(question.network, table, uuid=row.uuid, name=name)
     subject = describe(table, name, ids)
     groups = question.northbound.where(nb.PortGroup, "acls", row.uuid, columns="name") if subject and table is nb.ACL else []
-    holder = describe(nb.PortGroup, groups[0].name, {}) if groups else ""
+    holder = describe_holder(nb.PortGroup, groups[0].name, ids) if groups else ""
     return owner_of(name, ids), f"{subject} of {holder}" if holder else subject
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.core.value import Value, replace
-from pyovn.diagnostics.clouds.known import describe, owner_of
+from pyovn.diagnostics.clouds.known import describe, describe_holder, owner_of
 from pyovn.diagnostics.clouds.needs import Allow, AllowAddress
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import INTERNET, ips_of
@@ -48,7 +48,7 @@ class HeldAcl(Value, frozen=True):
     def title(self) -> str:
         """The ACL's name in messages, such as `ACL to-lport 1000 of switch web`."""
         if rule := describe(nb.ACL, "", self.row.external_ids):
-            holder = describe(nb.LogicalSwitch if self.kind == "switch" else nb.PortGroup, self.holder, {})
+            holder = describe_holder(nb.LogicalSwitch if self.kind == "switch" else nb.PortGroup, self.holder, self.row.external_ids)
             return f"{rule} of {holder}" if holder else rule
         return f"ACL {self.row.direction} {self.row.priority} of {self.kind} {self.holder}"
 

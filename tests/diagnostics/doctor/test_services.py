@@ -1,0 +1,53 @@
+"""`pyovn doctor` on the installations of Kolla-Ansible, MicroOVN and ovn-kubernetes, which are mocked by their files."""
+
+import json
+import socket
+import threading
+from types import SimpleNamespace
+
+import pytest
+
+from pyovn.diagnostics.doctor.report import result_of
+from pyovn.diagnostics.doctor.system import Finding
+from pyovn.programs.client.local_system import LocalSystem
+
+KOLLA, MICROOVN = "/etc/kolla/ovn-northd", "/var/snap/microovn/common/run"
+
+
+@pytest.mark.parametrize(
+    ("file", "fix", "shown"),
+    [
+        ("", "ovn-ctl start_northd", "ovn-ctl start_northd"),
+        (KOLLA, "ovn-ctl start_northd", "systemctl restart kolla-ovn_northd-container"),
+        (KOLLA, "ovn-ctl restart_controller  # on h2", "systemctl restart kolla-ovn_controller-container  # on h2"),
+        (MICROOVN, "ovs-ctl restart", "snap restart microovn.switch"),
+        (MICROOVN, "ovs-ctl start-ovs-ipsec", "ovs-ctl start-ovs-ipsec"),
+        (MICROOVN, "ovn-ctl restart_nb_ovsdb  # with its options", "snap restart microovn.ovn-ovsdb-server-nb"),
+        (MICROOVN, "cp NEW old && ovn-ctl restart_controller", "cp NEW old && snap restart microovn.chassis"),
+        (
+            MICROOVN, "ovn-ctl restart_northd --ovn-northd-nb-db=REMOTES  # with its other options; list all members",
+            "snap restart microovn.ovn-northd  # after you have set the equivalent of --ovn-northd-nb-db=REMOTES in the configuration of "
+            "MicroOVN; list all members",
+        ),
+        ("/var/run/ovn-ic", "ovn-ctl start_northd", "kubectl delete pod -n OVN_NAMESPACE OVNKUBE_POD_OF_THE_NODE"),
+        ("/var/run/ovn-ic", "ovs-ctl restart", "ovs-ctl restart"),
+    ],
+)  # fmt: skip
+def test_fix_names_the_service_of_the_installation(file, fix, shown):
+    node = SimpleNamespace(system=SimpleNamespace(exists=lambda path: path == file))
+    assert [each.fix for each in result_of("a check", lambda _: iter([Finding("", "", fix)]), node).findings] == [shown]
+
+
+def test_daemon_is_found_at_a_control_socket_without_a_process_id(tmp_path, monkeypatch):
+    monkeypatch.setenv("OVN_RUNDIR", str(tmp_path))
+    with socket.socket(socket.AF_UNIX) as listener:
+        listener.bind(str(tmp_path / "ovn-northd.ctl"))
+        listener.listen()
+
+        def answer():
+            with listener.accept()[0] as client:
+                request = json.loads(client.recv(1000))
+                client.sendall(json.dumps({"id": request["id"], "result": "Status: active", "error": None}).encode())
+
+        threading.Thread(target=answer, daemon=True).start()
+        assert LocalSystem(30).ask("ovn-northd", "status") == "Status: active"
