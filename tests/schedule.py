@@ -9,7 +9,7 @@ from statistics import fmean
 import pytest
 
 SAMPLE_STEP = 4
-"""`make test` runs one in this many cases of a function that is marked `sampled`."""
+"""`make test` runs one in this many cases of a function or file that is marked `sampled`."""
 
 HEAVY = ("tests/integration/", "tests/histories/", "tests/diagnostics/", "tests/cli/", "tests/api/", "tests/northd/", "tests/lab/")
 """The directories with long-running test files. They run first, so that both pytest-xdist workers finish at about the same time, on
@@ -32,10 +32,13 @@ def add_markers(items, cache):
     cases = Counter()
     for item in items:
         function = function_of(item.nodeid)
-        sample = item.get_closest_marker("sampled")
-        if sample is not None and cases[function] % sample.kwargs.get("step", SAMPLE_STEP):
-            item.add_marker(pytest.mark.long)
-        cases[function] += 1
+        # A file's sample is taken from the cases that its functions' samples leave.
+        for marked, sample in item.iter_markers_with_node("sampled"):
+            group = function_of(marked.nodeid)
+            cases[group] += 1
+            if (cases[group] - 1) % sample.kwargs.get("step", SAMPLE_STEP):
+                item.add_marker(pytest.mark.long)
+                break
         if function not in not_quick and not item.get_closest_marker("long"):
             item.add_marker(pytest.mark.quick)
 
