@@ -10,6 +10,8 @@ from pyovn.diagnostics.doctor.report import examine
 from tests.diagnostics.doctor.test_report import LabSystem
 from tests.diagnostics.why.small_network import in_lab, type_in
 
+pytestmark = pytest.mark.sampled(step=8)
+
 SET = "ovs-vsctl set Open_vSwitch . external_ids:"
 VXLAN = f"node1# {SET}ovn-encap-type=vxlan\nnode2# {SET}ovn-encap-type=vxlan\n"
 LARGE_KEYS = "--wait=hv set NB_Global . options:vxlan_mode=false\n"

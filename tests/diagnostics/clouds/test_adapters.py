@@ -34,6 +34,7 @@ def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
         assert port.name in NEUTRON.why(f"--json {group} web1 tcp/22").text
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("zone", "question", "phrases"),
     [
@@ -64,7 +65,7 @@ def test_answer_is_in_the_words_of_the_cloud(zone, question, phrases):
     assert "ovn-nbctl" not in text and "set that MTU" not in text
 
 
-@pytest.mark.sampled
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("zone", "question", "opened"),
     [
@@ -111,6 +112,7 @@ def test_change_that_is_not_compiled_is_a_note_below_one_verdict(monkeypatch):
     assert any(line.startswith("  note:    the northbound database already allows it") for line in details)
 
 
+@pytest.mark.long
 def test_fix_opens_every_backend_of_a_service(monkeypatch):
     vips = {"10.96.180.13:80": "10.244.0.4:8080,10.244.0.4:8081"}
     edit_northbound(monkeypatch, nb.LoadBalancer, lambda row: replace(row, vips=vips) if "10.96.180.13:80" in row.vips else row)
@@ -162,6 +164,7 @@ def test_unknown_name_gets_the_names_in_dns_as_suggestions():
     assert "`pyovn graph` shows the names" in NEUTRON.why("zzz db1").text
 
 
+@pytest.mark.long
 def test_nat_fix_lists_the_servers_that_only_an_acl_names():
     found = answer(Zone(RECORDINGS / "lxd/databases/without_nat", "central"), "app 198.51.100.1 tcp/22")
     assert any("→ 198.51.100.1  tcp/53,443" in line for line in found["opens"])

@@ -228,6 +228,7 @@ FAULTS = {
 }
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("name", FAULTS)
 def test_doctor_reports_exactly_the_injected_fault_and_its_suggested_fix_works(system, lab, name):
     cause, problem, fix = FAULTS[name]
@@ -354,6 +355,7 @@ def test_mtu_of_a_veth_pair_is_that_of_its_smaller_end(system, ends, underlay, e
     assert status == expected and words in text, text
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("link", "status"), [({"link_netnsid": 0}, 1), ({"link": "qvb"}, 0), ({}, 0)], ids=["container", "bridge", "tap"])
 def test_mtu_from_dhcp_counts_only_if_the_guests_own_device_cannot_be_read(link, status):
     system = LabSystem(in_lab())
@@ -386,6 +388,7 @@ def test_renewal_commands_are_suggested_only_for_certificates_from_invitations(s
     assert finding.fix.partition("  #")[0] == fix
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("vlan", "settings", "fix"),
     [
@@ -439,6 +442,7 @@ def test_daemon_that_the_user_may_not_ask_is_not_a_fault():
     assert status == 2 and "not checked: switch: ovs-vswitchd: Permission denied; run pyovn doctor as root" in text, text
 
 
+@pytest.mark.long
 def test_tunnel_between_different_address_families_is_a_fault():
     lab = in_lab()
     lab.must("node1", f"""{SETTING}'ovn-encap-ip="fd00::1"'""")

@@ -5,6 +5,8 @@ from queue import Queue
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+import pytest
+
 from pyovn.cli.client import Unreachable
 from pyovn.cli.copies import scratch, without_flows
 from pyovn.diagnostics.map.view import View
@@ -33,6 +35,7 @@ def test_network_is_compiled_again_only_after_a_change(monkeypatch):
     assert (reaches(), reaches()) == (False, False)
 
 
+@pytest.mark.long
 def test_fix_is_tested_with_the_state_of_the_hosts(monkeypatch):
     lab, answers = in_lab(), Queue()
     lab.must("node1", "ovn-nbctl --wait=hv acl-add db to-lport 1 ip drop")

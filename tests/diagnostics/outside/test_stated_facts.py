@@ -49,6 +49,7 @@ def add_routes(lab):
     lab.must("outside", "ip route add 10.0.1.0/24 via 172.16.0.10 && ip route add 10.0.2.0/24 via 172.16.0.11")
 
 
+@pytest.mark.long
 def test_routes_of_the_physical_router_connect_networks_without_nat(lab):
     change(lab, "lr-nat-del r1 -- lr-nat-del r2")
     assert "that no physical router behind outside-wire has a route to 10.0.2.2" in lab.sh("node1", "pyovn why --no-preview a b").out
@@ -61,6 +62,7 @@ def test_routes_of_the_physical_router_connect_networks_without_nat(lab):
     assert [statuses(lab, UPLINK + ROUTES + nat, "a internet") for nat in ("", "nat = true")] == [{1}, {0}]
 
 
+@pytest.mark.long
 def test_never_line_names_the_routes_that_it_assumes_absent_and_fails_with_them(lab):
     line = "echo never a b | pyovn check FACTS -"
     guessed, complete, routed = (run(lab, facts, line) for facts in ("", UPLINK, UPLINK + ROUTES))
@@ -70,6 +72,7 @@ def test_never_line_names_the_routes_that_it_assumes_absent_and_fails_with_them(
     assert [run(lab, facts, line).status for facts in ("", UPLINK)] == [2, 0]
 
 
+@pytest.mark.long
 def test_unknown_answer_names_the_missing_fact(lab):
     change(lab, "lr-route-add r1 10.0.2.0/24 10.0.1.3")
     answer = json.loads(lab.sh("node1", "pyovn why --json --no-preview a b").out)
@@ -77,6 +80,7 @@ def test_unknown_answer_names_the_missing_fact(lab):
     assert statuses(lab, '[[guest]]\nport = "c"\ncomplete = true', "a b") == {ping(lab, "a", "10.0.2.2")} == {1}
 
 
+@pytest.mark.long
 def test_guest_has_a_further_address_and_a_route(lab):
     change(lab, "lsp-set-port-security c")
     lab.must("c", "ip addr add 10.0.1.9/24 dev c && ip route add 172.16.0.0/24 via 10.0.1.77")
@@ -86,6 +90,7 @@ def test_guest_has_a_further_address_and_a_route(lab):
     assert statuses(lab, guest, "c 172.16.0.1") == {ping(lab, "c", "172.16.0.1")} == {1}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("prefix", "status"), [("172.16.0.0/16", 0), ("172.16.0.0/24", 1), ("172.16.0.0/28", 1)])
 def test_guest_uses_the_longest_prefix_of_its_stated_routes_and_those_from_dhcp(lab, prefix, status):
     configure(lab, "c", "10.0.1.3", "10.0.1.1", """classless_static_route='"{0.0.0.0/0,10.0.1.1, 172.16.0.0/24,10.0.1.1}"'""")
@@ -100,6 +105,7 @@ def test_check_accepts_a_new_next_hop_only_if_it_is_stated(lab):
     assert run(lab, '[[machine]]\naddress = "172.16.0.2"\nnetwork = "outside"', command).status == 0
 
 
+@pytest.mark.long
 def test_printed_model_reads_back_and_a_mistake_gets_one_line(lab):
     printed = lab.must("node1", "pyovn outside")
     assert '{ address = "172.16.0.1/24", network = "outside", vlan = 0 }' in printed
@@ -139,6 +145,7 @@ def router(name, interfaces, routes, complete="true"):
     return f'[[router]]\nname = "{name}"\ninterfaces = [{interfaces}]\nroutes = [{routes}]\ncomplete = {complete}\n'
 
 
+@pytest.mark.long
 def test_replies_follow_the_routes_of_every_router_in_a_chain(lab):
     change(lab, "lr-nat-del r1")
     lab.machine("far")
@@ -153,6 +160,7 @@ def test_replies_follow_the_routes_of_every_router_in_a_chain(lab):
     assert statuses(lab, routed, "a 172.17.0.2") == {ping(lab, "a", "172.17.0.2")} == {0}
 
 
+@pytest.mark.long
 def test_routing_loop_between_physical_routers_loses_requests_and_replies(lab):
     change(lab, "lr-nat-del r1 -- lr-nat-del r2")
     near = router("near", {"outside": "172.16.0.1", "core": "172.17.0.1"}, {"10.0.0.0/8": "172.17.0.2"})
@@ -160,6 +168,7 @@ def test_routing_loop_between_physical_routers_loses_requests_and_replies(lab):
     assert statuses(lab, near + far, "a b") == statuses(lab, near + far, "a 172.17.0.2") == {1}
 
 
+@pytest.mark.long
 def test_default_route_does_not_lead_back_but_may_lead_to_another_provider_network(lab):
     near = router("near", {"outside": "172.16.0.1", "core": "172.17.0.1"}, {"0.0.0.0/0": "172.17.0.2"})
     change(lab, "lr-nat-add r1 snat 203.0.113.6 10.0.1.3")
@@ -178,12 +187,14 @@ def test_check_refuses_snat_to_the_address_of_a_stated_machine(lab):
     assert refused.status == 1 and "a machine outside has the address 172.16.0.1" in refused.err
 
 
+@pytest.mark.long
 def test_machine_uses_only_its_stated_gateway(lab):
     change(lab, "lr-nat-del r1")
     machine = UPLINK + ROUTES + '[[machine]]\naddress = "172.16.0.99"\nnetwork = "outside"\ngateway = "%s"'
     assert [statuses(lab, machine % f"172.16.0.{last}", "a 172.16.0.99") for last in (1, 10, 77)] == [{0}, {0}, {1}]
 
 
+@pytest.mark.long
 def test_routed_address_is_not_replaced_by_its_floating_ip(lab):
     add_routes(lab)
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- acl-add outside from-lport 10 ip4.dst==10.0.2.2 drop")

@@ -9,6 +9,7 @@ from tests.diagnostics.why.small_network import in_lab
 from tests.lab.provider import provider_network
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(("reporter", "peer"), [("node1", "node2"), ("node2", "node1")], ids=["sender", "receiver"])
 def test_tunnel_is_down_if_either_of_its_hosts_reports_that_bfd_is_down(reporter, peer):
     net = provider_network()
@@ -21,6 +22,7 @@ def test_tunnel_is_down_if_either_of_its_hosts_reports_that_bfd_is_down(reporter
     assert answer.startswith("no") and "BFD is down on the tunnel" in answer
 
 
+@pytest.mark.long
 def test_answer_is_unknown_until_a_bfd_session_has_had_time_to_come_up():
     net, question = in_lab(), "pyovn why vm1 vm2 icmp"
     net.must("node2", "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.168.0.22")

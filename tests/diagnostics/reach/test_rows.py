@@ -113,6 +113,7 @@ def test_cached_table_answers_lookups_by_other_columns():
     assert len(requests) == 1 + FEW
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("many", [1, 1000])
 def test_flows_of_many_datapath_groups_are_fetched_with_few_scans_in_each_request(monkeypatch, many):
     lab = load(TENANTS)

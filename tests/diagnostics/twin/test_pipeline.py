@@ -10,6 +10,8 @@ from pyovn.schemas import sb
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
 from tests.diagnostics.why.test_vlan_tenants import TUNNELED_AND_VLAN, add_external_port, set_chassis_macs
 
+pytestmark = pytest.mark.sampled(step=2)
+
 
 def serving(topology):
     lab = load(topology)
@@ -162,6 +164,7 @@ def test_copy_does_not_hide_a_fault_of_the_hosts():
     assert (status, answer["pipeline"]) == (1, ["not run, because the copy would lack a fault of the hosts"])
 
 
+@pytest.mark.long
 def test_pipeline_decides_for_an_l2_gateway():
     lab = serving(TENANTS)
     lab.must("outside", "ip addr add 10.0.1.77/24 dev eth0")
@@ -174,6 +177,7 @@ def test_pipeline_decides_for_an_l2_gateway():
         assert [lab.sh("node1", command).status for command in commands] == [status] * 3
 
 
+@pytest.mark.long
 def test_pipeline_decides_for_a_learned_route():
     lab = serving(TENANTS)
     lab.must("outside", "ip addr add 192.0.2.7/32 dev lo")

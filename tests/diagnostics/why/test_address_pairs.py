@@ -13,6 +13,7 @@ def lab():
     return load(TENANTS)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("commands", "source", "target"),
     [

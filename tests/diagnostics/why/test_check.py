@@ -58,7 +58,7 @@ SECURED = "lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.2'"
 DROP = "acl-add db to-lport 1 ip drop"
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize(
     ("change", "line", "result"),
     [
@@ -113,6 +113,7 @@ def test_expectations_that_involve_a_lagging_host_are_unclear(net):
     assert [each.result for each in found] == ["unclear", "unclear", "ok"] and found[0].error.startswith("node2 has not applied")
 
 
+@pytest.mark.long
 def test_unknown_verdict_is_shown_by_check_by_the_why_table_and_by_the_lab_ping(net):
     type_in(net, f"{BY_VM3.format('ip')} -- {DROP}")
     assert run(net, "never vm1 vm2").out.splitlines()[1:3] == ["   1  UNCLEAR  never vm1 vm2", "        unknown  vm1  → vm2  all"]

@@ -14,6 +14,8 @@ from tests.diagnostics.reach.networks import read, servers
 from tests.diagnostics.why.test_across_hosts import change
 from tests.diagnostics.why.test_segments import NO, UNKNOWN, YES, answers, commits, configure, passes
 
+pytestmark = pytest.mark.sampled(step=12)
+
 PLAN = """
 hosts: 2
 switch:
@@ -95,6 +97,7 @@ def test_subnet_without_a_router_is_isolated_although_dhcp_names_one(lab):
     assert "switch red has no router" in lab.sh("node1", "pyovn why --no-preview a internet").out
 
 
+@pytest.mark.long
 def test_preview_of_another_router_in_dhcp_covers_all_protocols(lab):
     change(lab, SECOND_ROUTER)
     configure(lab, "a", "10.0.1.2", "10.0.1.254")
@@ -103,6 +106,7 @@ def test_preview_of_another_router_in_dhcp_covers_all_protocols(lab):
     assert re.search(r"lost +a +→ .*\bb\b.* all\n", output), output
 
 
+@pytest.mark.long
 def test_vm_without_a_default_route_reaches_only_the_prefixes_of_its_classless_routes(lab):
     change(lab, f"{SECOND_ROUTER} -- {ROUTE}")
     configure(lab, "a", "10.0.1.2", "10.0.1.1", """classless_static_route='"{10.0.2.0/24,10.0.1.254}"'""")
@@ -113,6 +117,7 @@ def test_vm_without_a_default_route_reaches_only_the_prefixes_of_its_classless_r
     assert answers(lab, "a", "b") == answers(lab, "a", "internet") == {YES}
 
 
+@pytest.mark.long
 def test_watched_network_follows_changes_of_routers_snat_conditions_and_dhcp_routes(lab):
     change(lab, f"{SECOND_ROUTER} -- lb-add web 198.51.100.9:80 10.0.2.2:80 -- lr-lb-add r2 web")
     configure(lab, "a", "10.0.1.2", "10.0.1.254")

@@ -7,6 +7,8 @@ import pytest
 from tests.diagnostics.why.small_network import type_in
 from tests.diagnostics.why.test_across_hosts import gate
 
+pytestmark = pytest.mark.sampled
+
 DUAL_STACK = """
 add Logical_Router_Port r1-web networks '"2001:db8:1::1/64"'
 add Logical_Router_Port r1-db networks '"2001:db8:2::1/64"'

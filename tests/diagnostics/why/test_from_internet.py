@@ -13,6 +13,8 @@ from pyovn.lab import load
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
 
+pytestmark = pytest.mark.sampled(step=8)
+
 DERIVED_TABLES = "Multicast_Group", "IP_Multicast", "MAC_Binding", "Logical_DP_Group", "Datapath_Binding"
 
 
@@ -21,6 +23,7 @@ def lab():
     return load(TENANTS)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("target", ["b", "10.0.2.2"])
 def test_fix_publishes_the_port_of_a_vm_that_is_named_or_given_by_its_address(lab, target):
     done = lab.sh("node1", f"pyovn why internet {target} tcp/80")
@@ -82,6 +85,7 @@ def test_floating_ip_of_another_tenant_with_the_same_address_is_followed_only_if
     assert watch.destinations.has(int(ip_address("172.16.0.99"))) == is_followed
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("vip", "commands", "router"),
     [("172.16.0.50", "ls-lb-add twin lb", "r3"), ("172.16.0.13", "show", "r3"), ("172.16.0.50", "show", "ROUTER")],

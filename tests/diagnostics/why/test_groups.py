@@ -9,6 +9,8 @@ import pytest
 
 from tests.diagnostics.why.small_network import type_in
 
+pytestmark = pytest.mark.sampled(step=2)
+
 ONLY_VM1 = (
     "acl-add db to-lport 1001 'ip4.src == 10.0.1.2 && tcp.dst == 5432' allow-related -- "
     "acl-add db to-lport 1000 'outport == \"vm2\" && ip' drop"
@@ -20,6 +22,7 @@ def table(net, words, kind="passes"):
     return [(" ".join(line["senders"]), " ".join(line["targets"]), line["traffic"]) for line in result[kind]]
 
 
+@pytest.mark.long
 def test_reachable_pairs_are_listed_and_a_blocked_one_is_explained(net):
     type_in(net, ONLY_VM1)
     assert net.must("node1", "pyovn why --from any --to db tcp/5432").splitlines()[:6] == [
@@ -40,6 +43,7 @@ def test_ovn_trace_accepts_the_example_packet(net):
     assert 'output("vm2")' in net.must("node1", f"ovn-trace --minimal --ct=new {shlex.quote(packet)}")
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("words", "senders"),
     [
@@ -82,6 +86,7 @@ def test_unbound_port_is_unreachable_unless_hosts_are_ignored(net):
     assert [table(net, f"{option} vm1 db")[0][1] for option in ("", "--no-hosts")] == ["vm2", "vm2 vm4"]
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("commands", "words", "message"),
     [
@@ -109,6 +114,7 @@ def test_ambiguous_or_unknown_endpoint_name_gets_an_error(net, commands, words, 
     assert (outcome.status, outcome.out, outcome.err) == (2, "", f"pyovn why: {message}\n")
 
 
+@pytest.mark.long
 def test_names_are_shell_quoted_in_the_suggested_fix(net):
     name = "x\x1b[2J; $(y) \u202e"
     net.nbctl("lsp-add", "db", name, "--", "lsp-set-addresses", name, "02:00:00:00:02:04 10.0.2.4")

@@ -7,6 +7,8 @@ import pytest
 from pyovn.lab import load
 from tests.diagnostics.why.test_across_hosts import TENANTS, change, gate
 
+pytestmark = pytest.mark.sampled(step=8)
+
 NESTED = "lsp-add blue nested a 7 -- lsp-set-addresses nested '02:00:00:00:02:09 10.0.2.9'"
 
 
@@ -17,6 +19,7 @@ def lab():
     return made
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "commands",
     [

@@ -10,6 +10,7 @@ PORTS = "lsp-add web new -- lsp-set-addresses new '02:00:00:00:01:09 10.0.1.9' -
 HOLDS, FAILS, UNCLEAR = 0, 1, 2
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("direction", "match", "pair"),
     [("to-lport", "outport == @guests || outport == @nobody", "vm1 new"), ("from-lport", "inport == {@guests, @nobody}", "new vm1")],

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 
+import pytest
+
 from pyovn.diagnostics.endpoints.lookup import INTERNET, find_end
 from pyovn.diagnostics.explain.answer import explain
 from pyovn.diagnostics.explain.question import PacketKind, Question
@@ -11,6 +13,8 @@ from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import vswitch
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.small_network import in_lab, type_in
+
+pytestmark = pytest.mark.sampled(step=2)
 
 
 def with_tunnel(net, **columns):
@@ -58,6 +62,7 @@ def test_why_notes_a_host_that_has_not_applied_the_latest_changes(net):
     assert "node2 has not applied the latest changes; is ovn-controller running there?" in output
 
 
+@pytest.mark.long
 def test_drop_on_a_host_that_is_behind_is_unknown(net):
     type_in(net, "acl-add web from-lport 1 udp drop")
     net.stop("node2", "ovn-controller")

@@ -8,6 +8,8 @@ from tests.diagnostics.why.small_network import in_lab, type_in
 from tests.diagnostics.why.test_across_hosts import gate
 from tests.diagnostics.why.test_routed_addresses import NO, UNKNOWN, YES, statuses
 
+pytestmark = pytest.mark.sampled(step=16)
+
 FAR = "node1# ovn-sbctl --may-exist chassis-add far geneve 192.168.0.9 -- set Chassis far other_config:is-remote=true"
 INTERCONNECTED = "node1# ovs-vsctl set Open_vSwitch . external_ids:ovn-is-interconn=true"
 TRANSIT = f"""
@@ -106,6 +108,7 @@ def test_answer_is_unknown_for_the_internet_if_the_sender_is_in_another_zone(zon
     assert statuses(zones, "10.0.9.5 internet tcp/443") == {UNKNOWN}
 
 
+@pytest.mark.long
 def test_must_line_is_unclear_if_one_backend_works_and_the_other_is_unknown(zones):
     type_in(zones, "lb-add service 10.96.0.10:80 10.0.1.2:80,10.0.1.77:80 -- ls-lb-add db service")
     assert "only sometimes" in why(zones, "vm2 10.96.0.10 tcp/80") and check(zones, "must vm2 10.96.0.10 tcp/80").status == NO
@@ -320,6 +323,7 @@ def test_template_node_port_of_another_network_does_not_attract_the_hosts_own_tr
     assert "router blue" in why(node, "internet 172.16.0.1 tcp/30099")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["blue", "violet"])
 def test_node_ports_enter_at_the_gateway_router_of_their_network(node, name):
     assert gate(node, "must vm1 internet", user_defined_network(name, "02:00:00:00:03:09")).status == 1
@@ -371,6 +375,7 @@ def test_answer_names_a_template_node_port_without_backends_on_this_node(node):
     assert why(node, "internet 172.16.0.1 tcp/30080").startswith("no: load balancer node-port has no backends for 172.16.0.1:30080")
 
 
+@pytest.mark.long
 def test_replies_through_a_transit_router_are_unknown_and_need_its_tunnel_key(zones):
     type_in(zones, TRANSIT_ROUTER)
     type_in(zones, "ls-add pods -- lrp-add between between-pods 02:00:00:00:07:01 10.0.7.1/24 -- lr-route-add r1 10.0.7.0/24 100.65.0.1")

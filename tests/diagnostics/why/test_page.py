@@ -6,12 +6,15 @@ import re
 import shlex
 from pathlib import Path
 
+import pytest
+
 from tests.diagnostics.why.small_network import type_in
 from tests.diagnostics.why.test_groups import ONLY_VM1
 
 PAGE = (Path(__file__).parents[3] / "docs/reference/why.md").read_text()
 
 
+@pytest.mark.long
 def test_examples_in_the_why_reference_match_the_real_output(net):
     type_in(net, ONLY_VM1)
     examples = re.split(r"^# ", "".join(re.findall(r"```console\n(.*?)```", PAGE, re.DOTALL)), flags=re.MULTILINE)[1:]

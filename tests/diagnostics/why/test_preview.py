@@ -17,6 +17,8 @@ from pyovn.diagnostics.reach.traffic import ALL, describe
 from tests.diagnostics.why.forgers import OUTSIDE, SECOND, Site
 from tests.diagnostics.why.small_network import rows_of, type_in
 
+pytestmark = pytest.mark.sampled
+
 FIRST, _, END = os.environ.get("PYOVN_PREVIEW_SEEDS", "0:1").partition(":")
 FRAMES, CHANGES = 15, 2
 """The number of frames per sender, and of changes per network."""
@@ -145,6 +147,7 @@ def test_frames_change_only_where_the_preview_predicts(seed, record_property):
     assert any(after)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("commands", "protocols"),
     [

@@ -9,6 +9,8 @@ from tests.diagnostics.why.test_across_hosts import change
 from tests.diagnostics.why.test_choice_of_router import PLAN
 from tests.diagnostics.why.test_segments import NO, UNKNOWN, YES, answers, commits, configure, passes
 
+pytestmark = pytest.mark.sampled(step=8)
+
 
 @pytest.fixture
 def lab():
@@ -56,6 +58,7 @@ def test_check_protects_each_working_address_of_a_vm(lab, line, commands, is_com
     assert commits(lab, line, commands) == is_committed
 
 
+@pytest.mark.long
 def test_physical_router_is_followed_between_the_subnets_of_a_provider_network(two_subnets):
     pairs = [("b", "172.16.1.42"), ("p", "172.16.1.42"), ("q", "172.16.1.21"), ("a", "172.16.0.41"), ("b", "172.16.1.21")]
     for pair in pairs:
@@ -76,6 +79,7 @@ def test_check_protects_traffic_between_the_subnets_of_a_provider_network(two_su
     assert not commits(two_subnets, line, commands)
 
 
+@pytest.mark.long
 def test_answer_is_unknown_if_no_physical_router_is_known_in_the_subnet_of_the_target(two_subnets):
     change(two_subnets, "clear Logical_Switch_Port q dhcpv4_options")
     for pair in (("b", "172.16.1.42"), ("a", "172.16.0.41"), ("b", "172.16.1.21")):

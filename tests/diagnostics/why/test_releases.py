@@ -66,7 +66,7 @@ def torn(data):
     return data + b"OVSDB CLUSTER 500 " + b"0" * 40 + b'\n{"index":'
 
 
-@pytest.mark.sampled
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("damage", "warning"),
     [(gzip.compress, ""), (torn, "was cut short"), (lambda data: gzip.compress(data)[:-4], "compressed data is cut short")],

@@ -12,6 +12,8 @@ from pyovn.cli.why import remedy
 from pyovn.diagnostics.endpoints.lookup import INTERNET
 from tests.diagnostics.why.small_network import type_in
 
+pytestmark = pytest.mark.sampled(step=12)
+
 
 def asked(net, question):
     return json.loads(net.sh("node1", f"pyovn why --json {question}").out)
@@ -96,6 +98,7 @@ def test_fix_for_a_wrong_mac_address_also_changes_port_security(net):
     assert asked(net, "vm1 vm2")["reached"]
 
 
+@pytest.mark.long
 def test_fix_opens_all_backends_or_is_not_enough(net, monkeypatch):
     type_in(net, "lb-add service 10.96.0.11:80 10.0.2.2:80,10.0.1.3:80 -- ls-lb-add web service")
     type_in(net, """--apply-after-lb acl-add web from-lport 5 'inport == "vm1" && tcp' drop""")
@@ -135,6 +138,7 @@ def test_fix_for_the_internet_has_a_placeholder_instead_of_the_sample_address(ne
     assert any("CIDR" in note for note in found["notes"])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("address", "everybody"), [("10.0.2.2", "0.0.0.0/0"), ("2001:db8:2::2", "::/0")])
 @pytest.mark.parametrize("question", ["vm2@{} internet udp/53", "internet {} udp/53"])
 def test_fix_for_the_internet_has_all_commands_that_are_needed(net, question, address, everybody):

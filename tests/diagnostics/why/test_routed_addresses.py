@@ -10,6 +10,8 @@ from pyovn.lab import load
 from tests.diagnostics.why.small_network import type_in
 from tests.diagnostics.why.test_across_hosts import TENANTS, change, gate
 
+pytestmark = pytest.mark.sampled(step=12)
+
 SEPARATE_UPLINK = """
 lsp-del outside-r2 -- ls-add uplink -- lsp-add-router-port uplink uplink-r2 r2-outside -- lsp-add-localnet-port uplink wire outside
 """
@@ -44,6 +46,7 @@ def test_traffic_from_the_internet_includes_that_through_load_balancers(lab):
     assert "passes:  tcp/80\n" in lab.sh("node1", "pyovn why --no-preview internet b").out
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("commands", [FORWARD, FLOATING_IP], ids=["VIP", "floating IP"])
 def test_answer_for_another_tenant_is_unknown_unless_the_request_would_be_dropped_anyway(lab, commands):
     change(lab, commands)
@@ -55,6 +58,7 @@ def test_answer_for_another_tenant_is_unknown_unless_the_request_would_be_droppe
     assert lab.sh("node1", "echo never a b | pyovn check --well-behaved -").status == YES
 
 
+@pytest.mark.long
 def test_only_the_ports_of_a_vip_are_unknown(lab):
     change(lab, FORWARD)
     assert "unknown  a  → 198.51.100.9  tcp/80\n" in lab.sh("node1", "pyovn why a 198.51.100.9 all").out
@@ -82,6 +86,7 @@ def apply_fix(lab, question):
     return answer
 
 
+@pytest.mark.long
 def test_answer_names_a_wrong_static_mac_binding(lab):
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- static-mac-binding-add r1-outside 172.16.0.22 02:00:00:00:09:09")
     assert statuses(lab, "a 172.16.0.22 tcp/80") == {NO}
@@ -154,6 +159,7 @@ def test_never_line_for_a_subnet_covers_its_nat_addresses_and_vips(net, targets,
     assert done.status == status, done
 
 
+@pytest.mark.long
 def test_answer_is_unknown_if_a_physical_router_may_return_the_packets_for_a_vip_of_the_senders_own_router(lab):
     change(lab, "lb-add own 198.51.100.8:80 10.0.1.2:80 -- lr-lb-add r1 own")
     assert statuses(lab, "c 198.51.100.8 tcp/80") == {UNKNOWN}
@@ -186,6 +192,7 @@ def test_check_accepts_a_new_external_mac_only_if_other_routers_will_learn_it(la
     assert (outcome.status == 0, lab.sh("a", ping).status == 0) == (is_announced, is_announced), outcome.err
 
 
+@pytest.mark.long
 def test_port_range_breaks_only_the_traffic_to_a_floating_ip(lab):
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
     lab.must("node1", "echo must internet b tcp/80 > floating.reach")

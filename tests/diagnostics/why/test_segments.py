@@ -7,6 +7,8 @@ import pytest
 from pyovn.lab import load
 from tests.diagnostics.why.test_across_hosts import change
 
+pytestmark = pytest.mark.sampled
+
 PLAN = """
 hosts: 3
 switch:
@@ -80,6 +82,7 @@ def commits(lab, line, commands, prefix=""):
     return lab.sh("node1", f"{prefix} ovn-nbctl --wait=sb --check=expected {commands}").status == 0
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("commands", ["sync", "lsp-set-enabled wire1 disabled", "lsp-set-enabled wire2 disabled", "lsp-del wire2"])
 def test_answers_follow_the_localnet_port_that_the_host_maps(lab, commands):
     change(lab, f"{GATEWAY} -- lsp-add-localnet-port provider aaa unmapped")
@@ -94,6 +97,7 @@ def test_path_names_the_physical_network_of_the_host(lab):
     assert "switch provider → network rack2 on node3" in lab.must("node1", "pyovn why b internet")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("line", ["must internet b", "must b internet", f"must internet {FLOATING}", "must t internet"])
 def test_check_protects_the_localnet_port_in_use_and_no_other(lab, line):
     change(lab, GATEWAY if "b" not in line.split() else "sync")
@@ -108,6 +112,7 @@ def test_check_protects_every_localnet_port_if_the_hosts_are_unknown(lab, line):
     assert [cut for cut in cuts if commits(lab, line, cut, "OVN_SB_DB=unix:/absent")] == []
 
 
+@pytest.mark.long
 def test_traffic_between_the_subnets_of_two_segments_depends_on_a_physical_router_and_on_both_ports(lab):
     assert passes(lab, "a", "198.18.2.11")
     assert answers(lab, "a", "b") == {YES}

@@ -12,6 +12,8 @@ from tests.diagnostics.why.rare_mistakes import BALANCER
 from tests.diagnostics.why.small_network import type_in
 from tests.diagnostics.why.test_mistakes import works
 
+pytestmark = pytest.mark.sampled(step=2)
+
 FLOATING = "lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.3"
 DYNAMIC = "set Logical_Switch db other_config:subnet=10.0.2.0/24 -- lsp-set-addresses vm2 '02:00:00:00:02:02 dynamic'"
 PROVIDERS = "lsp-add-localnet-port web web-physical physnet1 -- lsp-add-localnet-port db db-physical physnet1"
@@ -106,6 +108,7 @@ def test_problems_lists_ports_without_addresses(net):
 OTHER_TENANT = "ls-add blue -- lsp-add blue twin -- lsp-set-addresses twin '02:00:00:00:09:02 10.0.2.2'"
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize(
     ("commands", "question", "said"),
     [

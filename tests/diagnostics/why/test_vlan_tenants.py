@@ -41,6 +41,7 @@ def set_chassis_macs(lab):
     lab.wait(400)
 
 
+@pytest.mark.long
 def test_pipeline_decides_if_a_host_sends_from_the_mac_address_of_a_router_port_on_another_host(lab):
     assert lab.sh("w3", "nc -z -w 3 10.0.2.3 80").status == 1
     for question in ("w3 d2 tcp/80", "d2 w3 tcp/80"):
@@ -50,6 +51,7 @@ def test_pipeline_decides_if_a_host_sends_from_the_mac_address_of_a_router_port_
         assert verdicts(lab, source, address) == (True, True, True)
 
 
+@pytest.mark.long
 def test_load_balancer_on_a_vlan_switch_drops_replies_that_only_the_gateway_host_routes(lab):
     set_chassis_macs(lab)
     change(lab, "lb-add lb 10.0.9.9:80 10.0.2.3:80")
@@ -69,6 +71,7 @@ def test_load_balancer_on_a_vlan_switch_drops_replies_that_only_the_gateway_host
     assert "drops routed TCP replies" in lab.must("node1", "ovn-nbctl problems")
 
 
+@pytest.mark.long
 def test_missing_uplink_makes_the_verdict_unknown_for_a_detour_through_the_gateway(lab):
     set_chassis_macs(lab)
     assert verdicts(lab, "d2", "10.0.1.3") == (True, True, True)
@@ -79,6 +82,7 @@ def test_missing_uplink_makes_the_verdict_unknown_for_a_detour_through_the_gatew
         assert done.status == 2 and "on node1, the bridge br-ex has no uplink" in done.out
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["virtual options:virtual-ip=10.0.2.9 options:virtual-parents=d2", "'\"\"'"])
 def test_doctor_accepts_the_mac_binding_of_a_vm_that_holds_the_address_of_another_port(lab, kind):
     set_chassis_macs(lab)
@@ -89,6 +93,7 @@ def test_doctor_accepts_the_mac_binding_of_a_vm_that_holds_the_address_of_anothe
     assert re.search("^passed: .*MAC bindings", lab.sh("node1", "pyovn doctor").out, re.MULTILINE)
 
 
+@pytest.mark.long
 def test_distributed_floating_ip_behind_a_centralized_router_port_is_named_with_a_working_fix(lab):
     set_chassis_macs(lab)
     change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.2.3 d2 02:00:00:00:00:22")
@@ -102,6 +107,7 @@ def test_distributed_floating_ip_behind_a_centralized_router_port_is_named_with_
     assert "reside-on-redirect-chassis" not in lab.must("node1", "ovn-nbctl problems")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("sender", ["10.0.2.77", "192.168.50.5"])
 def test_physical_machine_on_the_vlan_enters_by_that_vlan(lab, sender):
     set_chassis_macs(lab)
@@ -111,6 +117,7 @@ def test_physical_machine_on_the_vlan_enters_by_that_vlan(lab, sender):
     assert "a machine with the address 10.0.2.77 behind vlan" in lab.must("node1", f"pyovn why w3 {sender} tcp/80")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "outage",
     [
@@ -128,6 +135,7 @@ def test_check_refuses_to_cut_off_a_physical_machine_on_the_vlan(lab, outage):
     lab.must("node1", "ovn-nbctl --check=expected ls-add unrelated")
 
 
+@pytest.mark.long
 def test_answer_is_unknown_if_two_vlans_have_the_subnet_of_a_physical_machine(lab):
     set_chassis_macs(lab)
     change(lab, "ls-add other -- lsp-add-localnet-port other vlan2 outside -- set Logical_Switch_Port vlan2 tag_request=13")
@@ -140,6 +148,7 @@ def test_answer_is_unknown_if_two_vlans_have_the_subnet_of_a_physical_machine(la
     assert "assumed to enter through vlan\n" in lab.must("node1", "pyovn why 10.0.2.77 w3 tcp/80")
 
 
+@pytest.mark.long
 def test_doctor_reports_a_host_that_sends_from_the_mac_address_of_a_centralized_router_port(lab):
     def is_reported(host):
         line = f"pyovn doctor --sb=tcp:{lab.addresses['node1']}:6642"
@@ -150,6 +159,7 @@ def test_doctor_reports_a_host_that_sends_from_the_mac_address_of_a_centralized_
     assert not any(map(is_reported, lab.nodes))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("sender", ["10.0.2.77", "192.168.50.5"])
 def test_machine_on_a_vlan_with_a_physical_gateway_reaches_the_tenant_through_that_vlan(lab, sender):
     set_chassis_macs(lab)
@@ -170,6 +180,7 @@ def test_answer_is_unknown_if_the_reply_leaves_by_another_physical_network(lab):
     assert lab.sh("node1", "echo must 192.168.50.5 w1 tcp/80 | pyovn check -").status == 2
 
 
+@pytest.mark.long
 def test_fix_does_not_remove_a_load_balancer_that_the_traffic_needs(lab):
     set_chassis_macs(lab)
     change(lab, "lb-add lb 10.0.1.100:80 10.0.1.4:80 -- lb-add other 10.0.9.9:80 10.0.1.4:80 -- ls-lb-add db lb -- ls-lb-add db other")
@@ -187,6 +198,7 @@ def test_offline_backend_is_not_blamed_on_a_probe_source_that_a_localport_reserv
     assert done.status == 1 and "offline" in done.out and "not a free address" not in done.out
 
 
+@pytest.mark.long
 def test_machine_on_a_vlan_with_a_physical_gateway_gets_no_wrong_answer_for_a_vip(lab):
     set_chassis_macs(lab)
     change(lab, "lr-route-add r1 192.0.0.0/8 10.0.2.254")
