@@ -18,7 +18,8 @@ MAX_DOMAIN = 254
 @query
 def sampling(db: Engine) -> str:
     """The sample action for drops; empty if they are not sampled."""
-    collector = whole_number(global_option(db, GlobalOptions.debug_drop_collector_set))
+    option = GlobalOptions.debug_drop_collector_set
+    collector = option({option: global_option(db, option)})
     domain = domain_of(db)
     if not collector or domain > MAX_DOMAIN:
         return ""

@@ -26,6 +26,7 @@ PATH_IS_DOWN = (PATH_DOWN, CONCATENATED, REVERSE_CONCATENATED)
 
 SLOW_US = 1_000_000
 """The minimum transmit interval, in microseconds, while a session is not up (RFC 5880, 6.8.3)."""
+SHORTEST_US, LONGEST_US, MAX_MULTIPLIER = 1000, 0xFFFFFFFF, 255
 
 _NEXT_STATE = {
     (DOWN, DOWN): INIT, (DOWN, INIT): UP,
@@ -45,6 +46,11 @@ class Terms(NamedTuple):
     multiplier: int = 3
     diagnostic: int = NO_DIAGNOSTIC
     """If nonzero, this diagnostic is sent instead of the reason why the session last went down."""
+
+    def clamped(self) -> Terms:
+        """The nearest terms that fit into a packet. The databases allow any number."""
+        min_tx_us, min_rx_us = min(max(self.min_tx_us, SHORTEST_US), LONGEST_US), min(max(self.min_rx_us, 0), LONGEST_US)
+        return Terms(min_tx_us, min_rx_us, min(max(self.multiplier, 1), MAX_MULTIPLIER), self.diagnostic)
 
 
 UNHEARD = Bfd(DOWN, 0, 0, 0, 0, 1)
@@ -82,7 +88,7 @@ class Session:
     """The terms whose intervals the peer is known to have. They lag behind `_offered` during a poll sequence."""
 
     def __post_init__(self) -> None:
-        self._offered = self._confirmed = self.terms
+        self._offered = self._confirmed = self.terms = self.terms.clamped()
 
     def receive(self, packet: Bfd, now: float) -> None:
         """Receive a control packet (6.8.6); packets of other sessions are ignored."""
@@ -128,6 +134,7 @@ class Session:
 
     def offer(self, terms: Terms, now: float) -> None:
         """Change the local parameters. If the session is up, start a poll sequence so that the peer confirms them (RFC 5880, 6.8.3)."""
+        terms = terms.clamped()
         if terms == self.terms:
             return
         if terms.diagnostic != self.terms.diagnostic:

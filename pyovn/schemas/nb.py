@@ -395,7 +395,7 @@ class LoadBalancerGroup(Table, table="Load_Balancer_Group", indexes=(("name",),)
 
 
 class LoadBalancerHealthCheck(Table, table="Load_Balancer_Health_Check"):
-    """A health check for the backends of a VIP."""
+    """A health check for the backends of a VIP. A backend without a result gets connections only while no other is online."""
 
     vip: str
     """The VIP, as in the load balancer's `vips`."""

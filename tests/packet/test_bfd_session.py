@@ -173,3 +173,13 @@ def test_change_during_a_poll_sequence_gets_a_sequence_of_its_own() -> None:
     assert ours.is_polling and ours.interval_s == 0.1
     wire.run(5)
     assert wire.states == (UP, UP) and (ours.interval_s, theirs.interval_s) == (1.0, 0.1)
+
+
+@pytest.mark.parametrize("number", [-1, 0, 1 << 63])
+def test_terms_that_no_packet_can_carry_are_clamped(number: int) -> None:
+    wire = Wire((Session(1, Terms(number, number, number)), Session(2)))
+    wire.run(1)
+    wire.ends[1].offer(Terms(number, number, number), wire.now)
+    wire.run(1)
+    sent = {(packet.multiplier, packet.min_rx_us) for _, end, packet in wire.passed if end == 0}
+    assert sent == {(255, 2**32 - 1) if number > 0 else (1, 0)}

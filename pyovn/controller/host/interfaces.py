@@ -26,7 +26,7 @@ def port_of(db: Engine, interface: str) -> str | None:
 def ofport(db: Engine, interface: str) -> int | None:
     """The interface's OpenFlow port number; None if it has none."""
     row = db.get(vswitch.Interface, interface)
-    return row.ofport if row and row.ofport and row.ofport > 0 else None
+    return row.ofport if row and row.ofport and 0 < row.ofport <= 0xFFFF else None
 
 
 def _by_iface_id(db: Engine, interface: str) -> Iterator[tuple[str, str]]:

@@ -70,9 +70,10 @@ def _watched(db: Engine, ref: str) -> Iterator[Watch]:
         return
     key, mac, source = datapath_key(db, port.datapath), first_mac(port.mac), _source(port, destination[0])
     if key is not None and mac is not None and source is not None:
-        terms = Terms(row.min_tx * 1000, row.min_rx * 1000, row.detect_mult)
+        terms = Terms(row.min_tx * 1000, row.min_rx * 1000, row.detect_mult).clamped()
+        discriminator = row.disc & 0xFFFFFFFF or 1
         headers = mac, destination[0], source, destination[1], row.src_port
-        yield Watch(ref, key, port.tunnel_key, *headers, row.disc, terms, row.status, gateway.chassis not in (None, chassis_ref(db)))
+        yield Watch(ref, key, port.tunnel_key, *headers, discriminator, terms, row.status, gateway.chassis not in (None, chassis_ref(db)))
 
 
 def _local_gateway(db: Engine, port: sb.PortBinding) -> sb.PortBinding | None:

@@ -122,6 +122,8 @@ def _read_sample_argument(reader: Reader, arguments: dict[str, int | str | Field
     value = reader.number(name)
     if name == "obs_domain" and value > 0xFF:
         raise LogicalError(f"Syntax error at {token} obs_domain must be 8-bit long.")
+    if name == "collector_set" and value > 0xFFFFFFFF:
+        raise LogicalError(f"Syntax error at {token} collector_set must be 32-bit long.")
     if name == "probability" and value > 0xFFFF:
         raise LogicalError(f"Syntax error at {token} expecting probability.")
     arguments["domain" if name == "obs_domain" else name] = value

@@ -6,11 +6,10 @@ from collections.abc import Mapping
 from ipaddress import AddressValueError, IPv4Address
 
 from pyovn.core.number import whole_number
+from pyovn.packet.bfd_session import MAX_MULTIPLIER
 from pyovn.packet.ethernet import mac_from_text
 from pyovn.schemas.vswitch_settings import BFDConfig
 from pyovn.vswitch.model.bfd_monitor import DESTINATION_IP, DESTINATION_MAC, SOURCE_IP, Config
-
-MAX_MULTIPLIER = 255
 
 
 def read_config(bfd_column: Mapping[str, str]) -> Config | None:
