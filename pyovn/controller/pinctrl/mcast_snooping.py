@@ -64,11 +64,15 @@ def _local(db: Engine, ref: str) -> tuple[sb.IPMulticast, int] | None:
     return None if key is None else (row, key)
 
 
+def _positive(number: int | None, default: int) -> int:
+    return number if number is not None and number > 0 else default
+
+
 def _snooped(db: Engine, ref: str) -> Iterator[Snooped]:
     found = _local(db, ref)
     if found is not None:
         row, key = found
-        yield Snooped(ref, row.datapath, key, row.table_size or 2048, float(row.idle_timeout or 300), row.seq_no)
+        yield Snooped(ref, row.datapath, key, _positive(row.table_size, 2048), float(_positive(row.idle_timeout, 300)), row.seq_no)
 
 
 def _asking(db: Engine, ref: str) -> Iterator[Querier]:
@@ -78,9 +82,9 @@ def _asking(db: Engine, ref: str) -> Iterator[Querier]:
     row, key = found
     mac, src4, src6 = parse_mac(row.eth_src), ip_number(row.ip4_src), ip_number(row.ip6_src)
     if mac is not None:
-        interval = row.query_interval or max(1, (row.idle_timeout or 300) // 2)
+        interval = _positive(row.query_interval, max(1, _positive(row.idle_timeout, 300) // 2))
         four, six = src4[1] if src4 and src4[0] == 4 else None, src6[1] if src6 and src6[0] == 6 else None
-        yield Querier(key, mac, four, six, float(interval), row.query_max_resp or 1)
+        yield Querier(key, mac, four, six, float(interval), _positive(row.query_max_resp, 1))
 
 
 def _own_group(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, ...]]]:
