@@ -10,7 +10,8 @@ from collections.abc import Iterable, Mapping
 from itertools import combinations
 from typing import NamedTuple
 
-from pyovn.catalogue.fault import Column, Fault, Kind, northbound_fix
+from pyovn.catalogue.evidence import Evidence, Row, evidence_of
+from pyovn.catalogue.fault import Kind, northbound_fix
 from pyovn.packet.address import parse_mac
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
@@ -56,14 +57,14 @@ class Holder(NamedTuple):
     ips: tuple[str, ...]
 
 
-def duplicate_fault(address: str, kept: Holder, other: Holder) -> Fault | None:
+def duplicate_fault(address: str, kept: Holder, other: Holder) -> Evidence | None:
     """The fault of two ports of a switch that have the same address, unless they may. The fix takes it from `other`."""
     is_ip = parse_mac(address) is None
     if not (kept.is_enabled or other.is_enabled) or (is_ip and (_is_parent(kept, other) or _is_parent(other, kept))):
         return None
     entry = " ".join([other.mac if is_ip else "MAC", *(ip for ip in other.ips if ip != address)])
-    column, fix = Column("Logical_Switch_Port", other.name, "addresses"), northbound_fix("lsp-set-addresses", other.name, entry)
-    return Fault(Kind.DUPLICATE_ADDRESS, both_have(address, kept.name, other.name), column, fix)
+    column, fix = Row("Logical_Switch_Port", other.name, "addresses"), northbound_fix("lsp-set-addresses", other.name, entry)
+    return evidence_of(Kind.DUPLICATE_ADDRESS, both_have(address, kept.name, other.name), column, fix)
 
 
 def _is_parent(parent: Holder, child: Holder) -> bool:

@@ -1,4 +1,4 @@
-"""The kinds of faults, the finding that a check returns, and its fix."""
+"""The kinds of faults, and their fixes."""
 
 from __future__ import annotations
 
@@ -35,15 +35,6 @@ class Kind(Enum):
     INTERFACE_VERSION = "The iface-id-ver of an interface is not that of its port."
     REMOTE_PORT = "A port of another availability zone has no host."
     MAC_ADDRESS = "A VM has another MAC address than its port."
-
-
-class Column(NamedTuple):
-    """The column that causes a fault. `row` is the row's name."""
-
-    table: str
-    row: str
-    name: str
-    uuid: str = ""
 
 
 class Need(Value, frozen=True):
@@ -94,14 +85,22 @@ class Fix(NamedTuple):
         text = f"{join(self.words)}  # {'; '.join(comments)}" if comments else join(self.words)
         if self.words[0] == "ovn-nbctl":
             return Command(text, self.words[1:], need=self.need)
-        return Command(text) if isinstance(self.otherwise, Command) else text
+        if isinstance(self.otherwise, Command):
+            return Command(text)
+        line = HostCommand(text)
+        line.fix = self
+        return line
 
 
-class Fault(NamedTuple):
-    kind: Kind
-    sentence: str
-    column: Column
+class HostCommand(str):
+    """The command line of a `Fix` for a host."""
+
     fix: Fix
+
+
+def as_seen_on(host: str, line: str) -> str:
+    """A command line for a user on this host."""
+    return line.fix.line(host) if isinstance(line, HostCommand) else line
 
 
 def northbound_fix(*words: str) -> Fix:

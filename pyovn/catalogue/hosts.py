@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from pyovn.catalogue.fault import Column, Fault, Fix, Kind, northbound_fix, setting_fix
+from pyovn.catalogue.evidence import Evidence, Row, evidence_of
+from pyovn.catalogue.fault import Fix, Kind, northbound_fix, setting_fix
 from pyovn.core.listing import some_of
 from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.schemas import sb
@@ -33,8 +34,8 @@ class Host(NamedTuple):
         """The bridge of each physical network."""
         return dict(parse_bridge_mappings(ChassisConfig.ovn_bridge_mappings(self.other_config)))
 
-    def column(self, name: str) -> Column:
-        return Column("Chassis", self.title, name, self.uuid)
+    def column(self, name: str) -> Row:
+        return Row("Chassis", self.title, name, self.uuid)
 
 
 def runs_controller(chassis: Host | sb.Chassis) -> bool:
@@ -57,7 +58,7 @@ def mapping_fix(host: str, mappings: Mapping[str, str], advice: str = "") -> Fix
     return setting_fix(host, ChassisConfig.ovn_bridge_mappings, value, advice)
 
 
-def unmapped(host: Host, localnets: Mapping[str, str], hosts: Sequence[Host]) -> Fault | None:
+def unmapped(host: Host, localnets: Mapping[str, str], hosts: Sequence[Host]) -> Evidence | None:
     """The fault if a host maps none of a switch's physical networks. `localnets` has the localnet port of each."""
     mapped, column = host.mappings, host.column("other_config")
     if not localnets or not mapped.keys().isdisjoint(localnets):
@@ -65,7 +66,7 @@ def unmapped(host: Host, localnets: Mapping[str, str], hosts: Sequence[Host]) ->
     if len(localnets) > 1:
         sentence = f"{host.title} maps no bridge to any of the physical networks {some_of(sorted(localnets))}"
         fix = mapping_fix(host.title, mapped | {"NETWORK": "BRIDGE"}, "with the one that this host is attached to")
-        return Fault(Kind.BRIDGE_MAPPING, sentence, column, fix)
+        return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, fix)
     ((network, port),) = localnets.items()
     sentence = f"{host.title} maps no bridge to the physical network {network or '(none is named)'} of {port}"
     usual = next((other.mappings[network] for other in hosts if network in other.mappings), "")
@@ -73,14 +74,14 @@ def unmapped(host: Host, localnets: Mapping[str, str], hosts: Sequence[Host]) ->
         # No host knows that network, so the port's `network_name` is probably wrong.
         (name,) = mapped
         fix = northbound_fix("set", "Logical_Switch_Port", port, f"options:network_name={name}")
-        return Fault(Kind.BRIDGE_MAPPING, f"{sentence}, only to {name}", Column("Logical_Switch_Port", port, "options"), fix)
+        return evidence_of(Kind.BRIDGE_MAPPING, f"{sentence}, only to {name}", Row("Logical_Switch_Port", port, "options"), fix)
     # A bridge that is already mapped would join two physical networks.
     bridge = usual if usual and usual not in mapped.values() else "BRIDGE"
-    return Fault(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}))
+    return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}))
 
 
-def missing_bridge(host: Host, network: str) -> Fault:
+def missing_bridge(host: Host, network: str) -> Evidence:
     bridge = host.mappings[network]
     fix = Fix(("ovs-vsctl", "add-br", bridge, "--", "add-port", bridge, "DEVICE"), host.title)
     sentence = f"{host.title} has no bridge {bridge} for the physical network {network}"
-    return Fault(Kind.MISSING_BRIDGE, sentence, host.column("other_config"), fix)
+    return evidence_of(Kind.MISSING_BRIDGE, sentence, host.column("other_config"), fix)

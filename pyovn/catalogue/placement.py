@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from pyovn.catalogue.fault import Column, Fault, Fix, Kind, northbound_fix, setting_fix
+from pyovn.catalogue.evidence import Evidence, Row, evidence_of
+from pyovn.catalogue.fault import Fix, Kind, northbound_fix, setting_fix
 from pyovn.catalogue.hosts import Host, runs_controller
 from pyovn.core.listing import counted, some_of
 from pyovn.schemas.vswitch_settings import HostIds
@@ -19,7 +20,7 @@ def is_registered(names: Sequence[str], hosts: Sequence[Host]) -> bool:
     return any(host.name in names or host.title in names for host in hosts)
 
 
-def unclaimed(subject: str, wanted: Sequence[str], hosts: Sequence[Host], *, column: Column, fix: Fix, was_up: bool) -> Fault:
+def unclaimed(subject: str, wanted: Sequence[str], hosts: Sequence[Host], *, column: Row, fix: Fix, was_up: bool) -> Evidence:
     """The fault of a port that none of the `wanted` hosts has bound. `subject` is the sentence up to their names, and `fix` corrects them.
 
     A stopped ovn-controller removes its chassis. The only trace of it is that its ports stay `up`.
@@ -34,37 +35,37 @@ def unclaimed(subject: str, wanted: Sequence[str], hosts: Sequence[Host], *, col
             fix = Fix(tuple(START_CONTROLLER.split()), " or ".join(wanted), "only if that host is gone:", otherwise=fix.line())
         else:
             fix = fix._replace(advice=f"only if the name is wrong; otherwise run {START_CONTROLLER} there")
-    return Fault(Kind.UNCLAIMED_PORT, f"{subject} {some_of(wanted)}, {reason}", column, fix)
+    return evidence_of(Kind.UNCLAIMED_PORT, f"{subject} {some_of(wanted)}, {reason}", column, fix)
 
 
 class Gateway(NamedTuple):
     """A gateway router, or a distributed gateway port, that has no host."""
 
-    column: Column
+    column: Row
     """The column that assigns it to hosts."""
     record: str
     """The router, the router port or the HA chassis group, as ovn-nbctl accepts it."""
     was_up: bool
 
 
-def without_host(gateways: Sequence[Gateway], wanted: Sequence[str], hosts: Sequence[Host]) -> Fault:
+def without_host(gateways: Sequence[Gateway], wanted: Sequence[str], hosts: Sequence[Host]) -> Evidence:
     """One fault for all gateways that are assigned to the `wanted` hosts. The fix is for the first one."""
     column, record, _ = gateways[0]
     other = min((host.name for host in hosts if runs_controller(host) and host.name not in wanted), default="HOST")
-    subject = f"no host is the gateway of {column.row}: it is assigned to"
+    subject = f"no host is the gateway of {column.name}: it is assigned to"
     if column.table == "Logical_Router":
-        subject = f"gateway router {column.row} is assigned to host"
+        subject = f"gateway router {column.name} is assigned to host"
         fix = northbound_fix("set", "Logical_Router", record, f"options:chassis={other}")
-    elif column.name == "ha_chassis_group":
+    elif column.column == "ha_chassis_group":
         fix = northbound_fix("ha-chassis-group-add-chassis", record, other, "1")
     else:
         fix = northbound_fix("lrp-set-gateway-chassis", record, other)
     if len(gateways) > 1:
-        subject = f"no host is the gateway of {some_of([gateway.column.row for gateway in gateways])}: they are assigned to"
+        subject = f"no host is the gateway of {some_of([gateway.column.name for gateway in gateways])}: they are assigned to"
     return unclaimed(subject, wanted, hosts, column=column, fix=fix, was_up=any(gateway.was_up for gateway in gateways))
 
 
-def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, int]) -> Fault | None:
+def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, int]) -> Evidence | None:
     """The fault if exactly one host has the `wanted` name, but with or without a domain. `requests` counts the ports that request each
     name.
     """
@@ -76,4 +77,4 @@ def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, 
         # The fix would disconnect the ports that use the present name.
         return None
     sentence = f"host {wanted} now calls itself {host.hostname}, which disconnects {counted(requests.get(wanted, 0), 'port')}"
-    return Fault(Kind.CHANGED_HOSTNAME, sentence, host.column("hostname"), setting_fix(host.title, HostIds.hostname, wanted))
+    return evidence_of(Kind.CHANGED_HOSTNAME, sentence, host.column("hostname"), setting_fix(host.title, HostIds.hostname, wanted))

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from pyovn.catalogue.fault import Column, Fault, Fix, Kind, Rebind, atom, northbound_fix
+from pyovn.catalogue.evidence import Evidence, Row, evidence_of
+from pyovn.catalogue.fault import Fix, Kind, Rebind, atom, northbound_fix
 from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.placement import is_registered
 from pyovn.packet.address import format_mac, parse_mac
@@ -26,8 +27,8 @@ class Port(NamedTuple):
     title: str = ""
     """Its name for messages, if that differs."""
 
-    def fault(self, kind: Kind, predicate: str, column: str, fix: Fix) -> Fault:
-        return Fault(kind, f"{self.title or self.name} {predicate}", Column(TABLE, self.name, column, self.uuid), fix)
+    def fault(self, kind: Kind, predicate: str, column: str, fix: Fix) -> Evidence:
+        return evidence_of(kind, f"{self.title or self.name} {predicate}", Row(TABLE, self.name, column, self.uuid), fix)
 
 
 def request_fix(port: str, chassis: str) -> Fix:
@@ -38,7 +39,7 @@ def interface_fix(device: str, ids: Mapping[str, str]) -> Fix:
     return Fix(("ovs-vsctl", "set", "Interface", device, *(f"external_ids:{key}={atom(value)}" for key, value in ids.items())))
 
 
-def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], parent: str = "") -> Fault | None:
+def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], parent: str = "") -> Evidence | None:
     """The fault if `requested-chassis` excludes the `host` with a port's interface or `parent`. None stands for some excluded host."""
     wanted = REQUESTED(port.options)
     if not wanted or (host and is_registered(wanted.split(","), [host])):
@@ -51,7 +52,7 @@ def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], pa
     return port.fault(Kind.REQUESTED_CHASSIS, predicate, "options", fix)
 
 
-def unplugged(port: Port, device: str = "", iface_id: str = "") -> Fault:
+def unplugged(port: Port, device: str = "", iface_id: str = "") -> Evidence:
     """The fault of a port that no interface names. `device` is a local interface that seems meant for it, but has another `iface_id`."""
     wanted, ids = REQUESTED(port.options), dict[str, str]({InterfaceIds.iface_id: port.name})
     if version := SwitchPortOptions.iface_id_ver(port.options):
@@ -66,17 +67,17 @@ def unplugged(port: Port, device: str = "", iface_id: str = "") -> Fault:
     return port.fault(Kind.MISSING_INTERFACE, predicate, "name", fix)
 
 
-def wrong_version(port: Port, device: str, ids: Mapping[str, str]) -> Fault | None:
+def wrong_version(port: Port, device: str, ids: Mapping[str, str]) -> Evidence | None:
     """The fault if the `external_ids` of a port's interface lack its `iface-id-ver`."""
     version = SwitchPortOptions.iface_id_ver(port.options)
     if version in ("", InterfaceIds.iface_id_ver(ids)):
         return None
     sentence = f"{port.title or port.name} is not bound to a host: the iface-id-ver of {device} must be {version}"
     fix = interface_fix(device, {InterfaceIds.iface_id_ver: version})
-    return Fault(Kind.INTERFACE_VERSION, sentence, Column("Interface", device, "external_ids"), fix)
+    return evidence_of(Kind.INTERFACE_VERSION, sentence, Row("Interface", device, "external_ids"), fix)
 
 
-def without_remote_host(port: Port) -> Fault:
+def without_remote_host(port: Port) -> Evidence:
     """The fault of an unbound port of type remote."""
     reason, fix = "it has no requested-chassis, and ovn-ic has given it no gateway", request_fix(port.name, "HOST")
     if name := REQUESTED(port.options):
@@ -88,7 +89,7 @@ def without_remote_host(port: Port) -> Fault:
     return port.fault(Kind.REMOTE_PORT, f"leads to another availability zone, but has no host: {reason}", "options", fix)
 
 
-def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], mac: int | None) -> Fault | None:
+def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], mac: int | None) -> Evidence | None:
     """The fault if a VM's `mac` is in neither the `addresses` nor the `port_security` of its port."""
     listed = [parsed.mac for parsed in parse_address_lists(addresses)]
     # An entry without a MAC address, such as `unknown` or `dynamic`, may stand for any.

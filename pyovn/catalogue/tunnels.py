@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from pyovn.catalogue.fault import Column, Fault, Fix, Kind, northbound_fix, setting_fix
+from pyovn.catalogue.evidence import Evidence, Row, evidence_of
+from pyovn.catalogue.fault import Fix, Kind, northbound_fix, setting_fix
 from pyovn.catalogue.hosts import Host
 from pyovn.logical.hosts import share_zone
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
@@ -31,7 +32,7 @@ def obstacles(near: Host, far: Host) -> list[Kind]:
     return [kind for kind, holds in _REQUIREMENTS.items() if not holds(near, far)]
 
 
-def tunnel_fault(kind: Kind, near: Host, far: Host, hosts: Sequence[Host]) -> Fault:
+def tunnel_fault(kind: Kind, near: Host, far: Host, hosts: Sequence[Host]) -> Evidence:
     """The fault for one of the `obstacles`. Its fix changes the host that has fewer peers to lose among `hosts`, or else `far`."""
     odd, usual = sorted((far, near), key=lambda host: sum(_REQUIREMENTS[kind](host, other) for other in hosts))
     column = "encaps"
@@ -51,31 +52,31 @@ def tunnel_fault(kind: Kind, near: Host, far: Host, hosts: Sequence[Host]) -> Fa
         addresses = " and ".join(f"{host.title} has {', '.join(sorted(host.ips))}" for host in (near, far))
         reason = f"their endpoints are of different address families ({addresses})"
         fix = setting_fix(odd.title, HostIds.ovn_encap_ip, "ADDRESS")
-    return Fault(kind, f"no tunnel between {near.title} and {far.title}: {reason}", odd.column(column), fix)
+    return evidence_of(kind, f"no tunnel between {near.title} and {far.title}: {reason}", odd.column(column), fix)
 
 
-def loopback_endpoint(host: Host, other: Host) -> Fault | None:
+def loopback_endpoint(host: Host, other: Host) -> Evidence | None:
     """The fault if only `host` has a loopback address as its tunnel endpoint. If both have, they share a machine."""
     if not host.ips or not all(map(is_loopback, host.ips)) or any(map(is_loopback, other.ips)):
         return None
     sentence = f"{other.title} cannot reach the tunnel endpoint of {host.title}, which is the loopback address {min(host.ips)}"
-    return Fault(Kind.LOOPBACK_ENDPOINT, sentence, host.column("encaps"), setting_fix(host.title, HostIds.ovn_encap_ip, "ADDRESS"))
+    return evidence_of(Kind.LOOPBACK_ENDPOINT, sentence, host.column("encaps"), setting_fix(host.title, HostIds.ovn_encap_ip, "ADDRESS"))
 
 
-def large_datapath_key(datapath: sb.DatapathBinding) -> Fault | None:
+def large_datapath_key(datapath: sb.DatapathBinding) -> Evidence | None:
     """The fault if VXLAN cannot carry the key of a switch or router. ovn-northd keeps the keys that it has assigned for Geneve."""
     if datapath.tunnel_key <= MAX_VXLAN_DATAPATH_KEY:
         return None
     ids = datapath.external_ids
     if router := DatapathIds.logical_router(ids):
-        column = Column("Logical_Router", DatapathIds.name(ids), "options", router)
+        column = Row("Logical_Router", DatapathIds.name(ids), "options", router)
     else:
-        column = Column("Logical_Switch", DatapathIds.name(ids), "other_config", DatapathIds.logical_switch(ids))
+        column = Row("Logical_Switch", DatapathIds.name(ids), "other_config", DatapathIds.logical_switch(ids))
     fix = northbound_fix("set", column.table, column.uuid, f"{column.name}:requested-tnl-key=KEY")
-    return _too_large(f"{'router' if router else 'switch'} {DatapathIds.name2(ids) or column.row}", datapath.tunnel_key, column, fix)
+    return _too_large(f"{'router' if router else 'switch'} {DatapathIds.name2(ids) or column.name}", datapath.tunnel_key, column, fix)
 
 
-def large_port_key(port: sb.PortBinding, datapath: sb.DatapathBinding) -> Fault | None:
+def large_port_key(port: sb.PortBinding, datapath: sb.DatapathBinding) -> Evidence | None:
     """Like `large_datapath_key`, for a port to which tunnels lead. For a gateway port, that is its chassisredirect port."""
     if port.tunnel_key <= VXLAN_FLOOD_KEY:
         return None
@@ -83,12 +84,12 @@ def large_port_key(port: sb.PortBinding, datapath: sb.DatapathBinding) -> Fault 
     fix = northbound_fix("set", table, port.logical_port, "options:requested-tnl-key=KEY")
     if port.type == "chassisredirect":
         fix = Fix(("ovn-sbctl", "destroy", "Port_Binding", port.logical_port), advice="ovn-northd creates it again, with a new key")
-    column = Column(table, PortOptions.distributed_port(port.options) or port.logical_port, "options")
+    column = Row(table, PortOptions.distributed_port(port.options) or port.logical_port, "options")
     return _too_large(port.logical_port, port.tunnel_key, column, fix)
 
 
-def _too_large(subject: str, key: int, column: Column, fix: Fix) -> Fault:
-    return Fault(Kind.TUNNEL_KEY, f"{subject} has the tunnel key {key}, which is too large for the VXLAN tunnels", column, fix)
+def _too_large(subject: str, key: int, column: Row, fix: Fix) -> Evidence:
+    return evidence_of(Kind.TUNNEL_KEY, f"{subject} has the tunnel key {key}, which is too large for the VXLAN tunnels", column, fix)
 
 
 def tunnel_overhead(kind: str, endpoint: str) -> int:

@@ -19,7 +19,7 @@ from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import vswitch
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.explain.result import Answer
+    from pyovn.diagnostics.explain.result import Answer, Verdict
     from pyovn.diagnostics.policy.preview import Preview
 
 SERVICES = ("dhcp", "dns", "metadata")
@@ -30,6 +30,10 @@ class Reply(NamedTuple):
     output: str
     is_final: bool = True
     """False if the fix still has to be tested."""
+
+
+def _status(verdict: Verdict) -> int:
+    return WRONG if not verdict.certain else YES if verdict.reached else NO
 
 
 def _decision(
@@ -103,12 +107,11 @@ def about_pair(
 
     def reply(found: Answer) -> Reply:
         found = amend(found if "json" in options else readable_answer(network, found, everything="all" in options))
-        status = WRONG if not found.certain else YES if found.reached else NO
-        return Reply(status, as_json(found) if "json" in options else as_text(answer_lines(found)))
+        return Reply(_status(found.verdict), as_json(found) if "json" in options else as_text(answer_lines(found)))
 
     interfaces = typed_rows(vswitch.Interface, local_rows)
     decision = _decision(network, words, options, interfaces, may_use_twin=copy is not None)
-    if decision is None or (copy is None and decision.pipeline):
+    if decision is None or decision.awaits_twin:
         return None
     untested = reply(decision)
     if not is_complete(decision.remedy) or "no-preview" in options:
@@ -134,4 +137,4 @@ def about_groups(network: ReadNetwork, words: Sequence[str], options: Collection
     lines = table_lines(
         table if "json" in options else readable_table(network, table), everything="all" in options, packets="packets" in options
     )
-    return YES if table.reached else NO if table.certain else WRONG, as_json(table) if "json" in options else as_text(lines)
+    return _status(table.verdict), as_json(table) if "json" in options else as_text(lines)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
-from pyovn.diagnostics.explain.result import Answer, Hop
+from pyovn.diagnostics.explain.result import Answer, Hop, Verdict
 from pyovn.diagnostics.network.words import Command, is_complete, notes_of
 
 if TYPE_CHECKING:
@@ -18,6 +18,12 @@ if TYPE_CHECKING:
 MAX_NAMES, MAX_LINES, WIDEST_COLUMN = 4, 12, 48
 HEADING = "LINE  RESULT   EXPECTATION"
 NOT_TRIED = "not tested; it may need further commands, and allow other traffic"
+_VERDICTS = {
+    Verdict.YES: "yes",
+    Verdict.UNCONFIRMED: "unknown, but according to the databases",
+    Verdict.UNKNOWN: "unknown",
+    Verdict.NO: "no",
+}
 _SCOPE = f"  {'scope:':8} the logical network; `pyovn doctor --probe` on each host checks devices and tunnels"
 
 
@@ -33,7 +39,13 @@ def as_json(answer: object, indent: int | None = 2) -> str:
 
 def fields_of(value: Any) -> dict[str, Any]:
     """The fields of an answer that appear in its JSON; the abbreviated `*_briefly` fields are left out."""
-    fields = {name: getattr(value, name) for name in value.__struct_fields__ if not name.endswith("_briefly")}
+    fields: dict[str, Any] = {}
+    for name in value.__struct_fields__:
+        field = getattr(value, name)
+        if isinstance(field, Verdict):
+            fields |= {"reached": field.reached, "certain": field.certain}
+        elif not name.endswith("_briefly") and name != "awaits_twin":
+            fields[name] = field
     if isinstance(value, Answer) and value.owner:
         # Scripts for earlier releases read the cloud's command from this key.
         fields["owner"] = (*value.owner, *(each for each in value.remedy if isinstance(each, Command)))
@@ -42,11 +54,10 @@ def fields_of(value: Any) -> dict[str, Any]:
 
 def answer_lines(answer: Answer) -> Iterator[str]:
     """The output lines of an answer about one packet."""
-    verdicts = ("no", "yes") if answer.certain else ("unknown", "unknown, but according to the databases")
-    yield f"{verdicts[answer.reached]}: {answer.sentence}"
+    yield f"{_VERDICTS[answer.verdict]}: {answer.sentence}"
     yield ""
     yield from _details(answer)
-    if answer.reached and answer.certain:
+    if answer.verdict is Verdict.YES:
         yield _SCOPE
 
 

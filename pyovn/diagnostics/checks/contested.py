@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from itertools import chain
 
 from pyovn.catalogue.addresses import SHARED, Owner, rivals, two_owners
+from pyovn.catalogue.evidence import Evidence, doubt
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import plain_address
@@ -23,7 +24,7 @@ from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.outside.segments import Segment, physical_ports
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.physical import attachments
-from pyovn.diagnostics.reach.steps import Doubt, is_gateway_port
+from pyovn.diagnostics.reach.steps import is_gateway_port
 from pyovn.diagnostics.reach.values import equal
 from pyovn.northd.vip_sets import set_name
 from pyovn.packet import slot
@@ -32,17 +33,17 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
 
 
-def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     """The packets on a physical network that have a contested address, each set with a sentence that names its owners."""
     ipv6 = journey.sent.ipv6
     for step in journey.steps:
         if not step.datapath.is_router:
             for segment in map(network.segment, network.localnets(step.datapath.uuid)):
                 for address, sentence in _contested_ips(network, step.datapath.uuid, segment, ipv6):
-                    yield sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address, step.boxes)[0]
+                    yield doubt(sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address, step.boxes)[0])
                 for mac, sentence in _contested_macs(network, segment):
                     # The source address counts too, because replies are sent to it.
-                    yield from ((sentence, equal(step.fields[at], mac, step.boxes)[0]) for at in (slot.ETH_SRC, slot.ETH_DST))
+                    yield from (doubt(sentence, equal(step.fields[at], mac, step.boxes)[0]) for at in (slot.ETH_SRC, slot.ETH_DST))
 
 
 def _switches_on(network: ReadNetwork, segment: Segment) -> list[str]:

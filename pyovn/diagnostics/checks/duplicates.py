@@ -12,7 +12,7 @@ from itertools import combinations
 from typing import NamedTuple
 
 from pyovn.catalogue.addresses import Holder, duplicate_fault
-from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.evidence import Evidence
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import addresses_in, mac_in, macs_in, text_of
@@ -37,7 +37,7 @@ class Duplicate(NamedTuple):
     """The family of an IP address; None for a MAC address."""
     is_routed: bool
     """Whether routers have a flow for each of the ports. They have none for a disabled port."""
-    faults: tuple[Fault, ...]
+    faults: tuple[Evidence, ...]
     """For each of the ports, the fault whose fix leaves the address to it."""
 
     @property

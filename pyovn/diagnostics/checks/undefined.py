@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from pyovn.catalogue.evidence import Evidence, Fate, doubt
 from pyovn.catalogue.upstream import Difference, runs_upstream
 from pyovn.diagnostics.checks.contested import contested_addresses
 from pyovn.diagnostics.database.fetch import present
@@ -15,7 +16,7 @@ from pyovn.diagnostics.network.words import place
 from pyovn.diagnostics.outside.segments import contested_learners
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import intersect
-from pyovn.diagnostics.reach.steps import Doubt, marked_ports
+from pyovn.diagnostics.reach.steps import marked_ports
 from pyovn.diagnostics.reach.ties import decision_of
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases
 from pyovn.northd.pipeline import Stage
@@ -36,30 +37,30 @@ _ADDED_TO_MATCH = re.compile(r"(?:reg[078](?:\[[\d.]+\])? == \d+|!?ct\.\w+) && "
 _NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
 
 
-def undefined_outcomes(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
-    for find in (contested_addresses, _ties, _contested_ports, _not_interconnected):
-        yield from ((sentence, boxes) for sentence, boxes in find(network, journey) if boxes)
+def undefined_outcomes(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+    for find in (contested_addresses, _ties, _contested_ports, _not_interconnected, _undefined_losses):
+        yield from find(network, journey)
 
 
-def undefined_losses(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
-    """Like `undefined_outcomes`, where the engine has followed the best case. Only a *yes* is then in doubt."""
+def _undefined_losses(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+    """The undefined outcomes of which the engine has followed the best."""
     for tie in journey.ties:
         if {tie.flow.actions, tie.rival.actions} == {"ct_next;", "ct_dnat;"}:
             fact = f"a route with ecmp_symmetric_reply and a load balancer of {place(tie.datapath)} match with the same priority"
-            yield f"{fact}, so only a connection's first packet may be translated", tie.boxes
+            yield doubt(f"{fact}, so only a connection's first packet may be translated", tie.boxes, fate=Fate.AT_RISK)
     for step in journey.steps:
         if not step.datapath.is_router:
             for port in contested_learners(network, step.datapath.uuid):
                 fact = f"{port.name} has localnet_learn_fdb, and only some hosts use its segment"
-                yield f"{fact}; the others drop the frames for the MAC addresses that it learns", step.boxes
+                yield doubt(f"{fact}; the others drop the frames for the MAC addresses that it learns", step.boxes, fate=Fate.AT_RISK)
 
 
-def _contested_ports(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+def _contested_ports(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     for port, other, boxes in marked_ports(network, journey, _subport_with_same_tag):
-        yield f"the path depends on {port.name}, a subport with the same parent and VLAN tag as {other}", boxes
+        yield doubt(f"the path depends on {port.name}, a subport with the same parent and VLAN tag as {other}", boxes)
 
 
-def _ties(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+def _ties(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     """Report the northbound rules that disagree about a packet and have the same priority."""
     ties = [tie for tie in journey.ties if tie.flow.priority < _ABOVE_ACLS]
     conditions = [["_uuid", "==", ["uuid", tie.flow.uuid]] for tie in ties]
@@ -67,11 +68,11 @@ def _ties(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
         stage = stage_named(FlowIds.stage_name(rows[0].external_ids)) if rows else None
         if stage is Stage.LR_OUT_UNDNAT:
             fact = "two load balancers or NAT rules of a router disagree on translating the sender's address back"
-            yield f"{fact}, and it is undefined which applies; compare their options, such as skip_snat", tie.boxes
+            yield doubt(f"{fact}, and it is undefined which applies; compare their options, such as skip_snat", tie.boxes)
         elif stage in _RULES:
             kind = "load balancers" if "ct_lb" in tie.flow.actions + tie.rival.actions else _RULES[stage]
             fact = f"two {kind} of {place(tie.datapath)} match with the same priority, and it is undefined which applies"
-            yield f"{fact}: {_rule(tie.flow)}, or {_rule(tie.rival)}", tie.boxes
+            yield doubt(f"{fact}: {_rule(tie.flow)}, or {_rule(tie.rival)}", tie.boxes)
 
 
 def _rule(flow: sb.LogicalFlow) -> str:
@@ -91,7 +92,7 @@ def _subport_with_same_tag(network: ReadNetwork, port: LogicalPort) -> str:
     return min(set(twins) - {port.name}, default="")
 
 
-def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     """Report hosts without `ovn-is-interconn` that exchange packets with another availability zone. Only pyovn's ovn-controller gives
     them the tunnels.
     """
@@ -103,4 +104,4 @@ def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Doub
             for host, boxes in cases(step.fields[HOST], intersect(step.boxes, crossing)):
                 if (chassis := network.chassis(host)) and runs_upstream(chassis) and not ChassisConfig.is_interconn(chassis.other_config):
                     fact = f"{chassis.name} lacks external_ids:ovn-is-interconn=true"
-                    yield f"{fact}, and {Difference.INTERCONNECTION.sentence}", boxes
+                    yield doubt(f"{fact}, and {Difference.INTERCONNECTION.sentence}", boxes)

@@ -7,12 +7,14 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
+from pyovn.catalogue.evidence import Evidence, Fate
 from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.daemons import local_northd
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.services import with_own_service
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.explain.result import Answer
+from pyovn.diagnostics.explain.verdict import judged
 from pyovn.schemas import sb
 
 CHECKS = (
@@ -99,9 +101,14 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
     """
     possible = (fault for fault in faults if not fault.host or answer.reached or fault.check in HIDDEN_CAUSES)
     relevant = [fault for fault in possible if not fault.host or _is_on_path(answer, fault)]
-    notes = (f"{f'on {host}, ' if host else ''}{finding.problem}: {finding.fix}" for host, _, finding, _ in relevant)
-    is_doubted = any(fault.host and (answer.reached or fault.check in MISLEADING) for fault in relevant)
-    return replace(answer, notes=(*answer.notes, *dict.fromkeys(notes)), certain=answer.certain and not is_doubted)
+    # Without ovn-northd, the hosts still forward as the southbound database says.
+    notes = (f"{fault.finding.problem}: {fault.finding.fix}" for fault in relevant if not fault.host)
+    return judged(replace(answer, notes=(*answer.notes, *notes)), (_as_evidence(fault) for fault in relevant if fault.host))
+
+
+def _as_evidence(fault: LocalFault) -> Evidence:
+    sentence = f"on {fault.host}, {fault.finding.problem}: {fault.finding.fix}"
+    return Evidence(sentence, fate=Fate.UNKNOWN if fault.check in MISLEADING else Fate.AT_RISK)
 
 
 def _is_on_path(answer: Answer, fault: LocalFault) -> bool:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, Iterator
 from pyovn.catalogue.hosts import mapping_fix, missing_bridge, unmapped
 from pyovn.core.listing import counted, some_of
 from pyovn.core.management import COMPARE_FLOWS, COMPARISON_S, FLOW_DIFFERENCES
+from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, Node
 from pyovn.diagnostics.doctor.routing import bridged_redirects, floating_ips, routed_switches
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer, Note, finding_of
@@ -108,7 +109,7 @@ def _missing_uplinks(node: Node) -> Iterator[Finding]:
             fault = missing_bridge(node.configured, network)
             unused = sorted(node.bridges.keys() - {node.integration_bridge, *mapped_bridges(node).values()})
             if meant := nearest(bridge, unused, 0.8):
-                fault = fault._replace(fix=mapping_fix("", mapped_bridges(node) | {network: meant[0]}))
+                fault = replace(fault, remedy=(mapping_fix("", mapped_bridges(node) | {network: meant[0]}).line(),))
             yield finding_of(fault, f"the bridges are {some_of(sorted(node.bridges))}")
             continue
         findings = list(_down_uplinks(node, bridge))

@@ -61,7 +61,7 @@ def _wrong_macs(node: Node) -> Iterator[Finding]:
         mac, evidence = _mac_of_vm(node, node.plugged[port], entries)
         if fault := wrong_mac(Port(port, {}), entries, row.port_security, mac):
             other_way = f"or give the VM {format_mac(macs_in(entries)[0])}"
-            yield Finding(fault.sentence, evidence, Command(f"{fault.fix.line()}  # {other_way}", notes=(other_way,)), port)
+            yield Finding(fault.sentence, evidence, Command(f"{fault.remedy[0]}  # {other_way}", notes=(other_way,)), port)
 
 
 def _mac_of_vm(node: Node, interface: vswitch.Interface, entries: tuple[str, ...]) -> tuple[int | None, str]:
@@ -91,7 +91,7 @@ def bindings(node: Node) -> Iterator[Finding]:
     requests = Counter(name for row in rows.values() for name in listed(PortOptions.requested_chassis(row.options)))
     former_names = set()
     for name in requests:
-        if (fault := changed_hostname(name, node.all_chassis, requests)) and fault.column.uuid == node.chassis.uuid:
+        if (fault := changed_hostname(name, node.all_chassis, requests)) and fault.row and fault.row.uuid == node.chassis.uuid:
             former_names.add(name)
             yield finding_of(fault, f"their devices are here, and their requested-chassis is {name}")
     for port, interface in node.plugged.items():
@@ -119,7 +119,7 @@ def _requested_elsewhere(node: Node, row: sb.PortBinding) -> Finding | None:
     """The finding if a port's `requested-chassis` excludes this host."""
     ours = node.chassis
     fault = requested_elsewhere(Port(row.logical_port, row.options), ours, node.all_chassis, row.parent_port or "")
-    return fault and finding_of(fault, f"this host has the system-id {ours.name} and the hostname {ours.hostname}")
+    return finding_of(fault, f"this host has the system-id {ours.name} and the hostname {ours.hostname}") if fault else None
 
 
 def _unnamed_devices(node: Node) -> Iterator[Finding]:

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, Protocol, TypeAlias
 
-from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.evidence import Evidence
+from pyovn.catalogue.fault import as_seen_on
 from pyovn.diagnostics.database.fetch import PlainFetch
 
 IpObject: TypeAlias = dict[str, Any]
@@ -45,9 +46,9 @@ class Finding(NamedTuple):
     """The logical port, if the fault concerns only one port."""
 
 
-def finding_of(fault: Fault, evidence: str, port: str = "") -> Finding:
+def finding_of(fault: Evidence, evidence: str, port: str = "") -> Finding:
     """The finding for a fault of the catalogue."""
-    return Finding(fault.sentence, evidence, fault.fix.line(THIS_HOST), port)
+    return Finding(fault.sentence, evidence, as_seen_on(THIS_HOST, fault.remedy[0]), port)
 
 
 class Note(Finding):

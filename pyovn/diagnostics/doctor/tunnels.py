@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 from collections.abc import Collection, Iterator
 
-from pyovn.catalogue.fault import Column, Kind
+from pyovn.catalogue.evidence import Row
+from pyovn.catalogue.fault import Kind
 from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.placement import GATEWAYS, Gateway, without_host
 from pyovn.catalogue.ports import Port, without_remote_host
@@ -64,7 +65,7 @@ def gateways(node: Node) -> Iterator[Finding]:
     here = [wanted for wanted in unclaimed if node.is_unregistered and HostIds.system_id(node.settings) in wanted]
     for wanted, found in sorted(unclaimed.items()):
         if wanted not in here:
-            fault = without_host(sorted(found, key=lambda gateway: gateway.column.row), wanted, node.all_chassis)
+            fault = without_host(sorted(found, key=lambda gateway: gateway.column.name), wanted, node.all_chassis)
             yield finding_of(fault, "no chassis has the port binding; that also happens if a host's system-id changes")
     yield from _transit_gateways(node, {row.datapath for row in remote} - placed_by_cms)
     if here:
@@ -76,15 +77,15 @@ def _gateways_without_host(node: Node) -> dict[tuple[str, ...], list[Gateway]]:
     """The unbound gateways, by the names of the hosts that they are assigned to. The switches' ports only follow their routers'."""
     ports = [row for row in node.bindings("type", GATEWAYS) if not row.chassis]
     groups = _group_members(node, ports)
-    found: dict[tuple[str, ...], dict[Column, Gateway]] = {}
+    found: dict[tuple[str, ...], dict[Row, Gateway]] = {}
     for row, datapath in _with_datapaths(node, ports):
         router = datapath_of(datapath)
         if record := PortOptions.distributed_port(row.options):
             wanted = [HAChassisIds.chassis_name(member.external_ids) for member in groups.get(row.ha_chassis_group, ())]
-            column = Column("Logical_Router_Port", record, "gateway_chassis")
+            column = Row("Logical_Router_Port", record, "gateway_chassis")
         elif host := PortOptions.l3gateway_chassis(row.options):
             wanted, record = [host], router.name or router.northbound
-            column = Column("Logical_Router", called(router), "options", router.northbound)
+            column = Row("Logical_Router", called(router), "options", router.northbound)
         if record and router.is_router:
             found.setdefault(tuple(sorted(filter(None, wanted))), {})[column] = Gateway(column, record, bool(row.up))
     return {wanted: list(some.values()) for wanted, some in found.items()}

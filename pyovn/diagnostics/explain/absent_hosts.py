@@ -10,24 +10,17 @@ from collections.abc import Iterable
 from itertools import pairwise
 from shlex import quote
 
-from pyovn.catalogue.fault import Fault
 from pyovn.catalogue.placement import GATEWAYS, is_registered
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import End
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.hosts import all_hosts
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
 from pyovn.diagnostics.reach.values import HOST
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
-
-
-def cause_of(fault: Fault, *, certain: bool = True) -> Cause:
-    """A fault of the catalogue as the cause of an answer."""
-    return Cause(fault.sentence, Row(*fault.column), (fault.fix.line(),), certain)
 
 
 def is_stranded(network: ReadNetwork, port: LogicalPort) -> bool:

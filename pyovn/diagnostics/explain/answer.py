@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from typing import NamedTuple
 
+from pyovn.catalogue.evidence import Evidence, Fate
 from pyovn.core.value import replace
-from pyovn.diagnostics.database.fetch import Fetch, present
+from pyovn.diagnostics.database.fetch import Fetch
 from pyovn.diagnostics.endpoints.lookup import (
     INTERNET,
     End,
@@ -23,12 +25,13 @@ from pyovn.diagnostics.explain.causes.machines import duplicate_addresses
 from pyovn.diagnostics.explain.causes.ordered import causes
 from pyovn.diagnostics.explain.causes.owners import with_safe_fix
 from pyovn.diagnostics.explain.depends import assumed_routes, depends, used_tunnels, used_uplinks
-from pyovn.diagnostics.explain.doubts import Reason, reasons_to_doubt
-from pyovn.diagnostics.explain.notes import doubts, notes
+from pyovn.diagnostics.explain.doubts import reasons_to_doubt
+from pyovn.diagnostics.explain.notes import notes, outdated_on_path
 from pyovn.diagnostics.explain.packet_trace import packet_traces
 from pyovn.diagnostics.explain.path import hops
 from pyovn.diagnostics.explain.question import Question, kind_of
-from pyovn.diagnostics.explain.result import NOT_ALWAYS, OTHER_ZONE, PERHAPS_NOT_ALWAYS, Answer, Cause
+from pyovn.diagnostics.explain.result import NOT_ALWAYS, OTHER_ZONE, PERHAPS_NOT_ALWAYS, Answer, Verdict
+from pyovn.diagnostics.explain.verdict import NO, YES, is_always, judged, of_any, verdict_after
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import as_ovn_sees
@@ -89,8 +92,8 @@ def decide(question: Question) -> Answer:
         return _by_any_address(question, question.goal)
     goal = question.goal
     ipv4, ipv6 = (_by_any_address(question, goal._replace(addresses=tuple(goal.family(ipv6=each)))) for each in (False, True))
-    if question.pipeline == "never" and (ipv4.pipeline or ipv6.pipeline):
-        return ipv4 if ipv4.pipeline else ipv6
+    if ipv4.awaits_twin or ipv6.awaits_twin:
+        return ipv4 if ipv4.awaits_twin else ipv6
     if ipv4.reached and ipv6.reached:
         return ipv4
     if ipv4.reached or ipv6.reached:
@@ -116,7 +119,7 @@ def _by_any_address(question: Question, goal: End) -> Answer:
     closest = first
     for other in others[:MAX_ADDRESSES]:
         result = explain(replace(question, goal=other))
-        if question.pipeline == "never" and result.pipeline:
+        if result.awaits_twin:
             return result
         if result.reached:
             return replace(first, notes=(*first.notes, result.sentence)) if start.port else result
@@ -147,44 +150,57 @@ def explain(question: Question) -> Answer:
     question = replace(question, start=start, goal=goal)
     entries, goal = ([sending_port(network, start.port)], question.goal) if start.port else ways_in(network, start, question.goal)
     question = _by_best_entry([replace(question, goal=goal, entry=entry) for entry in entries or (None,)])
-    attempts = [(each, list(causes(each))) for each in _sent(question)]
-    if contested := [(each, [*found, *reasons]) for each, reasons in attempts if (found := list(duplicate_addresses(each)))]:
-        result = _no(*contested[0])
-    elif all(reasons for _, reasons in attempts):
-        # If the outcome is unknown for any backend or route, the answer is unknown.
-        result = _no(*min(attempts, key=lambda attempt: attempt[1][0].certain))
-    elif question.needs_every_path and (failed := [(each, reasons) for each, reasons in attempts if reasons and reasons[0].certain]):
-        result = _no(*failed[0])
-    else:
-        result = _yes([each for each, reasons in attempts if not reasons], [reasons[0] for _, reasons in attempts if reasons])
-    return _verified([each for each, _ in attempts], result)
+    attempts = _sent(question)
+    answer = _by_flows(question, [Path(each, list(causes(each))) for each in attempts])
+    return _verified(attempts, answer)
 
 
-def _verified(attempts: list[Question], result: Answer) -> Answer:
-    """Apply the reasons to doubt the engine's answer, and ask the twin if it can remove all of them."""
+class Path(NamedTuple):
+    """The traces through one backend or route, and the evidence that they end too early."""
+
+    question: Question
+    losses: list[Evidence]
+
+    @property
+    def verdict(self) -> Verdict:
+        return verdict_after(self.losses)
+
+
+def _by_flows(question: Question, paths: list[Path]) -> Answer:
+    """The answer of the engine. One working path makes a *yes*, unless an address of any path has two owners."""
+    for path in paths:
+        if duplicates := list(duplicate_addresses(path.question)):
+            return _lost(Path(path.question, [*duplicates, *path.losses]))
+    verdicts = [path.verdict for path in paths]
+    verdict = of_any(verdicts)
+    if verdict.reached and question.needs_every_path and NO in verdicts:
+        verdict = NO
+    return _passing(paths) if verdict.reached else _lost(paths[verdicts.index(verdict)])
+
+
+def _verified(attempts: list[Question], answer: Answer) -> Answer:
+    """Add the reasons to doubt the engine's answer, and ask the twin if it can remove all of them."""
     question = attempts[0]
     journeys = [journey for attempt in attempts for journey in attempt.journeys]
-    reasons = [reason for journey in journeys for reason in reasons_to_doubt(question.network, journey)]
-    reasons = [reason for reason in reasons if result.reached or not reason.only_loses]
-    doubted = _doubted(result, reasons) if reasons else result
-    twin_decides = bool(reasons) and result.certain and all(reason.is_for_twin for reason in reasons)
+    doubts = [each for journey in journeys for each in reasons_to_doubt(question.network, journey)]
+    doubts += (each for attempt in attempts for each in outdated_on_path(attempt))
+    relevant = _relevant(doubts, answer.verdict)
+    twin_decides = answer.certain and {each.fate for each in relevant} == {Fate.UNMODELLED}
     if not twin_decides and question.pipeline != "always":
-        return doubted
+        return judged(answer, relevant)
     if question.pipeline == "never":
-        return replace(doubted, pipeline=("not run",))
+        return replace(judged(answer, relevant), pipeline=("not run",), awaits_twin=True)
     from pyovn.diagnostics.explain.pipeline import compared
 
-    return compared(attempts, doubted, result if twin_decides else None)
+    if not twin_decides:
+        return compared(attempts, judged(answer, relevant), ())
+    answer = compared(attempts, answer, relevant)
+    return judged(answer, _relevant([each for each in doubts if each not in relevant], answer.verdict))
 
 
-def _doubted(found: Answer, why: list[Reason]) -> Answer:
-    """Make an answer *unknown*. The cause of a *no* becomes a note and loses its fix, because the packets may pass."""
-    reasons = list(dict.fromkeys(reason.sentence for reason in why))
-    found = replace(found, missing=tuple(dict.fromkeys([*found.missing, *(reason.missing for reason in why if reason.missing)])))
-    if found.reached or not found.certain:
-        return replace(found, notes=(*found.notes, *reasons), certain=False)
-    seen = (*reasons[1:], f"according to the logical flows: {found.sentence}", *found.notes)
-    return replace(found, sentence=reasons[0], notes=seen, row=None, remedy=(), owner=(), advice=(), certain=False)
+def _relevant(doubts: list[Evidence], verdict: Verdict) -> list[Evidence]:
+    """The doubts that would change a *yes* if the packets arrive, and a *no* if they do not."""
+    return [each for each in doubts if not verdict_after([each], YES if verdict.reached else NO).certain]
 
 
 def _by_best_entry(questions: list[Question]) -> Question:
@@ -222,38 +238,34 @@ def _sent(question: Question) -> list[Question]:
     return [replace(question, there=there, back=back, later=later) for there, back, later in traces]
 
 
-def _yes(working: list[Question], failing: list[Cause]) -> Answer:
+def _passing(paths: list[Path]) -> Answer:
     """The answer if the packet and its reply arrive through at least one backend or route."""
-    question = working[0]
-    about = question.start.name, question.goal.name, str(question.traffic)
+    working, failing = [path.question for path in paths if not path.losses], [path.losses[0] for path in paths if path.losses]
+    question, always = working[0], is_always([path.verdict for path in paths])
     sentence = f"{question.start.name} reaches {question.goal.name}"
     if question.there and plain_address(question.goal.name) not in ("", question.there.destination):
         sentence += f" at {question.there.destination}"
-    if failing:
-        sentence += ", but only sometimes" if any(cause.certain for cause in failing) else ", at least sometimes"
+    sentence += {True: "", False: ", but only sometimes", None: ", at least sometimes"}[always]
     if any(leg.departed and leg.departed.kind == "remote" for each in working for leg in each.legs):
         sentence += OTHER_ZONE
-    ways = hops(question, question.there), hops(question, question.back)
-    others = ((NOT_ALWAYS if cause.certain else PERHAPS_NOT_ALWAYS) + cause.sentence for cause in failing)
-    seen = dict.fromkeys([*others, *notes(question)])
-    rests_on = tuple(dict.fromkeys(line for each in working for line in depends(each)))
-    tunnels = tuple(dict.fromkeys(names for each in working for names in used_tunnels(each).values()))
-    uplinks = tuple(dict.fromkeys(name for each in working for name in used_uplinks(each)))
-    answer = Answer(*about, True, sentence, *ways, depends=rests_on, notes=tuple(seen), certain=not any(doubts(question)))
-    always = not failing or (False if any(cause.certain for cause in failing) else None)
-    missing = tuple(dict.fromkeys(cause.missing for cause in failing if cause.missing))
-    return replace(answer, tunnels=tunnels, uplinks=uplinks, always=always, missing=missing)
+    others = ((NOT_ALWAYS if each.is_lost else PERHAPS_NOT_ALWAYS) + each.sentence for each in failing)
+    return Answer(
+        question.start.name, question.goal.name, str(question.traffic), sentence, hops(question, question.there),
+        hops(question, question.back), notes=tuple(dict.fromkeys([*others, *notes(question)])), always=always,
+        depends=tuple(dict.fromkeys(line for each in working for line in depends(each))),
+        tunnels=tuple(dict.fromkeys(names for each in working for names in used_tunnels(each).values())),
+        uplinks=tuple(dict.fromkeys(name for each in working for name in used_uplinks(each))),
+        missing=tuple(dict.fromkeys(each.missing for each in failing if each.missing)),
+    )  # fmt: skip
 
 
-def _no(question: Question, reasons: list[Cause]) -> Answer:
-    """The answer if the packet or its reply is lost. The first cause on the path decides."""
-    about = question.start.name, question.goal.name, str(question.traffic)
-    distinct: dict[object, Cause] = {}
-    for cause in reasons:
-        distinct.setdefault(cause.row or cause.sentence, cause)
-    first, *more = distinct.values()
-    ways = hops(question, question.there), hops(question, question.back)
-    seen = dict.fromkeys([*(cause.sentence for cause in more), *notes(question)])
-    found = Answer(*about, False, first.sentence, *ways, first.row, first.remedy, notes=tuple(seen), certain=first.certain)
-    found = replace(found, missing=present(first.missing or None), depends=tuple(assumed_routes(question)) if first.certain else ())
-    return with_safe_fix(question, found)
+def _lost(path: Path) -> Answer:
+    """The answer if the packet or its reply is lost. Each row is named once."""
+    question, distinct = path.question, dict[object, Evidence]()
+    for each in path.losses:
+        distinct.setdefault(each.row or each.sentence, each)
+    answer = Answer(
+        question.start.name, question.goal.name, str(question.traffic), "", hops(question, question.there), hops(question, question.back),
+        notes=tuple(notes(question)), depends=tuple(assumed_routes(question)) if path.verdict is NO else (),
+    )  # fmt: skip
+    return with_safe_fix(question, judged(answer, distinct.values()))

@@ -146,7 +146,7 @@ def _uncertain(context: WalkContext, sending: Sending) -> Iterator[Box]:
     """The packets whose outcome is unknown for a further reason."""
     network, journey = context.network, sending.journey(is_request=not context.answering)
     yield from (box for _, boxes in duplicates_on(network, journey) for box in boxes)
-    yield from (box for reason in reasons_to_doubt(network, journey) for box in reason.boxes)
+    yield from (box for reason in reasons_to_doubt(network, journey) for box in reason.packets)
     for stray in sending.strays():
         outport = stray.left.fields[OUTPORT]
         if context.answering and network.localnet_at(outport):

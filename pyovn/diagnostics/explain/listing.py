@@ -16,9 +16,10 @@ from pyovn.diagnostics.endpoints.translations import aliases
 from pyovn.diagnostics.explain.answer import explain
 from pyovn.diagnostics.explain.notes import outdated, used_by
 from pyovn.diagnostics.explain.question import PacketKind, Question, kind_of
-from pyovn.diagnostics.explain.result import Answer
+from pyovn.diagnostics.explain.result import Answer, Verdict
 from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.explain.unknown import reviewed
+from pyovn.diagnostics.explain.verdict import NO, YES, of_any
 from pyovn.diagnostics.network.hosts import behind
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
 from pyovn.diagnostics.network.words import called, in_order
@@ -62,7 +63,7 @@ class TrafficTable(Value, frozen=True):
     source: str
     destination: str
     traffic: str
-    reached: bool
+    verdict: Verdict
     """Whether any packet arrives and gets a reply."""
     passes: tuple[TrafficLine, ...]
     sometimes: tuple[TrafficLine, ...]
@@ -76,13 +77,20 @@ class TrafficTable(Value, frozen=True):
     on_no_host: tuple[str, ...]
     unknown: tuple[TrafficLine, ...] = ()
     """Traffic that may pass over a path outside OVN."""
-    certain: bool = True
-    """False if nothing is known to pass, but something may."""
     only_ipv4: tuple[TrafficLine, ...] = ()
     only_ipv6: tuple[TrafficLine, ...] = ()
     """Traffic that passes in only one address family, although both endpoints have both."""
     notes: tuple[str, ...] = ()
     """Warnings about daemons that have not applied the latest changes, so that the table may not hold yet."""
+
+    @property
+    def reached(self) -> bool:
+        return self.verdict.reached
+
+    @property
+    def certain(self) -> bool:
+        """False if nothing is known to pass, but something may."""
+        return self.verdict.certain
 
 
 def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyTerms) -> TrafficTable:
@@ -97,16 +105,18 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
     first = next(((part, box) for part in parts for box in to_others(blocked[part])), None)
     ends = _ends(parts).values() if terms.on_hosts else ()
     unbound = {called(end.port) for end in ends if end.port and network.host_of(end.port) == NO_HOST}
-    doubt, reached = next((answer for part in parts for _, answer in doubts[part]), None), bool(passes or sometimes)
+    doubt = next((answer for part in parts for _, answer in doubts[part]), None)
     example = doubt or (explained(network, *first, on_hosts=terms.on_hosts) if first else None)
     # Drop an example packet that arrives, because it would not explain the blocked traffic. That happens for an external sender, for
     # which `explained` targets the VM's floating IP.
     example = None if example and example.reached else example
+    verdict = of_any([YES if passes or sometimes else NO, example.verdict if example else NO])
+    late = outdated(network, partial(used_by, network, ends)) if ends else ()
     return TrafficTable(
-        source, destination, describe(terms.traffic), reached, passes, sometimes,
+        source, destination, describe(terms.traffic), verdict, passes, sometimes,
         lines(network, parts, lambda part: subtract(part.one_way, unknown[part])), lines(network, parts, blocked.__getitem__),
-        example, tuple(in_order(unbound)), lines(network, parts, unknown.__getitem__), reached or example is None or example.certain,
-        *single_families(network, parts), tuple(outdated(network, partial(used_by, network, ends)) if ends else ()),
+        example, tuple(in_order(unbound)), lines(network, parts, unknown.__getitem__),
+        *single_families(network, parts), tuple(each.sentence for each in late),
     )  # fmt: skip
 
 

@@ -7,8 +7,8 @@ report the packets for which the databases suggest a second possibility. `extern
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import NamedTuple
 
+from pyovn.catalogue.evidence import Evidence, doubt
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import INTERNET, owners
 from pyovn.diagnostics.endpoints.routes import published_prefixes
@@ -31,7 +31,7 @@ from pyovn.diagnostics.outside.zones import all_remote_ports, ports_on_route
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import Box, intersect, subtract
-from pyovn.diagnostics.reach.steps import Doubt, router_ports
+from pyovn.diagnostics.reach.steps import router_ports
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases, cut, equal, within
 from pyovn.diagnostics.reach.walk import Step
 from pyovn.packet import slot
@@ -40,20 +40,18 @@ _INTERNET = {ipv6: subnets(map(parse_address, INTERNET.addresses), ipv6=ipv6).ra
 _LINK_LOCAL = [address_of("fe80::/10")]
 
 
-class Missing(NamedTuple):
-    sentence: str
-    fact: str
-    """The entry of the model that would decide the outcome."""
-    boxes: list[Box]
+def _needing(sentence: str, fact: str, boxes: list[Box]) -> Evidence:
+    """`fact` is the entry of the model that would decide the outcome."""
+    return doubt(sentence, boxes, missing=fact)
 
 
-def missing_facts(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
+def missing_facts(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     of_requests = (_place_of_sender, _place_of_receiver, _routes_of_zones) if journey.is_request else ()
     for find in (*of_requests, _routes_of_guests, _cabling):
-        yield from (missing for missing in find(network, journey) if missing.fact and missing.boxes)
+        yield from (each for each in find(network, journey) if each.missing)
 
 
-def _place_of_sender(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
+def _place_of_sender(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     sent, entry = journey.sent, network.localnet_at(journey.sent.fields[INPORT])
     if entry is None:
         return
@@ -61,21 +59,21 @@ def _place_of_sender(network: ReadNetwork, journey: Journey) -> Iterator[Missing
         address = PortAddress(number, sent.ipv6, -1)
         fact, exits = missing_place(network, str(address)), inner_exits(network, address)
         if not owners(network, str(address)) and (vms := [each.port for each in behind_vms(network, address) if each.is_likely]):
-            yield Missing(may_be_behind(str(address), vms[0]), fact, boxes)
+            yield _needing(may_be_behind(str(address), vms[0]), fact, boxes)
         if all(each.port.datapath != entry.datapath for each in exits):
             for localnet, _, router in exits:
                 sentence = f"{address} may send through {localnet.name} instead, where a router sends its replies"
-                yield Missing(sentence, fact, intersect(boxes, _visiting(journey, router)))
+                yield _needing(sentence, fact, intersect(boxes, _visiting(journey, router)))
         elif len(names := sorted({each.port.name for each in exits if each.is_likely})) > 1:
             leaving = [box for step, port in router_ports(network, journey, OUTPORT) if has_gateway(port) for box in step.boxes]
-            yield Missing(f"{address} may be behind {' or '.join(names)}, because their subnets overlap", fact, intersect(boxes, leaving))
+            yield _needing(f"{address} may be behind {' or '.join(names)}, because their subnets overlap", fact, intersect(boxes, leaving))
 
 
 def _visiting(journey: Journey, datapath: str) -> list[Box]:
     return [box for step in journey.steps if step.datapath.uuid == datapath for box in step.boxes]
 
 
-def _place_of_receiver(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
+def _place_of_receiver(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     """The requests that leave for a physical network, although their destination may be somewhere else."""
     for step in journey.steps:
         localnet = network.localnet_at(step.fields[OUTPORT])
@@ -85,7 +83,7 @@ def _place_of_receiver(network: ReadNetwork, journey: Journey) -> Iterator[Missi
             for number, some in cases(step.destination, boxes):
                 address = text_of(number, ipv6=journey.sent.ipv6)
                 fact = missing_routes(network, localnet) if owners(network, address) else missing_place(network, address)
-                yield Missing(f"the packets go to a physical network, but {may_be_behind(address, port)}", fact, some)
+                yield _needing(f"the packets go to a physical network, but {may_be_behind(address, port)}", fact, some)
 
 
 def _other_places(network: ReadNetwork, journey: Journey, step: Step) -> Iterator[tuple[LogicalPort, list[Box]]]:
@@ -112,7 +110,7 @@ def _other_places(network: ReadNetwork, journey: Journey, step: Step) -> Iterato
             yield from ((port, boxes) for port in ports_on_route(network, router, PortAddress(number, ipv6, -1))[:1])
 
 
-def _routes_of_zones(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
+def _routes_of_zones(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     """The requests for another zone that has its own way back to their sender: its gateway router, or its copy of a transit router."""
     sent = journey.sent
     for step in journey.steps:
@@ -122,33 +120,33 @@ def _routes_of_zones(network: ReadNetwork, journey: Journey) -> Iterator[Missing
         fact = f"that the [[zone]] behind {port.name} is symmetric"
         if network.localnet_at(sent.fields[INPORT]) and any(network.kind_at(each.fields[OUTPORT]) == "l3gateway" for each in journey.steps):
             sentence = "packets from outside enter another availability zone without SNAT, so their replies may leave by another way"
-            yield Missing(sentence, fact, equal(step.source, sent.source, step.boxes)[0])
+            yield _needing(sentence, fact, equal(step.source, sent.source, step.boxes)[0])
         routed = in_networks(step.source, [own for _, own in network.routers(port.datapath)], step.boxes)[1]
         for router in dict.fromkeys(each.datapath for each in journey.steps):
             if router.is_router and router is not step.datapath and network.remote_ports(router.uuid):
                 sentence = f"the replies may return through the transit router {called(router)}, which is not analyzed"
-                yield Missing(sentence, fact, intersect(routed, _visiting(journey, router.uuid)))
+                yield _needing(sentence, fact, intersect(routed, _visiting(journey, router.uuid)))
 
 
-def _routes_of_guests(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
+def _routes_of_guests(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     sent, inport = journey.sent, journey.sent.fields[INPORT]
     if sent.ipv6 and journey.is_request:
         boxes = in_networks(sent.source, _LINK_LOCAL, in_networks(sent.destination, _LINK_LOCAL, sent.boxes)[0])[1]
         sentence = "a VM sends to a link-local address from its own one; name both, as in PORT@ADDRESS"
-        yield Missing(sentence, "the link-local address of the [[guest]]", boxes)
+        yield _needing(sentence, "the link-local address of the [[guest]]", boxes)
     if not sent.ipv6 and journey.next_hop is not None:
         for number, direct, sentence in doubtful_routers(network, sent.datapath.uuid, inport if isinstance(inport, int) else None):
             boxes = within(sent.destination, direct.ranges(), equal(inport, number, sent.boxes)[0])[1]
-            yield Missing(sentence, f"the routes of the [[guest]] {network.port_number.names[number]}", boxes)
+            yield _needing(sentence, f"the routes of the [[guest]] {network.port_number.names[number]}", boxes)
 
 
-def _cabling(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
+def _cabling(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     """The packets that change segments although their sender may use no router, and those on a host that maps several segments."""
     fact = "the physical networks that form one [[segment]]"
     for router, step in crossings(network, journey):
         if step.fields[slot.ETH_SRC] != UNKNOWN_MAC:
             boxes = equal(cut(step.source, 64, 64), cut(step.destination, 64, 64), step.boxes)[0] if journey.sent.ipv6 else step.boxes
-            yield Missing(f"the path needs {router}", fact, boxes)
+            yield _needing(f"the path needs {router}", fact, boxes)
     for step in switch_outputs(journey):
         if not segment_at(network, step.fields[INPORT]) and not segment_at(network, step.fields[OUTPORT]):
             continue
@@ -156,10 +154,12 @@ def _cabling(network: ReadNetwork, journey: Journey) -> Iterator[Missing]:
             used = segments_of(network, step.datapath.uuid, host)
             chassis = network.chassis(host) if len({l2_segment(network, port) for port in used}) > 1 else None
             if chassis and is_mapped(network, host, used[0]):
-                yield Missing(f"{chassis.name} maps several localnet ports of {place(step.datapath)}, and may use any of them", fact, boxes)
+                yield _needing(
+                    f"{chassis.name} maps several localnet ports of {place(step.datapath)}, and may use any of them", fact, boxes
+                )
 
 
-def bypassing_ovn(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+def bypassing_ovn(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     """The packets that a machine outside decides, because they do not enter the logical network or need not do so."""
     sent, entry = journey.sent, network.port_at(journey.sent.fields[INPORT])
     if entry is None:
@@ -170,12 +170,14 @@ def bypassing_ovn(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
             stated += map(str, external_gateways(network, entry.datapath))
         for address in stated:
             boxes = in_networks(sent.destination, [address_of(address)], sent.boxes)[0]
-            yield f"a machine outside has the address {address}, and may get the packets for it", boxes
+            yield doubt(f"a machine outside has the address {address}, and may get the packets for it", boxes)
     if entry.kind == "localnet" and journey.is_request:
         for port in network.ports(entry.datapath, "external"):
             boxes = within(sent.destination, exactly(own.ip for own in addresses_in(port.addresses)).ranges(), sent.boxes)[0]
-            yield f"{port.name} is on the physical network of its sender, so the packets do not pass OVN", boxes
+            yield doubt(f"{port.name} is on the physical network of its sender, so the packets do not pass OVN", boxes)
     elif journey.is_request and (node := node_of(network, entry.name)):
         own = in_networks(sent.source, addresses_in(entry.addresses), sent.boxes)[0]
         near = in_networks(sent.destination, addresses_in(node.router_port.addresses), own)[0]
-        yield "the node sends it straight to its physical network; ask in the receiver's zone, with the node's address as the source", near
+        yield doubt(
+            "the node sends it straight to its physical network; ask in the receiver's zone, with the node's address as the source", near
+        )

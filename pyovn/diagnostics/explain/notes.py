@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator
 
+from pyovn.catalogue.evidence import Evidence, Fate
 from pyovn.catalogue.reports import decode
 from pyovn.catalogue.tunnels import small_mtu, tunnel_overhead
 from pyovn.core.listing import some_of
@@ -45,25 +46,26 @@ def notes(question: Question) -> Iterator[str]:
     yield from _narrow_gateways(question)
     if question.on_hosts:
         yield from _narrow_tunnels(question)
-        yield from doubts(question)
+        yield from (each.sentence for each in outdated_on_path(question))
         yield from _reports(question)
 
 
-def doubts(question: Question) -> Iterator[str]:
-    """The `outdated` warnings for the path of a question."""
+def outdated_on_path(question: Question) -> Iterator[Evidence]:
+    """The `outdated` evidence for the path of a question."""
     if question.on_hosts:
         yield from outdated(question.network, lambda late: late & {table.host for leg in question.legs for table in leg.tables})
 
 
-def outdated(network: ReadNetwork, relevant: Callable[[frozenset[int]], frozenset[int]]) -> Iterator[str]:
-    """Warnings about daemons that have not applied the latest `nb_cfg`, so that older flows are in effect. If any hosts are behind,
+def outdated(network: ReadNetwork, relevant: Callable[[frozenset[int]], frozenset[int]]) -> Iterator[Evidence]:
+    """The daemons that have not applied the latest `nb_cfg`, so that older flows are in effect. If any hosts are behind,
     `relevant` selects those that matter.
     """
     if not is_compiled(network):
-        yield NOT_COMPILED
+        yield Evidence(NOT_COMPILED, fate=Fate.AT_RISK)
     if (late := behind(network)) and (late := relevant(late)):
         names = in_order(str(row.hostname or row.name) for row in map(network.chassis, late) if row)
-        yield f"{some_of(names)} {'has' if len(names) == 1 else 'have'} not applied the latest changes; is ovn-controller running there?"
+        fact = f"{some_of(names)} {'has' if len(names) == 1 else 'have'} not applied the latest changes"
+        yield Evidence(f"{fact}; is ovn-controller running there?", fate=Fate.AT_RISK)
 
 
 def used_by(network: ReadNetwork, ends: Collection[End], hosts: frozenset[int]) -> frozenset[int]:

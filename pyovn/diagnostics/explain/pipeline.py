@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from pyovn.catalogue.evidence import Evidence, Fate
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.causes.hosts import host_faults
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.outside import unknown_outside
+from pyovn.diagnostics.explain.causes.owners import with_safe_fix
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.explain.twin_setup import connection_of
+from pyovn.diagnostics.explain.verdict import judged, undecided_by
 from pyovn.diagnostics.network.addresses import text_of
 from pyovn.diagnostics.twin.connection import Outcome, PacketTrace, connect
 from pyovn.diagnostics.twin.features import unmodelled
@@ -19,33 +22,33 @@ from pyovn.diagnostics.twin.site import NoTwin
 _PACKETS = ("the request", "the reply", "the sender's second packet", "the receiver's second packet")
 
 
-def compared(attempts: Sequence[Question], found: Answer, modelled: Answer | None) -> Answer:
-    """`found` with the result of a twin.
-
-    `modelled` is the answer without its doubts, if these are only about features that the engine does not model. The twin then decides.
-    """
-    if not found.reached and (reason := _beyond_pipeline(attempts)):
-        return replace(modelled or found, pipeline=(f"not run, because {reason}",))
+def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Evidence]) -> Answer:
+    """The engine's answer with the result of a twin. The twin decides if the path has `features` that the engine does not model."""
+    if not answer.reached and (reason := _beyond_pipeline(attempts)):
+        return replace(answer, pipeline=(f"not run, because {reason}",))
     try:
         outcomes = connect(attempts[0].southbound.fetch, connection_of(attempts))
     except NoTwin as reason:
-        return replace(found, pipeline=(f"not run, because {reason}",))
-    outcome = min(outcomes, key=lambda each: each.is_open)
-    lines = tuple(f"{name}: {_path(trace)}" for name, trace in zip(("request", "reply"), outcome.traces))
-    found = replace(modelled or found, pipeline=(*lines, "the connection works" if outcome.is_open else _failure(outcome)))
+        return replace(judged(answer, features), pipeline=(f"not run, because {reason}",))
+    worst = min(outcomes, key=lambda each: each.is_open)
+    lines = tuple(f"{name}: {_path(trace)}" for name, trace in zip(("request", "reply"), worst.traces))
+    answer = replace(answer, pipeline=(*lines, "the connection works" if worst.is_open else _failure(worst)))
     results = {each.is_open for each in outcomes}
-    if not found.certain or results == {found.reached} or (True in results and not found.always):
-        return found
-    features = (each.sentence for journey in attempts[0].journeys for each in unmodelled(attempts[0].network, journey))
-    notes = (*dict.fromkeys(features), f"according to the logical flows: {found.sentence}", *found.notes)
-    found = replace(found, notes=notes, row=None, remedy=(), owner=(), advice=(), always=True)
+    if not answer.certain or results == {answer.reached} or (True in results and not answer.always):
+        return answer
+    on_path = (each.sentence for journey in attempts[0].journeys for each in unmodelled(attempts[0].network, journey))
+    notes = (*dict.fromkeys(on_path), f"according to the logical flows: {answer.sentence}", *answer.notes)
+    answer = replace(answer, notes=notes, always=True)
     if len(results) > 1:
         sentence = "only some connections pass the hosts' pipeline, depending on their order and on what physical switches have learned"
-        return replace(found, reached=False, certain=False, sentence=sentence)
-    if modelled is None:
-        return replace(found, reached=False, certain=False, sentence="the logical flows and the hosts' pipeline disagree")
-    sentence = f"{found.source} reaches {found.destination}" if outcome.is_open else _failure(outcome)
-    return replace(found, reached=outcome.is_open, sentence=sentence, way=(), back=(), depends=(), tunnels=(), uplinks=())
+        return undecided_by(answer, Evidence(sentence))
+    if not features:
+        return undecided_by(answer, Evidence("the logical flows and the hosts' pipeline disagree"))
+    answer = replace(answer, way=(), back=(), depends=(), tunnels=(), uplinks=())
+    if worst.is_open:
+        return judged(answer, [Evidence(f"{answer.source} reaches {answer.destination}", fate=Fate.ARRIVES)])
+    blamed = max(features, key=lambda each: bool(each.remedy))
+    return with_safe_fix(attempts[0], judged(answer, [Evidence(_failure(worst), blamed.row, blamed.remedy)]))
 
 
 def _beyond_pipeline(attempts: Sequence[Question]) -> str:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from enum import Enum
+
+from pyovn.catalogue.evidence import Row
 from pyovn.core.value import Value
 
 NOT_ALWAYS = "not always: "
@@ -27,14 +30,17 @@ class Hop(Value, frozen=True):
     """The UUID of the northbound row, for a switch or router."""
 
 
-class Row(Value, frozen=True):
-    """The database row that decides the answer."""
+class Verdict(Enum):
+    """Each value has the JSON keys `reached` and `certain`. Only `verdict.py` chooses among them."""
 
-    table: str
-    name: str
-    """The row's name, or another recognizable description."""
-    column: str
-    uuid: str = ""
+    YES = True, True
+    UNCONFIRMED = True, False
+    """*Unknown*, although the traffic passes according to the databases."""
+    UNKNOWN = False, False
+    NO = False, True
+
+    def __init__(self, reached: bool, certain: bool) -> None:
+        self.reached, self.certain = reached, certain
 
 
 class Answer(Value, frozen=True):
@@ -43,7 +49,6 @@ class Answer(Value, frozen=True):
     source: str
     destination: str
     traffic: str
-    reached: bool
     sentence: str
     way: tuple[Hop, ...] = ()
     """The path of the request. If the answer is *no*, it ends where the packet is lost."""
@@ -60,8 +65,7 @@ class Answer(Value, frozen=True):
     """Further findings on the path."""
     passes: str = ""
     """All traffic that passes between the endpoints. Set only if the user has not asked about specific traffic."""
-    certain: bool = True
-    """False if the answer is *unknown*."""
+    verdict: Verdict = Verdict.YES
     packet: str = ""
     """The microflow of a spoofed packet that gets through."""
     owner: tuple[str, ...] = ()
@@ -87,14 +91,14 @@ class Answer(Value, frozen=True):
     """If the answer is *unknown*, the facts about the outside that would decide it."""
     always: bool | None = True
     """For a *yes*, whether it holds for every backend and route. None if that is unknown for some, and none is known to fail."""
+    awaits_twin: bool = False
+    """Whether the twin could decide the answer, but was not allowed to run. Not in the JSON output."""
 
+    @property
+    def reached(self) -> bool:
+        return self.verdict.reached
 
-class Cause(Value, frozen=True):
-    """A reason why a packet does not arrive."""
-
-    sentence: str
-    row: Row | None = None
-    remedy: tuple[str, ...] = ()
-    certain: bool = True
-    missing: str = ""
-    """The fact about the outside for lack of which the cause is not certain."""
+    @property
+    def certain(self) -> bool:
+        """False if the answer is *unknown*."""
+        return self.verdict.certain

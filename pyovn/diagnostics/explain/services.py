@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Allow, EnableDhcp
 from pyovn.diagnostics.database.ports import LogicalPort
@@ -19,7 +20,8 @@ from pyovn.diagnostics.explain.notes import outdated
 from pyovn.diagnostics.explain.packet_trace import tables_passed
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import PacketKind, Question
-from pyovn.diagnostics.explain.result import Answer, Cause, Hop, Row
+from pyovn.diagnostics.explain.result import Answer, Hop
+from pyovn.diagnostics.explain.verdict import judged, of_any
 from pyovn.diagnostics.network.addresses import PortAddress, is_within, mac_in
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.words import any_address, called, nbctl, place
@@ -53,9 +55,8 @@ def _way(question: Question, port: LogicalPort) -> tuple[Hop, ...]:
     return Hop("port", called(port), host), Hop("switch", called(switch), host, port.name, "", switch.northbound)
 
 
-def _refusal(question: Question, port: LogicalPort, service: str, cause: Cause) -> Answer:
-    found = Answer(question.start.name, service, service, False, cause.sentence, _way(question, port), row=cause.row)
-    return with_safe_fix(question, replace(found, remedy=cause.remedy, certain=cause.certain))
+def _refusal(question: Question, port: LogicalPort, service: str, cause: Evidence) -> Answer:
+    return with_safe_fix(question, judged(Answer(question.start.name, service, service, "", _way(question, port)), [cause]))
 
 
 def _options(question: Question, port: LogicalPort, *, ipv6: bool) -> nb.DHCPOptions | None:
@@ -74,16 +75,18 @@ def _dhcp(question: Question, port: LogicalPort) -> Answer:
             modes = {row.ipv6_ra_configs.get("address_mode") for row in _router_ports(question, port)}
             if ipv6 and modes & {"slaac", "dhcpv6_stateless"}:
                 gains.append("an IPv6 prefix by router advertisements")
-            elif isinstance(lease := _lease(question, port, addresses), Cause):
+            elif isinstance(lease := _lease(question, port, addresses), Evidence):
                 failures.append(lease)
             else:
                 gains.append(f"{lease} by DHCP{'v6' * ipv6}")
     sentence = f"{question.start.name} gets {' and '.join(gains)}"
     if gains and not failures:
         late = tuple(outdated(question.network, lambda hosts: hosts & {question.network.host_of(port)})) if question.on_hosts else ()
-        return Answer(question.start.name, "dhcp", "dhcp", True, sentence, _way(question, port), notes=late, certain=not late)
+        return judged(Answer(question.start.name, "dhcp", "dhcp", sentence, _way(question, port)), late)
     row, is_certain = Row("Logical_Switch_Port", port.name, "addresses"), not _may_have_other_server(question, port)
-    first, *others = failures or [Cause(f"the port of {called(port)} has no IP address that OVN could offer", row, certain=is_certain)]
+    first, *others = failures or [
+        Evidence(f"the port of {called(port)} has no IP address that OVN could offer", row, fate=lost_if(is_certain))
+    ]
     found = _refusal(question, port, "dhcp", first)
     return replace(found, notes=(*found.notes, *(each.sentence for each in others), *([sentence] if gains else [])))
 
@@ -98,7 +101,7 @@ def _may_have_other_server(question: Question, port: LogicalPort) -> bool:
     return bool(question.network.localnets(port.datapath)) or (switch is not None and "dhcp_relay_port" in switch.other_config)
 
 
-def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str | Cause:
+def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str | Evidence:
     """The address that OVN offers, of these of one family, or the reason why it offers none."""
     ipv6 = ":" in addresses[0]
     version, options = f"v{6 if ipv6 else 4}", _options(question, port, ipv6=ipv6)
@@ -106,22 +109,24 @@ def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str |
     if options is None:
         fact = f"{called(port)} has no DHCP{version} options"
         if _may_have_other_server(question, port):
-            return Cause(f"{fact}, so only a server outside OVN can answer it", row, certain=False)
+            return Evidence(f"{fact}, so only a server outside OVN can answer it", row, fate=Fate.PERHAPS_LOST)
         used = (_options(question, each, ipv6=ipv6) for each in question.network.ports(port.datapath, ""))
         fitting = next((each.uuid for each in used if each and is_within(addresses[0], each.cidr)), "OPTIONS")
-        return Cause(fact, row, (nbctl(f"lsp-set-dhcp{version}-options", port.name, fitting, need=EnableDhcp(port, addresses[0])),))
+        return Evidence(fact, row, (nbctl(f"lsp-set-dhcp{version}-options", port.name, fitting, need=EnableDhcp(port, addresses[0])),))
     offered = next((each for each in addresses if is_within(each, options.cidr)), None)
     if offered is None:
-        return Cause(f"the DHCP{version} options of {called(port)} are for {options.cidr}, which lacks {addresses[0]}", row)
+        return Evidence(f"the DHCP{version} options of {called(port)} are for {options.cidr}, which lacks {addresses[0]}", row)
     decided = Row("DHCP_Options", options.cidr, "options", options.uuid)
     if not is_served(options):
-        return Cause(f"a DHCP option for {options.cidr} is missing or invalid; `pyovn problems` names it", decided)
+        return Evidence(f"a DHCP option for {options.cidr} is missing or invalid; `pyovn problems` names it", decided)
     if options.options.get("dhcpv6_stateless") == "true":
-        return Cause(f"DHCPv6 for {options.cidr} is stateless, and no router of OVN advertises the prefix", decided, certain=False)
+        return Evidence(
+            f"DHCPv6 for {options.cidr} is stateless, and no router of OVN advertises the prefix", decided, fate=Fate.PERHAPS_LOST
+        )
     return next(_losses(question, port, *DHCP_REQUESTS[ipv6], port), offered)
 
 
-def _losses(question: Question, port: LogicalPort, target: PortAddress, kind: PacketKind, receiver: LogicalPort) -> Iterator[Cause]:
+def _losses(question: Question, port: LogicalPort, target: PortAddress, kind: PacketKind, receiver: LogicalPort) -> Iterator[Evidence]:
     """The cause if a request from the unspecified or the link-local address, or OVN's reply to it, does not arrive at `receiver`."""
     network, mac = question.network, mac_in(port.addresses)
     client = PartyMember(port, PortAddress(link_local(mac) if target.ipv6 else 0, target.ipv6, -1, mac))
@@ -134,18 +139,18 @@ def _losses(question: Question, port: LogicalPort, target: PortAddress, kind: Pa
         if acl and acl.row.action in ("drop", "reject"):
             yield _by_acl(question, port, acl, target, kind)
     switch = network.datapath(port.datapath)
-    yield Cause(f"{place(switch)} does not answer {kind}" + (f": it is lost in {steps[-1].stage_name}" if steps else ""))
+    yield Evidence(f"{place(switch)} does not answer {kind}" + (f": it is lost in {steps[-1].stage_name}" if steps else ""))
 
 
-def _by_acl(question: Question, port: LogicalPort, acl: HeldAcl, target: PortAddress, kind: PacketKind) -> Cause:
+def _by_acl(question: Question, port: LogicalPort, acl: HeldAcl, target: PortAddress, kind: PacketKind) -> Evidence:
     row, version = acl.row, 6 if target.ipv6 else 4
     decided = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
     if row.direction != "from-lport":
-        return Cause(acl.with_match(f"{acl.title} {row.action}s the packets for {kind}"), decided)
+        return Evidence(acl.with_match(f"{acl.title} {row.action}s the packets for {kind}"), decided)
     need = Allow(row, port, None, version, any_address(version), str(target), kind.protocol, kind.port, False)
     match = f"inport == {quote(port.name)} && ip{version}.dst == {target} && {need.traffic}"
     remedy = nbctl(*acl_above(question, question.network.datapath(port.datapath), acl), match, "allow", need=need)
-    return Cause(acl.with_match(f"{acl.title} {row.action}s the request to {kind}"), decided, (remedy,))
+    return Evidence(acl.with_match(f"{acl.title} {row.action}s the request to {kind}"), decided, (remedy,))
 
 
 def _dns(question: Question, port: LogicalPort) -> Answer:
@@ -163,8 +168,9 @@ def _dns(question: Question, port: LogicalPort) -> Answer:
         row = Row("DHCP_Options", leases[0].cidr, "options", leases[0].uuid) if leases else None
         remedy = (nbctl("set", "DHCP_Options", row.uuid, "options:dns_server=IP"),) if row else ()
         fact = f"OVN gives {called(port)} no DNS server; if it has one of its own, ask about that address and udp/53"
-        return _refusal(question, port, "dns", Cause(fact, row, remedy, certain=bool(leases)))
-    best = max(answers, key=lambda each: (each.reached, each.reached == each.certain))
+        return _refusal(question, port, "dns", Evidence(fact, row, remedy, fate=lost_if(bool(leases))))
+    verdicts = [each.verdict for each in answers]
+    best = answers[verdicts.index(of_any(verdicts))]
     notes = [f"DNS server {each.destination}: {each.sentence}" for each in answers if each is not best and not each.reached]
     if not best.reached and any(row.records for row in dns_rows(question.network, port.datapath)):
         notes.append("OVN may still answer for the names in this switch's DNS records")
@@ -180,7 +186,9 @@ def _metadata(question: Question, port: LogicalPort) -> Answer:
     server = next((each for each in servers if {hop, _METADATA} & set(ips_of(each)) or not has_ipv4), None)
     if server is None:
         missing = f"DHCP gives {called(port)} no route to {_METADATA} through" if servers else f"the switch of {called(port)} lacks"
-        cause = Cause(f"{missing} a metadata port, of type localport", certain=hop is None and not network.localnets(port.datapath))
+        cause = Evidence(
+            f"{missing} a metadata port, of type localport", fate=lost_if(hop is None and not network.localnets(port.datapath))
+        )
         return _refusal(question, port, "metadata", cause)
     if fault := next(port_faults(question, server), None):
         return _refusal(question, port, "metadata", fault)
@@ -193,8 +201,8 @@ def _metadata(question: Question, port: LogicalPort) -> Answer:
     elif lost6:
         return _refusal(question, port, "metadata", lost6)
     else:
-        found = Answer(question.start.name, "metadata", str(_HTTP), True, f"{called(port)} reaches fe80::a9fe:a9fe", _way(question, port))
+        found = Answer(question.start.name, "metadata", str(_HTTP), f"{called(port)} reaches fe80::a9fe:a9fe", _way(question, port))
     if found.reached and question.on_hosts and not is_plugged_here(question, port):
         note = f"only {found.way[0].host} shows whether the metadata port has an interface; ask there"
-        return replace(found, certain=False, notes=(*found.notes, note))
+        return judged(found, [Evidence(note, fate=Fate.AT_RISK)])
     return found

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.catalogue.evidence import Evidence, doubt
 from pyovn.diagnostics.endpoints.lookup import is_shared_with_host
 from pyovn.diagnostics.endpoints.translations import node_ports
 from pyovn.diagnostics.network.addresses import addresses_in
@@ -15,13 +16,13 @@ from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.outside.gateway_bridge import local_services, node_of
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import PORT, Box, divide
-from pyovn.diagnostics.reach.steps import Doubt, router_ports
+from pyovn.diagnostics.reach.steps import router_ports
 from pyovn.diagnostics.reach.values import INPORT, equal
 from pyovn.diagnostics.reach.walk import Step
 from pyovn.packet import slot
 
 
-def for_host(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
+def for_host(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     """The requests for a shared address that a router drops or routes untranslated, apart from those for NodePorts, with a sentence."""
     for step, port in router_ports(network, journey, INPORT):
         if not journey.is_request or port.kind != "l3gateway":
@@ -30,7 +31,7 @@ def for_host(network: ReadNetwork, journey: Journey) -> Iterator[Doubt]:
             boxes = equal(step.destination, own.ip, step.boxes)[0] if own.ipv6 == journey.sent.ipv6 else []
             if boxes and is_shared_with_host(network, str(own)) and (boxes := _without_node_ports(network, step, boxes)):
                 fact = f"router {called(step.datapath)} does not serve it, but its host may share the address {own}"
-                yield f"{fact}, and the databases do not show what the host accepts", boxes
+                yield doubt(f"{fact}, and the databases do not show what the host accepts", boxes)
 
 
 def _without_node_ports(network: ReadNetwork, step: Step, boxes: list[Box]) -> list[Box]:

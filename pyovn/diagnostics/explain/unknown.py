@@ -5,19 +5,21 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import TypeAlias
 
+from pyovn.catalogue.evidence import Evidence, Fate, doubt
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.duplicates import duplicates_on
 from pyovn.diagnostics.endpoints.lookup import INTERNET, End, ips_of
 from pyovn.diagnostics.endpoints.translations import balanced, external_addresses
 from pyovn.diagnostics.explain.answer import explain, is_one_kind
 from pyovn.diagnostics.explain.causes.outside import snat_without_gateway
-from pyovn.diagnostics.explain.doubts import Reason, reasons_to_doubt
+from pyovn.diagnostics.explain.doubts import reasons_to_doubt
 from pyovn.diagnostics.explain.external_router import routed_back
 from pyovn.diagnostics.explain.missing_facts import bypassing_ovn
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.explain.shared_address import for_host, for_local_services
 from pyovn.diagnostics.explain.survey import Reachability
+from pyovn.diagnostics.explain.verdict import NO, undecided_by, verdict_after
 from pyovn.diagnostics.network.addresses import address_of, is_private, text_of
 from pyovn.diagnostics.network.view import OUTWARD, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.network.words import called
@@ -41,13 +43,13 @@ def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = T
     results = []
     for passage in part.passages:
         returning = (boxes for stray in passage.strayed for boxes in _may_return(stray, needs_reply=needs_reply))
-        shared = (boxes for journey in passage.journeys for _, boxes in for_host(network, journey))
-        beside = (boxes for journey in passage.journeys for _, boxes in bypassing_ovn(network, journey))
+        shared = (list(each.packets) for journey in passage.journeys for each in for_host(network, journey))
+        beside = (list(each.packets) for journey in passage.journeys for each in bypassing_ovn(network, journey))
         # A host is not the VM that has the same address as a VIP, so only targets without a port count.
         for boxes in (*returning, *beside, *(divide(boxes, TARGET, passage.context.receiver.portless)[0] for boxes in shared)):
             boxes = to_others(subtract(as_traffic(boxes), part.answered))
             answer = _explained(network, part, passage, min(boxes), needs_reply=needs_reply) if boxes else None
-            if answer and not answer.certain and not answer.pipeline:
+            if answer and not answer.certain and not answer.awaits_twin:
                 results.append((boxes, answer))
     return results
 
@@ -57,10 +59,10 @@ def reviewed(network: ReadNetwork, parts: Iterable[Reachability]) -> dict[Reacha
     results, twins = {}, iter(range(MAX_TWINS))
     for part in parts:
         reasons = [(passage, reason) for passage in part.passages for reason in _reasons(network, passage)]
-        unknown = _unknown(network, part, [(passage, reason) for passage, reason in reasons if not reason.is_for_twin])
+        unknown = _unknown(network, part, [(passage, reason) for passage, reason in reasons if reason.fate is not Fate.UNMODELLED])
         unknown += undecided(network, part)
-        for passage in dict.fromkeys(passage for passage, reason in reasons if reason.is_for_twin):
-            boxes = tidy([box for each, reason in reasons if each is passage and reason.is_for_twin for box in reason.boxes])
+        for passage in dict.fromkeys(passage for passage, reason in reasons if reason.fate is Fate.UNMODELLED):
+            boxes = tidy([box for each, reason in reasons if each is passage and reason.fate is Fate.UNMODELLED for box in reason.packets])
             for box in _classes(passage, subtract(boxes, (box for some, _ in unknown for box in some))):
                 answer = _explained(network, part, passage, box, may_use_twin=next(twins, None) is not None)
                 part = _settled(part, passage, box, answer, unknown)
@@ -85,36 +87,39 @@ def _settled(part: Reachability, passage: Passage, box: Box, answer: Answer, unk
     if answer.certain and is_one_kind((box,)) and box[SENDER].bit_count() == box[TARGET].bit_count() == 1:
         return part.corrected([box], []) if answer.reached else part.corrected([], [box])
     if answer.reached:
-        answer = replace(answer, reached=False, certain=False, sentence="the hosts' pipeline decides it; ask about one pair and one port")
+        answer = undecided_by(answer, Evidence("the hosts' pipeline decides it; ask about one pair and one port"))
     unknown.append(([box], answer))
     return part
 
 
-def _unknown(network: ReadNetwork, part: Reachability, reasons: list[tuple[Passage, Reason]]) -> Undecided:
+def _unknown(network: ReadNetwork, part: Reachability, reasons: list[tuple[Passage, Evidence]]) -> Undecided:
     by_sentence: dict[str, tuple[list[Box], Answer]] = {}
-    for passage, (sentence, boxes, *_) in reasons:
-        if sentence not in by_sentence:
-            answer = _explained(network, part, passage, min(boxes))
-            notes = tuple(note for note in answer.notes if note != sentence)
-            by_sentence[sentence] = [], replace(answer, reached=False, sentence=sentence, notes=notes, certain=False)
-        by_sentence[sentence][0].extend(boxes)
+    for passage, reason in reasons:
+        if reason.sentence not in by_sentence:
+            by_sentence[reason.sentence] = [], undecided_by(_explained(network, part, passage, min(reason.packets)), reason)
+        by_sentence[reason.sentence][0].extend(reason.packets)
     return [(tidy(boxes), answer) for boxes, answer in by_sentence.values()]
 
 
-def _reasons(network: ReadNetwork, passage: Passage) -> Iterator[Reason]:
-    reasons: list[Reason] = []
+def _reasons(network: ReadNetwork, passage: Passage) -> Iterator[Evidence]:
+    reasons: list[Evidence] = []
     for journey in passage.journeys:
-        reasons += (Reason(duplicate.sentence, boxes) for duplicate, boxes in duplicates_on(network, journey))
+        reasons += (replace(each.faults[0], fate=Fate.UNKNOWN, packets=tuple(boxes)) for each, boxes in duplicates_on(network, journey))
         reasons += reasons_to_doubt(network, journey)
-        reasons += (Reason("", boxes, is_for_twin=True) for boxes in for_local_services(network, journey))
+        reasons += (doubt("", boxes, fate=Fate.UNMODELLED) for boxes in for_local_services(network, journey))
     for arrival in passage.arrivals:
         for router, boxes in snat_without_gateway(network, passage.context.sender.ip, arrival):
             sentence = f"only an external route can bring replies back: {called(router)} has a snat rule, but no gateway chassis"
-            reasons.append(Reason(sentence, boxes, only_loses=True))
+            reasons.append(doubt(sentence, boxes, fate=Fate.AT_RISK))
+    return _effective(reasons, passage.answered)
+
+
+def _effective(reasons: Iterable[Evidence], passing: list[Box]) -> Iterator[Evidence]:
+    """Each reason with only those packets whose verdict it changes. `passing` has the packets for which the engine says *yes*."""
     for reason in reasons:
-        boxes = as_traffic(reason.boxes)
-        if boxes := to_others(intersect(boxes, passage.answered) if reason.only_loses else boxes):
-            yield reason._replace(boxes=boxes)
+        boxes = as_traffic(reason.packets)
+        if boxes := to_others(intersect(boxes, passing) if verdict_after([reason], NO).certain else boxes):
+            yield replace(reason, packets=tuple(boxes))
 
 
 def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:

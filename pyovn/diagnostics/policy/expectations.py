@@ -16,9 +16,10 @@ from pyovn.diagnostics.explain.absent_hosts import old_flows
 from pyovn.diagnostics.explain.answer import traffic_of
 from pyovn.diagnostics.explain.listing import TrafficLine, explained, lines, single_families
 from pyovn.diagnostics.explain.notes import outdated, used_by
-from pyovn.diagnostics.explain.result import Answer
+from pyovn.diagnostics.explain.result import Answer, Verdict
 from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
 from pyovn.diagnostics.explain.unknown import is_stranger, may_be_outside, reviewed, undecided
+from pyovn.diagnostics.explain.verdict import NO, UNKNOWN, YES
 from pyovn.diagnostics.network.addresses import PortAddress, parse_address
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.ranges import Undecidable
@@ -229,7 +230,7 @@ def _outdated(network: ReadNetwork, expected: Expectation) -> str:
         parts = survey(network, senders, targets, SurveyTerms(expected.traffic, absent=late))
         return late if any(part.missing for part in parts) else frozenset()
 
-    warning = next(outdated(network, relevant), "")
+    warning = next((each.sentence for each in outdated(network, relevant)), "")
     return warning if warning or expected.must else old_flows(network, ends_in(senders), ends_in(targets))
 
 
@@ -249,9 +250,21 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
         example = next(answer for part in parts for _, answer in doubts[part])
     else:
         return CheckResult(expected.line, expected.text, OK)
-    result, error = (FAILED, "") if _is_certain_failure(example) or (failing and not expected.must) else (UNCLEAR, example.sentence)
+    if expected.must:
+        verdict = NO if _is_certain_failure(example) else UNKNOWN
+    else:
+        verdict = YES if failing else UNKNOWN
+    result = _result(expected, verdict)
+    error = example.sentence if result == UNCLEAR else ""
     against, undetermined = lines(network, failing, wrong.__getitem__), lines(network, parts, unknown.__getitem__)
     return CheckResult(expected.line, expected.text, result, error, against, example, undetermined)
+
+
+def _result(expected: Expectation, verdict: Verdict) -> str:
+    """The result of a line, from the verdict on all packets of a `must` line, or on any packet of a `never` line."""
+    if not verdict.certain:
+        return UNCLEAR
+    return OK if verdict.reached == expected.must else FAILED
 
 
 def _is_certain_failure(example: Answer) -> bool:

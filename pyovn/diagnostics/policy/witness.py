@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import NamedTuple
 
+from pyovn.catalogue.evidence import Evidence
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import INTERNET, End
 from pyovn.diagnostics.explain.depends import deciding_rows
@@ -13,6 +14,7 @@ from pyovn.diagnostics.explain.packet_trace import Leg, tables_passed
 from pyovn.diagnostics.explain.path import hops
 from pyovn.diagnostics.explain.question import PacketKind, Question
 from pyovn.diagnostics.explain.result import Answer
+from pyovn.diagnostics.explain.verdict import undecided_by
 from pyovn.diagnostics.network.addresses import MULTICAST_BIT, UNKNOWN_MAC, mac_in, parse_address, text_of
 from pyovn.diagnostics.network.ranges import RangeSet, exactly
 from pyovn.diagnostics.network.view import ReadNetwork
@@ -127,14 +129,13 @@ class Witness(NamedTuple):
         departed = network.port_at(number_in(outport, self.point)) if last in alone.delivered else None
         leg = Leg(self.port, "", "", "", True, tables_passed(network, last, self.point) if last else (), departed, departed is not None)
         question, odd = Question(network, sender, target, self.kind), ", ".join(self.oddities())
-        sentence = self.arrival.doubt or f"{sender.name} reaches {target.name}"
+        sentence = f"{sender.name} reaches {target.name}"
         by_chance = ("which backend or next hop its connection gets",) if self.arrival.packets.choices else ()
         assumed = (f"a machine behind {port} that answers for the next hop" for _, port in self.arrival.packets.assumed)
         depends = tuple(dict.fromkeys((*deciding_rows(question, leg), *by_chance, *assumed)))
-        return Answer(
-            sender.name, target.name, f"{self.kind} {odd}".strip(), not self.arrival.doubt, sentence, hops(question, leg), depends=depends,
-            certain=not self.arrival.doubt, packet=self.microflow(),
-        )  # fmt: skip
+        traffic = f"{self.kind} {odd}".strip()
+        answer = Answer(sender.name, target.name, traffic, sentence, hops(question, leg), depends=depends, packet=self.microflow())
+        return undecided_by(answer, Evidence(self.arrival.doubt)) if self.arrival.doubt else answer
 
 
 def witness_of(arrival: Arrival, box: Box) -> Witness:

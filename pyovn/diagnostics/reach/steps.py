@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import TypeAlias
 
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.memory import remembered
@@ -14,9 +13,6 @@ from pyovn.diagnostics.reach.space import Box
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT, equal
 from pyovn.diagnostics.reach.walk import Step
 from pyovn.schemas.sb_settings import PortOptions
-
-Doubt: TypeAlias = tuple[str, list[Box]]
-"""A sentence that says why the outcome of some packets is unknown, and those packets."""
 
 
 def router_ports(network: ReadNetwork, journey: Journey, at: int) -> Iterator[tuple[Step, LogicalPort]]:

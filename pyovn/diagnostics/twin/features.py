@@ -7,8 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import reduce
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
+from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.fault import setting_fix
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.translations import balanced, distributed_addresses
@@ -17,6 +20,7 @@ from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.ranges import exactly
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork, bridge_mappings
+from pyovn.diagnostics.network.words import called
 from pyovn.diagnostics.outside.guests import proxied_by
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.mac_hosts import has_own_mac, host_of_router_port
@@ -28,7 +32,7 @@ from pyovn.diagnostics.reach.walk import DNAT_RANGE, ROUTING, SYMMETRIC_REPLY, S
 from pyovn.packet import slot
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
-from pyovn.schemas.sb_settings import FlowIds, PortOptions
+from pyovn.schemas.sb_settings import ChassisConfig, FlowIds, PortOptions
 
 EXTERNAL, L2_GATEWAY, VTEP = "an external port", "the port of an L2 gateway", "the port of a VTEP gateway"
 LEARNED_ROUTE, ARP_PROXY, PASSTHRU = "a learned route", "an ARP proxy on a physical network", "vlan-passthru on a physical network"
@@ -38,14 +42,26 @@ OWN_MAC, ROUTER_MAC = "a host with ovn-chassis-mac-mappings", "a host without ov
 BETWEEN_HOSTS, VIP_ON_VLAN = "a physical network between two hosts", "a VIP on a tenant's physical network"
 BALANCED_ON_ENTRY = "a switch's load balancer for packets from a physical network"
 SYMMETRIC_DNAT = "DNAT with ecmp_symmetric_reply"
-_ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distributed load balancer"}
+_ACTIONS = {
+    "fwd_group(": ("a forwarding group", "forwarding_groups"),
+    "ct_lb_mark_local(": ("a distributed load balancer", "load_balancer"),
+}
 _PORT_TYPES = {"external": EXTERNAL, "l2gateway": L2_GATEWAY, "vtep": VTEP}
 TRANSIT, FUNCTION = "another availability zone's port of a transit router", "the port of a network function"
 QINQ, MIGRATION, EVPN = "a port with 802.1ad tags", "the port of a migrating VM", "EVPN"
 
 NOT_IN_TWIN = (TRANSIT, FUNCTION, QINQ, MIGRATION, EVPN)
 """The features that the twin lacks too, because they need software or state outside the hosts' flows."""
-_ALONE = (*NOT_IN_TWIN, *_PORT_TYPES.values(), *_ACTIONS.values(), LEARNED_ROUTE, ARP_PROXY, PASSTHRU, PORT_RANGE, VIP_ON_VLAN)
+_ALONE = (
+    *NOT_IN_TWIN,
+    *_PORT_TYPES.values(),
+    *(name for name, _ in _ACTIONS.values()),
+    LEARNED_ROUTE,
+    ARP_PROXY,
+    PASSTHRU,
+    PORT_RANGE,
+    VIP_ON_VLAN,
+)
 UNMODELLED = (
     *((feature,) for feature in _ALONE),
     (COMMIT_ALL, FLOATING_IP),
@@ -60,47 +76,60 @@ UNMODELLED = (
 """The engine does not model a path that has all features of one entry."""
 _VIP_REGISTER = slot.REG0 + 4
 """A switch's load balancer keeps the VIP, or the first part of an IPv6 one, in this register until the end of the pipeline."""
-Feature: TypeAlias = tuple[str, list[Box]]
 
 
-class Unmodelled(NamedTuple):
-    features: tuple[str, ...]
+class Feature(NamedTuple):
+    name: str
     boxes: list[Box]
-
-    @property
-    def sentence(self) -> str:
-        return f"the path depends on {' and '.join(self.features)}, which the logical flows do not decide"
-
-    @property
-    def is_in_twin(self) -> bool:
-        return self.features[0] not in NOT_IN_TWIN
+    row: Row | None = None
+    """The row that has the feature."""
+    remedy: tuple[str, ...] = ()
+    """The change that makes the feature work, if it lacks a setting."""
 
 
-def unmodelled(network: ReadNetwork, journey: Journey) -> Iterator[Unmodelled]:
-    having: dict[str, list[Box]] = {}
-    for feature, boxes in _features(network, journey):
-        if boxes:
-            having.setdefault(feature, []).extend(boxes)
-    for features in UNMODELLED:
-        if all(feature in having for feature in features) and (boxes := reduce(intersect, (tidy(having[each]) for each in features))):
-            yield Unmodelled(features, boxes)
+def unmodelled(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+    """The evidence for each entry of `UNMODELLED` that a path has. Its row and fix apply if the twin loses the packets."""
+    having: dict[str, list[Feature]] = {}
+    for feature in _features(network, journey):
+        if feature.boxes:
+            having.setdefault(feature.name, []).append(feature)
+    for names in UNMODELLED:
+        if not all(name in having for name in names):
+            continue
+        if boxes := reduce(intersect, (tidy([box for each in having[name] for box in each.boxes]) for name in names)):
+            features = [feature for name in names for feature in having[name]]
+            sentence = f"the path depends on {' and '.join(names)}, which the logical flows do not decide"
+            row = next((each.row for each in features if each.row), None)
+            remedy = tuple(dict.fromkeys(line for each in features for line in each.remedy))
+            yield Evidence(sentence, row, remedy, Fate.UNKNOWN if names[0] in NOT_IN_TWIN else Fate.UNMODELLED, tuple(boxes))
 
 
 def _features(network: ReadNetwork, journey: Journey) -> Iterator[Feature]:
-    for _, feature, boxes in marked_ports(network, journey, _of_port):
-        yield feature, boxes
+    for port, name, boxes in marked_ports(network, journey, _of_port):
+        table = "Logical_Router_Port" if network.datapath(port.datapath).is_router else "Logical_Switch_Port"
+        column = "type" if name in _PORT_TYPES.values() else "options"
+        yield Feature(name, boxes, Row(table, PortOptions.distributed_port(port.options) or port.name, column))
     has_left: list[Box] = []
     for step in journey.steps:
-        yield from ((feature, step.boxes) for action, feature in _ACTIONS.items() if action in step.actions)
-        yield from ((feature, step.boxes) for feature in _of_datapath(network, step.datapath.uuid))
+        for action, (name, column) in _ACTIONS.items():
+            if action in step.actions:
+                yield _at(step, name, column)
+        for name in _of_datapath(network, step.datapath.uuid):
+            yield _at(step, name, "options" if step.datapath.is_router else "other_config")
         if step.datapath.is_router:
             yield from _in_router(network, journey, step)
         elif network.localnets(step.datapath.uuid):
             yield from _on_physical_network(network, journey, step)
             if network.localnet_at(step.fields[INPORT]):
-                yield BETWEEN_HOSTS, intersect(step.boxes, has_left)
+                yield Feature(BETWEEN_HOSTS, intersect(step.boxes, has_left))
             elif network.localnet_at(step.fields[OUTPORT]):
                 has_left += step.boxes
+
+
+def _at(step: Step, name: str, column: str, boxes: list[Box] | None = None) -> Feature:
+    """A feature in a column of a step's switch or router. It concerns all packets of the step, unless `boxes` is given."""
+    table = "Logical_Router" if step.datapath.is_router else "Logical_Switch"
+    return Feature(name, step.boxes if boxes is None else boxes, Row(table, called(step.datapath), column, step.datapath.northbound))
 
 
 def _of_port(network: ReadNetwork, port: LogicalPort) -> str:
@@ -136,49 +165,61 @@ def _in_router(network: ReadNetwork, journey: Journey, step: Step) -> Iterator[F
     if ROUTING in step.actions and southbound.where(sb.LearnedRoute, columns=""):
         (flows,) = southbound.fetch(sb.LogicalFlow, [["_uuid", "==", ["uuid", step.uuid]]], ("_uuid", "external_ids"))
         if any(southbound.hinted(sb.LearnedRoute, FlowIds.stage_hint(flow.external_ids)) for flow in flows):
-            yield LEARNED_ROUTE, step.boxes
+            yield _at(step, LEARNED_ROUTE, "options")
     if not journey.is_request:
         return
     if DNAT_RANGE.search(step.actions):
-        yield PORT_RANGE, step.boxes
+        yield _at(step, PORT_RANGE, "nat")
     if SYMMETRIC_REPLY in step.actions and step.destination != sent.destination:
-        yield SYMMETRIC_DNAT, step.boxes
+        yield _at(step, SYMMETRIC_DNAT, "static_routes")
     inport = network.port_at(step.fields[INPORT])
     if inport and is_gateway_port(inport):
-        yield (
-            FLOATING_IP,
-            in_networks(sent.destination, [ip.inner for ip in distributed_addresses(network, inport.datapath)], step.boxes)[0],
-        )
+        inner = [ip.inner for ip in distributed_addresses(network, inport.datapath)]
+        yield _at(step, FLOATING_IP, "nat", in_networks(sent.destination, inner, step.boxes)[0])
     if network.kind_at(step.fields[OUTPORT]) == "chassisredirect":
-        yield (
-            FLOATING_IP,
-            in_networks(sent.destination, [ip.outer for ip in distributed_addresses(network, step.datapath.uuid)], step.boxes)[0],
-        )
+        outer = [ip.outer for ip in distributed_addresses(network, step.datapath.uuid)]
+        yield _at(step, FLOATING_IP, "nat", in_networks(sent.destination, outer, step.boxes)[0])
 
 
 def _on_physical_network(network: ReadNetwork, journey: Journey, step: Step) -> Iterator[Feature]:
     sent, switch = journey.sent, step.datapath.uuid
-    yield from ((feature, step.boxes) for feature in _of_hosts(network, switch))
+    yield from (feature._replace(boxes=step.boxes) for feature in _of_hosts(network, switch))
     for port in network.ports(switch, "external"):
         own = exactly(address.ip for address in addresses_in(port.addresses)).ranges()
-        yield EXTERNAL, within(step.source, own, step.boxes)[0] + within(step.destination, own, step.boxes)[0]
+        boxes = within(step.source, own, step.boxes)[0] + within(step.destination, own, step.boxes)[0]
+        yield Feature(EXTERNAL, boxes, Row("Logical_Switch_Port", port.name, "type"))
     if journey.is_request and step.fields[_VIP_REGISTER] and network.localnet_at(step.fields[INPORT]):
-        yield BALANCED_ON_ENTRY, step.boxes
+        yield _at(step, BALANCED_ON_ENTRY, "load_balancer")
     outport = network.port_at(step.fields[OUTPORT])
 
     if outport and (router_port := network.peer(outport)):
         proxied = subnets(map(parse_address, proxied_by(network, outport)), ipv6=sent.ipv6)
-        yield ARP_PROXY, within(step.destination, proxied.ranges(), step.boxes)[0]
+        yield Feature(
+            ARP_PROXY, within(step.destination, proxied.ranges(), step.boxes)[0], Row("Logical_Switch_Port", outport.name, "options")
+        )
         if journey.is_request and journey.next_hop == sent.destination and switch == sent.datapath.uuid and not has_gateway(router_port):
             vips = subnets(map(parse_address, balanced(network)), ipv6=sent.ipv6)
-            yield VIP_ON_VLAN, within(sent.destination, vips.ranges(), step.boxes)[0]
+            yield Feature(
+                VIP_ON_VLAN,
+                within(sent.destination, vips.ranges(), step.boxes)[0],
+                Row("Logical_Router_Port", router_port.name, "networks"),
+            )
 
 
 @remembered
-def _of_hosts(network: ReadNetwork, switch: str) -> set[str]:
+def _of_hosts(network: ReadNetwork, switch: str) -> list[Feature]:
     """Whether the hosts on a switch's physical network send with their own MAC addresses, or with those of the routers."""
-    names, features = {network.segment(port)[0] for port in network.localnets(switch)}, set()
-    for chassis in network.southbound.where(sb.Chassis):
-        for name in names.intersection(bridge_mappings(chassis)):
-            features.add(OWN_MAC if has_own_mac(chassis, name) else ROUTER_MAC)
+    names, has_own, fixes = {network.segment(port)[0] for port in network.localnets(switch)}, False, []
+    for chassis in sorted(network.southbound.where(sb.Chassis), key=lambda row: row.name):
+        for name in sorted(names.intersection(bridge_mappings(chassis))):
+            if has_own_mac(chassis, name):
+                has_own = True
+            else:
+                value = ",".join(filter(None, (ChassisConfig.ovn_chassis_mac_mappings(chassis.other_config), f"{name}:MAC")))
+                fixes.append(setting_fix(chassis.hostname or chassis.name, ChassisConfig.ovn_chassis_mac_mappings, value))
+    features = [Feature(OWN_MAC, [])] if has_own else []
+    if fixes:
+        hosts = some_of(list(dict.fromkeys(fix.host for fix in fixes)))
+        fix = fixes[0]._replace(host=hosts, advice="each with its own unused address")
+        features.append(Feature(ROUTER_MAC, [], remedy=(fix.line(),)))
     return features

@@ -12,7 +12,7 @@ from itertools import combinations
 from shlex import quote
 from typing import Any
 
-from pyovn.catalogue.fault import Fault
+from pyovn.catalogue.evidence import Evidence
 from pyovn.catalogue.hosts import Host, hosts_of, unmapped
 from pyovn.catalogue.placement import GATEWAYS, changed_hostname
 from pyovn.catalogue.ports import Port, request_fix, requested_elsewhere
@@ -34,11 +34,12 @@ REPORTED = ChassisReports.ovn_problems
 PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
 
 
-def problem_of(db: Engine, fault: Fault) -> Problem:
+def problem_of(db: Engine, fault: Evidence) -> Problem:
     """A fault of the catalogue as a problem, which names a chassis by its `name`."""
-    table, row, _, uuid = fault.column
-    host = all_hosts(db).get(uuid) if table == "Chassis" else None
-    return Problem(table, host.name if host else row, fault.sentence, fault.fix.line(), uuid)
+    row = fault.row
+    assert row is not None
+    host = all_hosts(db).get(row.uuid) if row.table == "Chassis" else None
+    return Problem(row.table, host.name if host else row.name, fault.sentence, fault.remedy[0], row.uuid)
 
 
 @query
@@ -163,7 +164,7 @@ def requested(db: Engine, ref: str) -> Iterator[Problem]:
             yield Problem(PORT, row.name, f"options:requested-chassis: {wrong[0]}", request_fix(row.name, wrong[1]).line())
 
 
-def _excluded(db: Engine, port: str, chassis: str | None, parent: str = "") -> Fault | None:
+def _excluded(db: Engine, port: str, chassis: str | None, parent: str = "") -> Evidence | None:
     """The fault if a port may not be on the host with this UUID."""
     row, hosts = _binding(db, port), all_hosts(db)
     if row is None or chassis is None or chassis not in hosts:
@@ -207,7 +208,7 @@ def reported(db: Engine, ref: str) -> Iterator[Problem]:
             # The catalogue's fix is the same command, with its purpose for the clouds.
             fault = _excluded(db, name, row.chassis) if report.remedy == request_fix(name, row.name).line() else None
             if kind != "port" or not awaits_renamed_host(db, name):
-                yield Problem("Chassis", row.name, report.text, fault.fix.line() if fault else report.remedy, row.chassis or "")
+                yield Problem("Chassis", row.name, report.text, fault.remedy[0] if fault else report.remedy, row.chassis or "")
 
 
 def gateway_mapping(db: Engine, ref: str) -> Iterator[Problem]:

@@ -23,7 +23,7 @@ from tests.diagnostics.why.small_network import in_lab
 )
 def test_fault_of_a_link_counts_only_if_the_path_uses_that_link(hosts, tunnels, uplinks, doubting):
     way = tuple(Hop("switch", "web", host) for host in hosts.split())
-    answer = Answer("a", "b", "icmp", True, "a reaches b", way, tunnels=tuple(tunnels), uplinks=tuple(uplinks.split()))
+    answer = Answer("a", "b", "icmp", "a reaches b", way, tunnels=tuple(tunnels), uplinks=tuple(uplinks.split()))
     faults = (LocalFault("h1", check, Finding("problem", "evidence", "fix")) for check in ("tunnels", "uplinks", "underlay"))
     assert [fault.check for fault in faults if not with_faults(answer, [fault]).certain] == doubting.split()
 

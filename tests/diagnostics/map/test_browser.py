@@ -11,7 +11,7 @@ import pytest
 from pyovn.daemons.link import Service, listen_on
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.explain.answer import answer
-from pyovn.diagnostics.explain.result import Answer, Hop, Row
+from pyovn.diagnostics.explain.result import Answer, Hop, Row, Verdict
 from pyovn.diagnostics.map.site import Site
 from pyovn.diagnostics.map.view import View
 from pyovn.runtime.io.loop import Loop
@@ -53,8 +53,10 @@ def served():
     def answer_to(source, destination, traffic):
         way = Hop("port", source, "hv1"), Hop("switch", "web"), Hop("router", "r1"), Hop("switch", "db"), Hop("port", destination)
         for acl in network.nb.rows(ACL).values():
-            return Answer(source, destination, traffic, False, "an ACL drops it", way[:-1], row=Row("ACL", "", "match", acl.uuid))
-        return Answer(source, destination, traffic, True, f"{source} reaches {destination}", way)
+            return Answer(
+                source, destination, traffic, "an ACL drops it", way[:-1], row=Row("ACL", "", "match", acl.uuid), verdict=Verdict.NO
+            )
+        return Answer(source, destination, traffic, f"{source} reaches {destination}", way)
 
     with serving(View(network.nb, network.sb), answer_to) as (loop, address):
         yield network, loop, address

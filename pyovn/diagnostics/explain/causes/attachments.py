@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import IPv4Network, IPv6Network, ip_interface, ip_network
 
+from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.diagnostics.clouds.needs import Connect, EnableRouter
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
@@ -12,7 +13,6 @@ from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import is_within, parse_address
 from pyovn.diagnostics.network.view import bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, nearest, set_port
@@ -26,14 +26,14 @@ def subnet_of(address: str) -> IPv4Network | IPv6Network:
     return ip_network(f"{address}/{64 if ':' in address else 24}", strict=False)
 
 
-def _faulty(question: Question, switch: Datapath, option: str) -> Cause | None:
+def _faulty(question: Question, switch: Datapath, option: str) -> Evidence | None:
     """The first fault of a switch's ports that have this option."""
     return next(
         (cause for port in question.network.ports(switch.uuid) if option in port.options for cause in port_faults(question, port)), None
     )
 
 
-def cut_off(question: Question, leg: Leg) -> Cause | None:
+def cut_off(question: Question, leg: Leg) -> Evidence | None:
     """The cause if the receiver's subnet has no router, so that no route can lead to it."""
     port, address = question.receiver(leg), leg.seen_destination
     if port is None or (wanted := parse_address(address)) is None:
@@ -42,7 +42,7 @@ def cut_off(question: Question, leg: Leg) -> Cause | None:
     return None if any(own.covers(wanted) or not own.has_subnet for own in routers) else without_router(question, port, address)
 
 
-def unattached(question: Question, leg: Leg, port: LogicalPort) -> Cause | None:
+def unattached(question: Question, leg: Leg, port: LogicalPort) -> Evidence | None:
     """The cause if a router port has no peer."""
     network, peer = question.network, question.network.peer(port)
     row = question.northbound.named(nb.LogicalRouterPort, port.name)
@@ -54,15 +54,15 @@ def unattached(question: Question, leg: Leg, port: LogicalPort) -> Cause | None:
             if disabled := disabled_router(question, other):
                 return disabled
             remedy = nbctl("set", "Logical_Router_Port", named, f"peer={atom(port.name)}")
-            return Cause(f"{fact}, whose own peer is a different port", Row("Logical_Router_Port", named, "peer"), (remedy,))
+            return Evidence(f"{fact}, whose own peer is a different port", Row("Logical_Router_Port", named, "peer"), (remedy,))
         remedy = nbctl("clear", "Logical_Router_Port", port.name, "peer")
-        return Cause(f"{fact}, which is not a router port", Row("Logical_Router_Port", port.name, "peer", row.uuid), (remedy,))
+        return Evidence(f"{fact}, which is not a router port", Row("Logical_Router_Port", port.name, "peer", row.uuid), (remedy,))
     remedy = nbctl("lsp-add-router-port", "SWITCH", f"to-{port.name}", port.name)
     decided = Row("Logical_Router_Port", port.name, "name", row.uuid)
-    return cut_off(question, leg) or Cause(f"no switch has a port for the router port {port.name}", decided, (remedy,))
+    return cut_off(question, leg) or Evidence(f"no switch has a port for the router port {port.name}", decided, (remedy,))
 
 
-def without_router(question: Question, port: LogicalPort, address: str) -> Cause:
+def without_router(question: Question, port: LogicalPort, address: str) -> Evidence:
     """Explain which part of the link between a port's switch and a router is missing."""
     switch = question.network.datapath(port.datapath)
     name = called(switch)
@@ -81,20 +81,20 @@ def without_router(question: Question, port: LogicalPort, address: str) -> Cause
         networks = row.networks
         remedy = nbctl("add", "Logical_Router_Port", peer, "networks", atom(own))
         fact = f"{address} of {port.name} is not on the network of its router: {peer} has {', '.join(networks)}"
-        return Cause(fact, Row("Logical_Router_Port", peer, "networks", row.uuid), (remedy,))
+        return Evidence(fact, Row("Logical_Router_Port", peer, "networks", row.uuid), (remedy,))
     free = _free_port(question, address)
     if free is not None:
         holder = question.northbound.one(nb.LogicalRouter, "ports", free.uuid)
         fact = f"switch {name} has no port for the router port {free.name}"
         remedy = nbctl("lsp-add-router-port", question.record(switch), f"{name}-{holder.name if holder else free.name}", free.name)
-        return Cause(fact, Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
+        return Evidence(fact, Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
     known = _router_beyond(question)
     router = known or "r1"
     mac = "02:00:" + ":".join(f"{byte:02x}" for byte in ip_interface(own).packed[-4:])
     link = "lsp-add-router-port", question.record(switch), f"{name}-{router}", f"{router}-{name}"
     need = Connect(port, address, question.goal.port if port is question.start.port else question.start.port)
     remedy = nbctl(*(() if known else ("lr-add", router, "--")), "lrp-add", router, f"{router}-{name}", mac, own, "--", *link, need=need)
-    return Cause(f"switch {name} has no router", Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
+    return Evidence(f"switch {name} has no router", Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
 
 
 def _sides(question: Question, port: LogicalPort) -> Iterator[nb.LogicalSwitchPort]:
@@ -116,13 +116,13 @@ def _free_port(question: Question, address: str) -> nb.LogicalRouterPort | None:
     return next((row for row in ports for text in row.networks if is_within(address, text)), None)
 
 
-def _dangling(question: Question, side: nb.LogicalSwitchPort, peer: str) -> Cause:
+def _dangling(question: Question, side: nb.LogicalSwitchPort, peer: str) -> Evidence:
     """The cause for a port of type `router` whose `router-port` is missing or does not exist."""
     free = [row.name for row in _free_ports(question)]
     near = (nearest(peer, free, 0.5) or free or ["ROUTERPORT"])[0]
     fact = f"{side.name} should lead to a router, but there is no router port {peer}" if peer else f"{side.name} names no router port"
     row = Row("Logical_Switch_Port", side.name, "options", side.uuid)
-    return Cause(fact, row, (set_port(side.name, "options:router-port", near),))
+    return Evidence(fact, row, (set_port(side.name, "options:router-port", near),))
 
 
 def _router_beyond(question: Question) -> str:
@@ -134,7 +134,7 @@ def _router_beyond(question: Question) -> str:
     return str(row.name) if row else ""
 
 
-def behind_disabled_router(question: Question, port: LogicalPort) -> Iterator[Cause]:
+def behind_disabled_router(question: Question, port: LogicalPort) -> Iterator[Evidence]:
     """The causes if routers of a port's switch are disabled."""
     for side in _sides(question, port):
         row = question.northbound.named(nb.LogicalRouterPort, SwitchPortOptions.router_port(side.options))
@@ -142,16 +142,16 @@ def behind_disabled_router(question: Question, port: LogicalPort) -> Iterator[Ca
             yield cause
 
 
-def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Cause | None:
+def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Evidence | None:
     """The cause if a router port or its router is disabled."""
     router = question.northbound.one(nb.LogicalRouter, "ports", port.uuid)
     if router is not None and router.enabled is False:
         remedy = nbctl("set", "Logical_Router", router.name, "enabled=true", need=EnableRouter(router.name))
-        return Cause(f"router {router.name} is disabled", Row("Logical_Router", router.name, "enabled", router.uuid), (remedy,))
+        return Evidence(f"router {router.name} is disabled", Row("Logical_Router", router.name, "enabled", router.uuid), (remedy,))
     if port.enabled is False:
         remedy = nbctl("lrp-set-enabled", port.name, "enabled")
         row = Row("Logical_Router_Port", port.name, "enabled", port.uuid)
-        return Cause(f"the router port {port.name} is disabled", row, (remedy,))
+        return Evidence(f"the router port {port.name} is disabled", row, (remedy,))
     return None
 
 
@@ -168,15 +168,15 @@ def lacks_localnet(question: Question, switch: Datapath) -> bool:
     return not switch.is_router and (len(others) == 1 or are_gateways)
 
 
-def without_localnet(question: Question, switch: Datapath) -> Cause:
+def without_localnet(question: Question, switch: Datapath) -> Evidence:
     """Explain why a switch does not reach a physical network."""
     if found := _faulty(question, switch, SwitchPortOptions.network_name):
         return found
     for port in question.network.localnets(switch.uuid):
         fact = f"{port.name} does not have the address unknown, so its switch sends no unicast to the physical network"
-        return Cause(fact, Row("Logical_Switch_Port", port.name, "addresses"), (nbctl("lsp-set-addresses", port.name, "unknown"),))
+        return Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses"), (nbctl("lsp-set-addresses", port.name, "unknown"),))
     name = called(switch)
     mapped = (own for each in question.southbound.where(sb.Chassis) for own in bridge_mappings(each))
     network = next(mapped, "NETWORK")
     remedy = nbctl("lsp-add-localnet-port", question.record(switch), f"{name}-{network}", network)
-    return Cause(f"switch {name} has no port to a physical network", Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
+    return Evidence(f"switch {name} has no port to a physical network", Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
+from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.health_checks import probed_from, unanswerable
 from pyovn.diagnostics.clouds.needs import AddBackend, Listen
@@ -18,7 +19,6 @@ from pyovn.diagnostics.explain.causes.route_commands import destination_of
 from pyovn.diagnostics.explain.external_router import RoutedBack, routed_back
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.balancers import balancers_of, vips_of, without_port
 from pyovn.diagnostics.network.stages import REFUSING
 from pyovn.diagnostics.network.view import MACHINES, PHYSICAL
@@ -39,29 +39,29 @@ def used(question: Question, leg: Leg) -> nb.LoadBalancer | None:
     return next((row for hint in hints if (row := question.northbound.hinted(nb.LoadBalancer, hint)) is not None), None)
 
 
-def without_backend(question: Question, leg: Leg, last: TraceStep) -> Cause:
+def without_backend(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a VIP whose backends are missing or all offline."""
     row = question.northbound.hinted(nb.LoadBalancer, last.hint)
     if row is None:
-        return Cause(f"a load balancer rejects it: {last.match}")
+        return Evidence(f"a load balancer rejects it: {last.match}")
     vips = _vips(question, row).items()
     vip, backends = max(vips, key=lambda each: each[0].endswith(f":{question.traffic.port}"), default=("", ""))
     decided = Row("Load_Balancer", question.balancer_name(row), "vips", row.uuid)
     if not backends:
         remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, "IP:PORT", need=AddBackend())
         is_literal = vip in row.vips and not row.vips[vip]
-        return Cause(f"{balancer_title(question, row)} has no backends for {vip}", decided, (remedy,) if is_literal else ())
+        return Evidence(f"{balancer_title(question, row)} has no backends for {vip}", decided, (remedy,) if is_literal else ())
     fact = f"health checks say that all backends of {balancer_title(question, row)} are offline: {backends}"
-    return next(_unprobed(question, decided, backends, fact), Cause(fact, decided))
+    return next(_unprobed(question, decided, backends, fact), Evidence(fact, decided))
 
 
-def empty_template(question: Question, leg: Leg) -> Cause | None:
+def empty_template(question: Question, leg: Leg) -> Evidence | None:
     """The cause if a load balancer has matched the packet but has not translated it, because its variable for the backends is empty."""
     steps = (step for step in leg.tables if step.stage in STAGES and _NO_BACKENDS.search(step.actions))
     return next((without_backend(question, leg, step) for step in steps), None)
 
 
-def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.LoadBalancer]) -> Cause | None:
+def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.LoadBalancer]) -> Evidence | None:
     """The cause if one of these load balancers has a VIP for the packet's L4 port, but the host lacks one of its template variables."""
     network, traffic, chassis = question.network, question.traffic, question.network.chassis(step.host)
     attached = balancers_of(network, step.datapath.uuid)
@@ -71,11 +71,11 @@ def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.Lo
                 used_names = template_names(f"{vip} {row.vips[vip]}")
                 if chassis and (missing := used_names.difference(*network.template_variables(step.host, step.datapath.uuid))):
                     fact = f"{balancer_title(question, row)} has the VIP {vip}, but {chassis.name} has no template variable {min(missing)}"
-                    return Cause(fact, Row("Chassis_Template_Var", chassis.name, "variables"))
+                    return Evidence(fact, Row("Chassis_Template_Var", chassis.name, "variables"))
     return None
 
 
-def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Iterator[Cause]:
+def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Iterator[Evidence]:
     """Causes for health checks whose source is not a free address of the backend's subnet, so that the replies go elsewhere."""
     network, addresses = question.network, set(map(without_port, backends.split(",")))
     (rows,) = question.northbound.fetch(nb.LoadBalancer, [["_uuid", "==", ["uuid", decided.uuid]]], ("_uuid", "ip_port_mappings"))
@@ -92,10 +92,10 @@ def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Ite
                 f"{fact}; the probes' source {source} is not a free address in the subnet",
                 replace(decided, column="ip_port_mappings"),
             )
-            yield Cause(sentence, row, (nbctl("set", "Load_Balancer", decided.name, setting),))
+            yield Evidence(sentence, row, (nbctl("set", "Load_Balancer", decided.name, setting),))
 
 
-def missing_backend(question: Question, leg: Leg, address: str) -> Cause | None:
+def missing_backend(question: Question, leg: Leg, address: str) -> Evidence | None:
     """The cause if no port has the address of the chosen backend."""
     row = used(question, leg)
     if row is None:
@@ -107,7 +107,7 @@ def missing_backend(question: Question, leg: Leg, address: str) -> Cause | None:
     others = ",".join(each for each in backends.split(",") if without_port(each) != address) or "IP:PORT"
     decided = Row("Load_Balancer", question.balancer_name(row), "vips", row.uuid)
     remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, others)
-    return Cause(f"no port has the address {address}, a backend of {balancer_title(question, row)}", decided, (remedy,))
+    return Evidence(f"no port has the address {address}, a backend of {balancer_title(question, row)}", decided, (remedy,))
 
 
 def _vips(question: Question, row: nb.LoadBalancer) -> dict[str, str]:
@@ -116,7 +116,7 @@ def _vips(question: Question, row: nb.LoadBalancer) -> dict[str, str]:
     return {vip: backends for vip, backends in vips_of(question.network, row) if without_port(vip) == address}
 
 
-def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
+def bypassed(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for a packet that was sent to a VIP but not load balanced."""
     yield from _at_reserved_address(question, leg)
     if question.goal.port is not None or leg.is_understood or used(question, leg) is not None:
@@ -135,7 +135,7 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
         cause = _unmet(question, leg, fitting[0])
         if back.possible and {table.datapath.uuid for table in leg.tables} & set(translating(question.network, address)):
             sentence = f"{cause.sentence}, so it arrives only if a physical router sends it back"
-            yield replace(cause, sentence=sentence, certain=False)
+            yield replace(cause, sentence=sentence, fate=Fate.PERHAPS_LOST)
         elif not any(back):
             yield cause
     elif rows and not back.possible and not (leg.arrived and leg.departed and leg.departed.kind in MACHINES):
@@ -143,7 +143,7 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
         yield from _unserved(question, leg, rows)
 
 
-def _at_reserved_address(question: Question, leg: Leg) -> Iterator[Cause]:
+def _at_reserved_address(question: Question, leg: Leg) -> Iterator[Evidence]:
     """The cause if traffic that a VIP does not serve is lost at a port without a VM, which only reserves the address."""
     port = question.network.port_at(leg.tables[-1].packet[OUTPORT]) if leg.tables and leg.resolved and not leg.arrived else None
     if port is None or port.kind not in MACHINES or port.chassis or leg.seen_destination not in ips_of(port) or not question.on_hosts:
@@ -154,17 +154,17 @@ def _at_reserved_address(question: Question, leg: Leg) -> Iterator[Cause]:
         yield from _unserved(question, leg, rows)
 
 
-def _unserved(question: Question, leg: Leg, rows: list[nb.LoadBalancer]) -> Iterator[Cause]:
+def _unserved(question: Question, leg: Leg, rows: list[nb.LoadBalancer]) -> Iterator[Evidence]:
     """The cause if these load balancers have the address only for other traffic."""
     traffic, address = question.traffic, question.goal.addresses[0]
     row = max(rows, key=lambda row: _protocol(row) == traffic.protocol)
     name = question.balancer_name(row)
     decided = Row("Load_Balancer", name, "vips", row.uuid)
     if traffic.protocol == "icmp":
-        yield Cause(f"{address} is an address of {balancer_title(question, row)}, which does not answer ping", decided)
+        yield Evidence(f"{address} is an address of {balancer_title(question, row)}, which does not answer ping", decided)
     else:
         fact = f"{balancer_title(question, row)} has {address} for {' and '.join(sorted(_services(question, row)))}, not for {traffic}"
-        yield Cause(fact, decided, (_more(question, leg, row),) if traffic.port else ())
+        yield Evidence(fact, decided, (_more(question, leg, row),) if traffic.port else ())
 
 
 def _protocol(row: nb.LoadBalancer) -> str:
@@ -199,22 +199,22 @@ def _home(question: Question, leg: Leg, row: nb.LoadBalancer) -> Datapath | None
     return network.datapath(min(found)) if len(found) == 1 or found & set(users) else None
 
 
-def _attached(question: Question, home: Datapath, row: nb.LoadBalancer, fact: str) -> Cause | None:
+def _attached(question: Question, home: Datapath, row: nb.LoadBalancer, fact: str) -> Evidence | None:
     """The cause if a load balancer is not attached to a switch or router."""
     table, command = ("Logical_Router", "lr-lb-add") if home.is_router else ("Logical_Switch", "ls-lb-add")
     if row.uuid in balancers_of(question.network, home.uuid):
         return None
     remedy = nbctl(command, question.record(home), question.balancer_name(row))
-    return Cause(fact, Row(table, called(home), "load_balancer", home.northbound), (remedy,))
+    return Evidence(fact, Row(table, called(home), "load_balancer", home.northbound), (remedy,))
 
 
-def _unmet(question: Question, leg: Leg, row: nb.LoadBalancer) -> Cause:
+def _unmet(question: Question, leg: Leg, row: nb.LoadBalancer) -> Evidence:
     """Explain why a load balancer with a matching VIP did not handle the packet."""
     name, home = question.balancer_name(row), _home(question, leg, row)
     fact, decided = f"{leg.destination} is {balancer_title(question, row)}", Row("Load_Balancer", name, "vips", row.uuid)
     if home is None:
-        return Cause(f"{fact}, which no router on the sender's switch has", decided, (nbctl("lr-lb-add", "ROUTER", name),))
-    unanswered = Cause(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
+        return Evidence(f"{fact}, which no router on the sender's switch has", decided, (nbctl("lr-lb-add", "ROUTER", name),))
+    unanswered = Evidence(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
     if not leg.resolved and not home.is_router:
         return unanswered
     cause = next((undefined_template(question, step, [row]) for step in reversed(leg.tables) if step.datapath is home), None)
@@ -222,7 +222,7 @@ def _unmet(question: Question, leg: Leg, row: nb.LoadBalancer) -> Cause:
     cause = cause or by_stateless(question, home, f"{fact}, which the packet does not reach")
     if cause is None and leg.port.kind in PHYSICAL:
         cause = without_gateway(question, home.uuid, leg.port.datapath, f"{fact}: {called(home)} has it")
-    return cause or (Cause(f"{fact}, which {place(home)} does not apply to it", decided) if leg.resolved else unanswered)
+    return cause or (Evidence(f"{fact}, which {place(home)} does not apply to it", decided) if leg.resolved else unanswered)
 
 
 def is_mistranslated(question: Question) -> bool:
@@ -231,7 +231,7 @@ def is_mistranslated(question: Question) -> bool:
     return there is not None and back is not None and back.resolved and back.seen_source not in map(destination_of, there.tables)
 
 
-def wrong_reply_source(question: Question, back: Leg) -> Iterator[Cause]:
+def wrong_reply_source(question: Question, back: Leg) -> Iterator[Evidence]:
     """Causes for a reply whose source is not the requested address, because it bypassed the load balancer or NAT rule."""
     if back.is_understood or question.there is None:
         return
@@ -242,11 +242,11 @@ def wrong_reply_source(question: Question, back: Leg) -> Iterator[Cause]:
         name = question.balancer_name(row)
         fact = f"{fact}: it bypasses {balancer_title(question, row)}"
         cause = None if question.there.port.kind in PHYSICAL else _attached(question, switch, row, fact)
-        cause = cause or by_stateless(question, switch, fact) or Cause(fact, Row("Load_Balancer", name, "vips", row.uuid))
+        cause = cause or by_stateless(question, switch, fact) or Evidence(fact, Row("Load_Balancer", name, "vips", row.uuid))
     yield cause or by_nat(question, question.there, fact)
 
 
-def hairpin(question: Question, there: Leg) -> Cause:
+def hairpin(question: Question, there: Leg) -> Evidence:
     """The cause for a packet that a router has sent back to its sender with the sender's own source address. Only a load balancer on a
     logical switch rewrites the source of such packets.
     """

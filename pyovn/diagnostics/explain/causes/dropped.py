@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.balancing import empty_template, undefined_template, without_backend
 from pyovn.diagnostics.explain.causes.machines import disabled
@@ -12,7 +13,6 @@ from pyovn.diagnostics.explain.causes.permissions import by_acl, by_port_securit
 from pyovn.diagnostics.explain.causes.routes import by_policy, looping, strayed, unresolved, unrouted
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.stages import REFUSING, Drop, drop_reason
 from pyovn.diagnostics.network.words import place
 from pyovn.northd.pipeline import Stage
@@ -21,7 +21,7 @@ from pyovn.schemas import nb
 from pyovn.schemas.sb_settings import PortOptions
 
 
-def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Cause:
+def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a drop in the L2 look-up, which happens for a disabled port."""
     row = question.northbound.hinted(nb.LogicalSwitchPort, last.hint)
     port = question.network.port(row.name) if row else None
@@ -29,17 +29,17 @@ def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Cause:
     return found or _unexplained(last)
 
 
-def _for_router(question: Question, leg: Leg, last: TraceStep) -> Cause:
+def _for_router(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a packet to the router's own address, where no service runs."""
     port = next((port for port in question.network.ports(last.datapath.uuid) if leg.destination in ips_of(port)), None)
     if port is None or leg is question.back:
         return _unexplained(last)
     row = Row("Logical_Router_Port", PortOptions.distributed_port(port.options) or port.name, "networks")
     cause = undefined_template(question, last, question.northbound.where(nb.LoadBalancer))
-    return cause or Cause(f"{leg.destination} is {place(last.datapath)} itself, which answers only ping", row)
+    return cause or Evidence(f"{leg.destination} is {place(last.datapath)} itself, which answers only ping", row)
 
 
-_EXPLAIN: dict[Drop, Callable[[Question, Leg, TraceStep], Cause]] = {
+_EXPLAIN: dict[Drop, Callable[[Question, Leg, TraceStep], Evidence]] = {
     Drop.ACL: by_acl,
     Drop.PORT_SECURITY: by_port_security,
     Drop.NO_BACKEND: without_backend,
@@ -53,7 +53,7 @@ _EXPLAIN: dict[Drop, Callable[[Question, Leg, TraceStep], Cause]] = {
 """Maps each reason to the function that finds the responsible row."""
 
 
-def dropped(question: Question, leg: Leg) -> Cause:
+def dropped(question: Question, leg: Leg) -> Evidence:
     """The cause for a packet that did not arrive, or whose next hop did not answer."""
     last = leg.tables[-1] if leg.tables else None
     if not leg.next_hop:
@@ -73,10 +73,10 @@ def dropped(question: Question, leg: Leg) -> Cause:
     return unanswered(question, leg) if last is None or not leg.resolved else _unexplained(last)
 
 
-def _unexplained(last: TraceStep) -> Cause:
+def _unexplained(last: TraceStep) -> Evidence:
     """The fallback cause, which names the logical flow."""
     if not last.uuid:
-        return Cause(f"{place(last.datapath)} has no flow for it")
+        return Evidence(f"{place(last.datapath)} has no flow for it")
     reason = f"{last.description} ({last.match})" if last.description else last.match
     row = Row("Logical_Flow", last.stage_name, "match", last.uuid)
-    return Cause(f"{place(last.datapath)} drops it in {last.stage_name}: {reason}", row)
+    return Evidence(f"{place(last.datapath)} drops it in {last.stage_name}: {reason}", row)

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.translations import FloatingIp, distributed_addresses
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.network.words import nbctl
@@ -21,7 +21,7 @@ from pyovn.packet import slot
 _ADDRESSES = slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST
 
 
-def centralized_floating_ips(question: Question) -> Iterator[Cause]:
+def centralized_floating_ips(question: Question) -> Iterator[Evidence]:
     """The causes for such floating IPs on a path, unless a switch has dropped the packet."""
     network, last = question.network, question.legs[-1] if question.legs else None
     if last is None or not last.tables or not (last.arrived or last.tables[-1].datapath.is_router):
@@ -36,7 +36,7 @@ def centralized_floating_ips(question: Question) -> Iterator[Cause]:
                 fact = f"{port.name} has reside-on-redirect-chassis, so the distributed floating IP {floating.outer}"
                 decided = Row("NAT", f"dnat_and_snat {floating.outer}", "external_mac", floating.uuid)
                 remedy = nbctl("clear", "NAT", floating.uuid, "external_mac")
-                yield Cause(f"{fact} works only for a VM on the gateway chassis", decided, (remedy,))
+                yield Evidence(f"{fact} works only for a VM on the gateway chassis", decided, (remedy,))
 
 
 def _ports_elsewhere(network: ReadNetwork, router: str, floating: FloatingIp) -> list[LogicalPort]:

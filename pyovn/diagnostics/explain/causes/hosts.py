@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise
 
-from pyovn.catalogue.fault import Column
+from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
 from pyovn.catalogue.hosts import missing_bridge, unmapped
 from pyovn.catalogue.placement import GATEWAYS, Gateway, is_registered, without_host
 from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.core.listing import some_of
+from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import owners
-from pyovn.diagnostics.explain.absent_hosts import cause_of, is_stranded, needs_tunnel
+from pyovn.diagnostics.explain.absent_hosts import is_stranded, needs_tunnel
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_bfd_down, is_bfd_newly_down, is_mapped
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, on_host
@@ -29,7 +29,7 @@ from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
 
 
-def host_faults(question: Question, leg: Leg) -> Iterator[Cause]:
+def host_faults(question: Question, leg: Leg) -> Iterator[Evidence]:
     """The host faults on a packet's path."""
     if question.on_hosts:
         yield from _gateways(question, leg)
@@ -41,7 +41,7 @@ def host_faults(question: Question, leg: Leg) -> Iterator[Cause]:
         yield from _large_keys(question, leg)
 
 
-def _gateways(question: Question, leg: Leg) -> Iterator[Cause]:
+def _gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for gateway ports and distributed floating IPs that are not bound to a host."""
     network = question.network
     takers = [network.port(name) for table in leg.tables if table.packet[HOST] == ANY_HOST for name in RESIDENT.findall(table.match)]
@@ -52,35 +52,35 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Cause]:
             yield _no_gateway(question, port)
         elif port in takers and port is not question.goal.port and (rule := question.northbound.one(nb.NAT, "logical_port", port.name)):
             # The port's host may have kept its flows.
-            yield from (cause for cause in port_faults(question, port) if not cause.certain and not port.kind)
+            yield from (cause for cause in port_faults(question, port) if not cause.is_lost and not port.kind)
             decided = Row("NAT", f"{rule.type} {rule.external_ip}", "logical_port", rule.uuid)
             fact = f"{rule.external_ip} is served by the host of {port.name}, but that port is not bound to a host"
             home = next((each.name for each in owners(network, rule.logical_ip)), "PORT")
-            yield Cause(fact, decided, (nbctl("set", "NAT", rule.uuid, f"logical_port={atom(home)}"),) if home != port.name else ())
+            yield Evidence(fact, decided, (nbctl("set", "NAT", rule.uuid, f"logical_port={atom(home)}"),) if home != port.name else ())
 
 
-def _no_gateway(question: Question, port: LogicalPort) -> Cause:
+def _no_gateway(question: Question, port: LogicalPort) -> Evidence:
     column, record, wanted = _assignment(question, port)
     hosts = all_hosts(question.network)
     fault = without_host([Gateway(column, record, is_stranded(question.network, port))], wanted, hosts)
-    return cause_of(fault, certain=not wanted or is_registered(wanted, hosts) or needs_tunnel(question))
+    return replace(fault, fate=lost_if(not wanted or is_registered(wanted, hosts) or needs_tunnel(question)))
 
 
-def _assignment(question: Question, port: LogicalPort) -> tuple[Column, str, list[str]]:
+def _assignment(question: Question, port: LogicalPort) -> tuple[Row, str, list[str]]:
     """The `column` and `record` of a port's `Gateway`, and the hosts to which it is assigned."""
     northbound = question.northbound
     if port.kind == "l3gateway":
         both = [question.network.datapath(each.datapath) for each in (port, question.network.peer(port)) if each]
         router = max(both, key=lambda each: each.is_router)
-        column = Column("Logical_Router", called(router), "options", router.northbound)
+        column = Row("Logical_Router", called(router), "options", router.northbound)
         return column, question.record(router), [PortOptions.l3gateway_chassis(port.options)]
     name = PortOptions.distributed_port(port.options) or port.name
     row = northbound.named(nb.LogicalRouterPort, name) or nb.LogicalRouterPort("")
     for group in northbound.among(nb.HAChassisGroup, "_uuid", present(row.ha_chassis_group)):
         wanted = sorted(member.chassis_name for member in northbound.among(nb.HAChassis, "_uuid", group.ha_chassis))
-        return Column("Logical_Router_Port", name, "ha_chassis_group", row.uuid), group.name, wanted
+        return Row("Logical_Router_Port", name, "ha_chassis_group", row.uuid), group.name, wanted
     wanted = sorted(member.chassis_name for member in northbound.among(nb.GatewayChassis, "_uuid", row.gateway_chassis))
-    return Column("Logical_Router_Port", name, "gateway_chassis", row.uuid), name, wanted
+    return Row("Logical_Router_Port", name, "gateway_chassis", row.uuid), name, wanted
 
 
 def _enters_from_localnet(question: Question, before: TraceStep, after: TraceStep) -> bool:
@@ -111,7 +111,7 @@ def _around_tunnels(question: Question, leg: Leg) -> list[tuple[TraceStep, Trace
     return [(one, other) for one, other in moves if not _enters_from_localnet(question, one, other)]
 
 
-def _large_keys(question: Question, leg: Leg) -> Iterator[Cause]:
+def _large_keys(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for tunnel keys that VXLAN cannot carry."""
     network = question.network
     for before, after in _around_tunnels(question, leg):
@@ -120,7 +120,7 @@ def _large_keys(question: Question, leg: Leg) -> Iterator[Cause]:
             continue
         binding = network.southbound.one(sb.PortBinding, "logical_port", PortOptions.chassis_redirect_port(port.options) or port.name)
         if binding and (fault := large_datapath_key(datapath) or large_port_key(binding, datapath)):
-            yield cause_of(fault)
+            yield fault
 
 
 def _crossings(question: Question, leg: Leg) -> Iterator[tuple[int, list[LogicalPort]]]:
@@ -132,7 +132,7 @@ def _crossings(question: Question, leg: Leg) -> Iterator[tuple[int, list[Logical
             yield next((table.host for table in leg.tables[at + 1 :] if table.host), ANY_HOST), localnets(after.datapath.uuid)
 
 
-def _physical(question: Question, leg: Leg) -> Iterator[Cause]:
+def _physical(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for hosts on the path that lack a bridge mapping."""
     first = next((table.host for table in leg.tables if table.host), ANY_HOST)
     needed = [(first, [leg.port])] if leg.port.kind == "localnet" else []
@@ -144,7 +144,7 @@ def _physical(question: Question, leg: Leg) -> Iterator[Cause]:
             continue
         networks = {PortOptions.network_name(port.options): port.name for port in localnets}
         fault = unmapped(host, networks, all_hosts(question.network))
-        yield cause_of(fault or missing_bridge(host, min(networks.keys() & host.mappings.keys())))
+        yield fault or missing_bridge(host, min(networks.keys() & host.mappings.keys()))
 
 
 def _has_bridge(question: Question, host: int, port: LogicalPort) -> bool:
@@ -171,22 +171,24 @@ def own_tunnel(question: Question, near: int, far: int) -> vswitch.Interface | N
     return next((row for row in question.interfaces if InterfaceOptions.remote_ip(row.options) in addresses), None)
 
 
-def _tunnel(question: Question, near: int, far: int) -> Iterator[Cause]:
+def _tunnel(question: Question, near: int, far: int) -> Iterator[Evidence]:
     """Causes for a tunnel that is missing or down."""
     network = question.network
     first, second = host_at(network, near), host_at(network, far)
     if first is None or second is None:
         return
     for kind in obstacles(first, second):
-        yield cause_of(tunnel_fault(kind, first, second, all_hosts(network)))
+        yield tunnel_fault(kind, first, second, all_hosts(network))
     if fault := loopback_endpoint(first, second) or loopback_endpoint(second, first):
-        yield cause_of(fault)
+        yield fault
     own = filter(None, (own_tunnel(question, near, far), own_tunnel(question, far, near)))
     if is_bfd_down(network, first, second) or any(row.bfd_status.get("state") == "down" for row in own):
         ends = " and ".join(f"{host.title} ({some_of(sorted(host.ips))})" for host in (first, second))
         types = "/".join(sorted(first.types))
         fact = f"BFD is down on the tunnel between {ends}: a host is down, its address is wrong, or a firewall drops {types}"
         is_recent = is_bfd_newly_down(network, first, second)
-        yield Cause(fact, Row("Chassis", second.title, "encaps"), (on_host("ovs-appctl bfd/show", first.title),), certain=not is_recent)
+        yield Evidence(
+            fact, Row("Chassis", second.title, "encaps"), (on_host("ovs-appctl bfd/show", first.title),), fate=lost_if(not is_recent)
+        )
         if is_recent:
-            yield Cause("the BFD session may merely be starting; ask again in a few seconds", certain=False)
+            yield Evidence("the BFD session may merely be starting; ask again in a few seconds", fate=Fate.PERHAPS_LOST)

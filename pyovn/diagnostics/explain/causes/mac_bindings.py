@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import NamedTuple
 
+from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, parse_address
 from pyovn.diagnostics.network.words import command, nbctl
 from pyovn.diagnostics.reach.neighbors import resolve_by_router
@@ -40,7 +40,7 @@ def used_bindings(question: Question, leg: Leg) -> Iterator[UsedBinding]:
                 yield UsedBinding(port, PortAddress(ip, ipv6, 0, mac), step)
 
 
-def stale_bindings(question: Question, leg: Leg) -> Iterator[Cause]:
+def stale_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for the MAC bindings of a packet that differ from the ARP or ND reply that OVN or one of its VMs would send."""
     for binding in used_bindings(question, leg):
         # Any parent may hold the address of a virtual port that is not bound.
@@ -60,16 +60,16 @@ def _answers(leg: Leg, binding: UsedBinding) -> set[int]:
     return {number_at(mac, 0) for each in resolutions for mac, _, assumed in each.found if not assumed} - {UNKNOWN_MAC}
 
 
-def _stale(question: Question, binding: UsedBinding, right: int) -> Cause:
+def _stale(question: Question, binding: UsedBinding, right: int) -> Evidence:
     port, address, _ = binding
     fact = f"has {format_mac(address.mac)} for {address}, but that address is at {format_mac(right)}"
     for row in question.southbound.where(sb.StaticMACBinding, "logical_port", port.name):
         if _has(row, address):
             decided, remedy = Row("Static_MAC_Binding", row.ip, "mac"), nbctl("static-mac-binding-del", port.name, row.ip)
-            return Cause(f"a static MAC binding of {port.name} {fact}", decided, (remedy,))
+            return Evidence(f"a static MAC binding of {port.name} {fact}", decided, (remedy,))
     learned = next(row for row in question.southbound.where(sb.MACBinding, "logical_port", port.name) if _has(row, address))
     decided, remedy = Row("MAC_Binding", learned.ip, "mac", learned.uuid), command("ovn-sbctl", "destroy", "MAC_Binding", learned.uuid)
-    return Cause(f"a stale MAC binding of {port.name} {fact}", decided, (remedy,))
+    return Evidence(f"a stale MAC binding of {port.name} {fact}", decided, (remedy,))
 
 
 def _has(row: sb.MACBinding | sb.StaticMACBinding, address: PortAddress) -> bool:

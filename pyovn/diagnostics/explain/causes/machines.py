@@ -8,17 +8,17 @@ from collections import Counter
 from collections.abc import Iterator
 
 from pyovn.catalogue import ports
-from pyovn.catalogue.fault import Column, northbound_fix
+from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
+from pyovn.catalogue.fault import northbound_fix
 from pyovn.catalogue.placement import START_CONTROLLER, changed_hostname, is_registered, unclaimed
 from pyovn.catalogue.reports import decode
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.duplicates import duplicates_on
 from pyovn.diagnostics.clouds.needs import EnablePort, PlugLocalPort
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.explain.absent_hosts import cause_of, is_stranded, needs_tunnel
+from pyovn.diagnostics.explain.absent_hosts import is_stranded, needs_tunnel
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.hosts import all_hosts, host_at
 from pyovn.diagnostics.network.view import PAIRED
 from pyovn.diagnostics.network.words import Command, called, command, nbctl, nearest, on_host, set_port
@@ -31,7 +31,7 @@ from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
 REQUESTED = SwitchPortOptions.requested_chassis
 
 
-def port_faults(question: Question, port: LogicalPort | None) -> Iterator[Cause]:
+def port_faults(question: Question, port: LogicalPort | None) -> Iterator[Evidence]:
     """The faults of the port itself."""
     row = question.northbound.named(nb.LogicalSwitchPort, port.name) if port else None
     if port is not None and row is not None:
@@ -47,14 +47,14 @@ def _subject(port: LogicalPort, row: nb.LogicalSwitchPort) -> ports.Port:
     return ports.Port(port.name, row.options, row.uuid, port.friendly)
 
 
-def disabled(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
+def disabled(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     if row.enabled is False and port.kind != "external":
-        yield Cause(
+        yield Evidence(
             f"{called(port)} is disabled", _of(row, "enabled"), (nbctl("lsp-set-enabled", port.name, "enabled", need=EnablePort(port)),)
         )
 
 
-def no_addresses(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
+def no_addresses(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     """The cause if the port has no addresses, so that its switch cannot deliver to it."""
     listed = ", ".join(row.addresses)
     if port.kind or "unknown" in port.addresses or parse_address_lists(port.addresses):
@@ -64,69 +64,71 @@ def no_addresses(question: Question, port: LogicalPort, row: nb.LogicalSwitchPor
         subnet = next((str(own.network) for _, own in question.routers(switch) if own.version == 4), "SUBNET")
         fact = f"{called(port)} was assigned no dynamic address: switch {called(switch)} has no other_config:subnet, or it is full"
         remedy = nbctl("set", "Logical_Switch", question.record(switch), f"other_config:subnet={subnet}")
-        yield Cause(fact, Row("Logical_Switch", called(switch), "other_config", switch.northbound), (remedy,))
+        yield Evidence(fact, Row("Logical_Switch", called(switch), "other_config", switch.northbound), (remedy,))
     else:
         fact = f"the addresses of {port.name} do not begin with a MAC address ({listed})" if listed else f"{called(port)} has no addresses"
         remedy = nbctl("lsp-set-addresses", port.name, "MAC IP" if listed else "unknown")
-        yield Cause(f"{fact}, so its switch sends it nothing", _of(row, "addresses"), (remedy,))
+        yield Evidence(f"{fact}, so its switch sends it nothing", _of(row, "addresses"), (remedy,))
 
 
-def missing_type(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
+def missing_type(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     """The cause if the port has the options of a localnet or router port, but no type."""
     for option, kind in ((SwitchPortOptions.network_name, "localnet"), (SwitchPortOptions.router_port, "router")):
         if option in row.options and not row.type and not port.chassis:
             remedy = nbctl("lsp-set-type", port.name, kind)
-            yield Cause(f"{called(port)} has options:{option}, but not the type {kind}", _of(row, "type"), (remedy,))
+            yield Evidence(f"{called(port)} has options:{option}, but not the type {kind}", _of(row, "type"), (remedy,))
 
 
-def missing_tag(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
+def missing_tag(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     """The cause if a container port has no VLAN tag."""
     if row.parent_name and not row.tag:
         fact = f"{called(port)} is a container in {row.parent_name}, and has no VLAN tag"
-        yield Cause(fact, _of(row, "tag_request"), (set_port(port.name, "tag_request", "VLAN"),))
+        yield Evidence(fact, _of(row, "tag_request"), (set_port(port.name, "tag_request", "VLAN"),))
 
 
-def wrong_mac(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
+def wrong_mac(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     """The cause if the `attached-mac` of the local interface differs from the port's MAC address."""
     for ids in (each.external_ids for each in question.interfaces if InterfaceIds.iface_id(each.external_ids) == port.name):
         if fault := ports.wrong_mac(_subject(port, row), port.addresses, port.security, parse_mac(InterfaceIds.attached_mac(ids))):
-            yield cause_of(fault)
+            yield fault
 
 
-def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
+def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     """The cause if the port is not bound to a host."""
     if port.kind not in ("", "virtual", "remote") or port.chassis or not question.on_hosts:
         return
     wanted = REQUESTED(row.options)
     if port.kind == "remote":
-        yield cause_of(ports.without_remote_host(_subject(port, row)))
+        yield ports.without_remote_host(_subject(port, row))
     elif port.kind == "virtual":
         parents = SwitchPortOptions.virtual_parents(row.options) or "none"
         fact = f"{called(port)} is a virtual port, and none of its parents has announced its address yet: {parents}"
-        yield Cause(fact, _of(row, "options"), certain=SwitchPortOptions.virtual_parents not in row.options)
+        yield Evidence(fact, _of(row, "options"), fate=lost_if(SwitchPortOptions.virtual_parents not in row.options))
     elif row.parent_name:
         yield from _in_vm(question, row, row.parent_name)
     elif wanted and not is_registered(wanted.split(","), all_hosts(question.network)):
         yield _on_absent_host(question, port, row)
     elif is_stranded(question.network, port):
         fact = f"{port.name} is not bound to a host: its last host has been removed, or the ovn-controller there has been stopped"
-        yield Cause(fact, _of(row, "up"), (on_host(START_CONTROLLER, "its host"),), needs_tunnel(question))
+        yield Evidence(fact, _of(row, "up"), (on_host(START_CONTROLLER, "its host"),), lost_if(needs_tunnel(question)))
     else:
         yield _on_wrong_host(question, port, row) or _unplugged(question, port, row)
 
 
-def _on_absent_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Cause:
+def _on_absent_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence:
     """The cause if none of the hosts that a port requests is registered."""
     wanted, hosts = REQUESTED(row.options), all_hosts(question.network)
     others = question.northbound.where(nb.LogicalSwitchPort, columns="options")
     if fault := changed_hostname(wanted, hosts, Counter(name for each in others for name in REQUESTED(each.options).split(","))):
-        return cause_of(fault._replace(sentence=f"{fault.sentence}, including {called(port)}"))
-    column, fix = Column(ports.TABLE, row.name, "options", row.uuid), northbound_fix("remove", ports.TABLE, row.name, "options", REQUESTED)
+        return replace(fault, sentence=f"{fault.sentence}, including {called(port)}")
+    column, fix = Row(ports.TABLE, row.name, "options", row.uuid), northbound_fix("remove", ports.TABLE, row.name, "options", REQUESTED)
     subject, was_up = f"{called(port)} may only be on host", is_stranded(question.network, port)
-    return cause_of(unclaimed(subject, wanted.split(","), hosts, column=column, fix=fix, was_up=was_up), certain=needs_tunnel(question))
+    return replace(
+        unclaimed(subject, wanted.split(","), hosts, column=column, fix=fix, was_up=was_up), fate=lost_if(needs_tunnel(question))
+    )
 
 
-def _on_wrong_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Cause | None:
+def _on_wrong_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence | None:
     """The cause if the port's interface is on a host that it does not request: on this one, or on one that reports that."""
     if not REQUESTED(row.options):
         return None
@@ -140,24 +142,23 @@ def _on_wrong_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchP
         possible = [host for host in hosts if ports.request_fix(port.name, host.name).line() in remedies]
     if not possible or is_registered(REQUESTED(row.options).split(","), possible):
         return None
-    fault = ports.requested_elsewhere(_subject(port, row), possible[0] if len(possible) == 1 else None, hosts)
-    return fault and cause_of(fault)
+    return ports.requested_elsewhere(_subject(port, row), possible[0] if len(possible) == 1 else None, hosts)
 
 
 def is_plugged_here(question: Question, port: LogicalPort) -> bool:
     return any(InterfaceIds.iface_id(each.external_ids) == port.name for each in question.interfaces)
 
 
-def unplugged_localport(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
+def unplugged_localport(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     """The cause if the sender is on this host, and a port that each host serves by itself has no interface here."""
     sender = question.start.port
     if port.kind == "localport" and sender and is_plugged_here(question, sender) and not is_plugged_here(question, port):
         host = host_name(question, question.network.host_of(sender))
         remedy = Command(ports.interface_fix("DEVICE", {InterfaceIds.iface_id: port.name}).line(), need=PlugLocalPort(host))
-        yield Cause(f"{called(port)} has no interface on {host}", _of(row, "type"), (remedy,))
+        yield Evidence(f"{called(port)} has no interface on {host}", _of(row, "type"), (remedy,))
 
 
-def _in_vm(question: Question, row: nb.LogicalSwitchPort, parent: str) -> Iterator[Cause]:
+def _in_vm(question: Question, row: nb.LogicalSwitchPort, parent: str) -> Iterator[Evidence]:
     """Causes for a container whose parent port is missing or unbound, or that is not bound although its parent is."""
     vm = question.northbound.named(nb.LogicalSwitchPort, parent)
     port = question.network.port(parent)
@@ -167,21 +168,21 @@ def _in_vm(question: Question, row: nb.LogicalSwitchPort, parent: str) -> Iterat
     names = {each.name for each in question.northbound.where(nb.LogicalSwitchPort, "type", "")} - {row.name}
     near = (nearest(parent, sorted(names), 0.5) or ["VM"])[0]
     remedy = set_port(row.name, "parent_name", near)
-    yield Cause(f"{row.name} is a container in {parent}, and there is no port {parent}", _of(row, "parent_name"), (remedy,))
+    yield Evidence(f"{row.name} is a container in {parent}, and there is no port {parent}", _of(row, "parent_name"), (remedy,))
 
 
-def _left_out(question: Question, row: nb.LogicalSwitchPort, parent: LogicalPort) -> Iterator[Cause]:
+def _left_out(question: Question, row: nb.LogicalSwitchPort, parent: LogicalPort) -> Iterator[Evidence]:
     """The cause if a container has a VLAN tag, but its parent's host has not claimed it."""
     host, subject = host_at(question.network, question.network.host_of(parent)), ports.Port(row.name, row.options, row.uuid)
     if host and (fault := ports.requested_elsewhere(subject, host, all_hosts(question.network), parent.name)):
         # Upstream's ovn-controller may keep the flows of the released port, so that traffic within its host still passes.
         is_far = any(end.port and end.port.chassis not in ("", parent.chassis) for end in (question.start, question.goal))
-        yield cause_of(fault, certain=is_far)
+        yield replace(fault, fate=lost_if(is_far))
     elif row.tag:
-        yield Cause(f"{row.name} is a container in {parent.name}, and no host has bound it", _of(row, "parent_name"))
+        yield Evidence(f"{row.name} is a container in {parent.name}, and no host has bound it", _of(row, "parent_name"))
 
 
-def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Cause:
+def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence:
     """The cause if no host has claimed the port. Looks for a local interface with a wrong `iface-id-ver`, or a missing or misspelled
     `iface-id`.
     """
@@ -189,32 +190,34 @@ def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort)
     broken = next((each for each in question.interfaces if iface_ids[each.name] == port.name), None)
     if broken is not None:
         if fault := ports.wrong_version(_subject(port, row), broken.name, broken.external_ids):
-            return cause_of(fault)
+            return fault
         wanted = REQUESTED(row.options)
         requested = f" Is this host {wanted}, which options:requested-chassis names?" if wanted else ""
         reason = broken.error or f"is ovn-controller running, and the interface on its bridge?{requested}"
         fact = f"{called(port)} is not bound to a host, although interface {broken.name} on this host names it: {reason}"
-        return Cause(fact, Row("Interface", broken.name, "error" if broken.error else "external_ids"))
+        return Evidence(fact, Row("Interface", broken.name, "error" if broken.error else "external_ids"))
     # Ignore interfaces whose `iface-id` names an existing port, because that is not a misspelling.
     iface_ids = {name: iface_id for name, iface_id in iface_ids.items() if question.network.port(iface_id) is None}
     near = nearest(port.name, iface_ids.values(), 0.7)
     device = port.name if port.name in iface_ids else next((name for name in iface_ids if iface_ids[name] in near[:1]), "")
-    return cause_of(ports.unplugged(_subject(port, row), device, iface_ids.get(device, "")))
+    return ports.unplugged(_subject(port, row), device, iface_ids.get(device, ""))
 
 
-def not_up(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Cause]:
+def not_up(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     """The cause if the port is bound, but not yet up."""
     if question.on_hosts and port.kind == "" and port.chassis and row.up is False:
-        yield Cause(f"{called(port)} is bound to a host, but is not up yet", _of(row, "up"), (command("ovn-nbctl", "--wait=hv", "sync"),))
+        yield Evidence(
+            f"{called(port)} is bound to a host, but is not up yet", _of(row, "up"), (command("ovn-nbctl", "--wait=hv", "sync"),)
+        )
 
 
-def duplicate_addresses(question: Question) -> Iterator[Cause]:
+def duplicate_addresses(question: Question) -> Iterator[Evidence]:
     """The causes if the path depends on an IP or MAC address that two ports of a switch have. Either may get the packets."""
     ends = [end.port for end in (question.start, question.goal)]
     for duplicate in dict.fromkeys(each for journey in question.journeys for each, _ in duplicates_on(question.network, journey)):
         # Suggest a change to the port that is neither a router's nor in the question.
         kept, other = sorted(duplicate.ports, key=lambda port: (port.kind not in PAIRED, [*ends, port].index(port)))
-        cause = cause_of(duplicate.faults[duplicate.ports.index(kept)], certain=False)
+        cause = replace(duplicate.faults[duplicate.ports.index(kept)], fate=Fate.PERHAPS_LOST)
         yield replace(cause, remedy=()) if other.kind in PAIRED else cause
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ipaddress import ip_address
 
+from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
@@ -17,7 +18,6 @@ from pyovn.diagnostics.explain.causes.attachments import (
 )
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, address_of, is_within, mac_in, parse_address
 from pyovn.diagnostics.network.words import atom, called, nbctl, place
 from pyovn.diagnostics.outside.facts import lacks_route, missing_guest, missing_place
@@ -32,11 +32,11 @@ from pyovn.schemas import nb
 from pyovn.schemas.sb_settings import PortOptions
 
 
-def no_router(question: Question, leg: Leg) -> Cause:
+def no_router(question: Question, leg: Leg) -> Evidence:
     """The cause for a sender whose subnet has no router, or that has no route."""
     network, destination = question.network, parse_address(leg.destination)
     if leg.port.kind == "localnet" and (routers := routers_near(network, leg.port.datapath, address_of(leg.source))):
-        return Cause(f"{lacks_route(network, routers[0], leg.destination)} for the packets from {leg.source}")
+        return Evidence(f"{lacks_route(network, routers[0], leg.destination)} for the packets from {leg.source}")
     for lease in leases(network, leg.port.datapath, network.port_number(leg.port.name)):
         if destination and is_within(leg.source, lease.row.cidr) and lease.lacks_route(destination):
             return _without_route(question, leg, lease.row)
@@ -45,7 +45,7 @@ def no_router(question: Question, leg: Leg) -> Cause:
     return without_router(question, leg.port, leg.source)
 
 
-def _without_route(question: Question, leg: Leg, row: nb.DHCPOptions) -> Cause:
+def _without_route(question: Question, leg: Leg, row: nb.DHCPOptions) -> Evidence:
     """The cause if DHCP options have no default route."""
     routers = question.routers(question.network.datapath(leg.port.datapath))
     router = next((str(own.ip) for _, own in routers if is_within(str(own.ip), row.cidr)), "ROUTER")
@@ -54,10 +54,10 @@ def _without_route(question: Question, leg: Leg, row: nb.DHCPOptions) -> Cause:
         routes = ", ".join(map(",".join, [*classless, ("0.0.0.0/0", router)]))
         settings.append(f"options:classless_static_route={atom(f'{{{routes}}}')}")
     decided, remedy = Row("DHCP_Options", row.cidr, "options", row.uuid), nbctl("set", "DHCP_Options", row.uuid, *settings)
-    return Cause(f"DHCP gives {leg.port.name} no router, so it has no route to {leg.destination}", decided, (remedy,))
+    return Evidence(f"DHCP gives {leg.port.name} no router, so it has no route to {leg.destination}", decided, (remedy,))
 
 
-def unanswered(question: Question, leg: Leg) -> Cause:
+def unanswered(question: Question, leg: Leg) -> Evidence:
     """The cause for a next hop that does not answer ARP."""
     switch = question.network.datapath(leg.port.datapath)
     for side, address in question.routers(switch):
@@ -68,7 +68,7 @@ def unanswered(question: Question, leg: Leg) -> Cause:
     return _not_beside(question, leg, leg.next_hop)
 
 
-def _not_beside(question: Question, leg: Leg, address: str) -> Cause:
+def _not_beside(question: Question, leg: Leg, address: str) -> Evidence:
     """The cause for an address that the sender expects on its own switch, but that is not there."""
     switch, port = question.network.datapath(leg.port.datapath), (question.start if leg is question.back else question.goal).port
     if port is None or port.datapath == switch.uuid or address not in ips_of(port):
@@ -80,13 +80,13 @@ def _not_beside(question: Question, leg: Leg, address: str) -> Cause:
     decided = Row("Logical_Switch", called(other), "ports", other.northbound)
     is_at_home = any(ip_address(address) in own.network for _, own in question.routers(other))
     if is_at_home or any(address in ips_of(each) for each in question.network.ports(switch.uuid)):
-        return Cause(f"{fact}, which are separate networks with the same addresses", decided)
+        return Evidence(f"{fact}, which are separate networks with the same addresses", decided)
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)
     leave, join = (("Logical_Switch", question.record(each), "ports", row.uuid if row else "PORT") for each in (other, switch))
-    return Cause(fact, decided, (nbctl("remove", *leave, "--", "add", *join),))
+    return Evidence(fact, decided, (nbctl("remove", *leave, "--", "add", *join),))
 
 
-def no_such_address(question: Question, switch: Datapath, address: str) -> Cause:
+def no_such_address(question: Question, switch: Datapath, address: str) -> Evidence:
     """The cause for an address that no port has. It is uncertain if some port has only a MAC address in the databases."""
     ports, ends = question.network.ports(switch.uuid), (question.start.port, question.goal.port)
     decided = Row("Logical_Router" if switch.is_router else "Logical_Switch", called(switch), "ports", switch.northbound)
@@ -97,11 +97,11 @@ def no_such_address(question: Question, switch: Datapath, address: str) -> Cause
     undescribed = (port for port in ports if not port.kind and missing_guest(question.network, port))
     if names := [port.name for port in undescribed if port.addresses and not ips_of(port) and port not in ends]:
         fact = f"the databases have no IP address for {some_of(names)}; use {names[0]}@{address} if you mean that port"
-        return Cause(fact, decided, certain=False, missing=missing_place(question.network, address))
-    return Cause(f"no port on {place(switch)} has the address {address}", decided)
+        return Evidence(fact, decided, fate=Fate.PERHAPS_LOST, missing=missing_place(question.network, address))
+    return Evidence(f"no port on {place(switch)} has the address {address}", decided)
 
 
-def in_port_security(question: Question, switch: Datapath, address: str) -> Cause | None:
+def in_port_security(question: Question, switch: Datapath, address: str) -> Evidence | None:
     """The cause if no port of a switch has an address, but a VM there is allowed to use it, and may answer ARP for it."""
     ports, wanted = question.network.ports(switch.uuid), parse_address(address)
     if wanted is None or any(address in ips_of(port) for port in ports):
@@ -109,23 +109,23 @@ def in_port_security(question: Question, switch: Datapath, address: str) -> Caus
     allowed = (port for port in ports if not port.kind and port is not question.goal.port and may_use(port, wanted))
     for port in allowed:
         if missing := missing_guest(question.network, port):
-            return Cause(held_by(address, port), certain=False, missing=missing)
+            return Evidence(held_by(address, port), fate=Fate.PERHAPS_LOST, missing=missing)
     return None
 
 
-def closed_port(question: Question, leg: Leg, last: TraceStep) -> Cause:
+def closed_port(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a router port that accepts or sends nothing."""
     port = question.network.port_at(last.packet[INPORT if last.stage == Stage.LR_IN_ADMISSION else OUTPORT])
     row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
     found = disabled_router(question, row) or unattached(question, leg, port) if port and row else None
     if found is None and port is not None and PortOptions.chassis_redirect_port in port.options and last.stage == Stage.LR_IN_ADMISSION:
         fact = f"{port.name} is a gateway port, which accepts packets only on its gateway chassis"
-        return Cause(fact, Row("Logical_Router_Port", port.name, "gateway_chassis"))
+        return Evidence(fact, Row("Logical_Router_Port", port.name, "gateway_chassis"))
     direction = "in" if last.stage == Stage.LR_IN_ADMISSION else "out"
-    return found or Cause(f"{place(last.datapath)} lets no packets {direction} through the port {port and port.name}")
+    return found or Evidence(f"{place(last.datapath)} lets no packets {direction} through the port {port and port.name}")
 
 
-def unknown(question: Question, leg: Leg, last: TraceStep) -> Cause:
+def unknown(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a destination MAC address that no port of the switch has."""
     name, mac = called(last.datapath), format_mac(last.packet[slot.ETH_DST])
     for side in question.network.ports(last.datapath.uuid):
@@ -134,11 +134,11 @@ def unknown(question: Question, leg: Leg, last: TraceStep) -> Cause:
             return _other_mac(side, peer)
     if lacks_localnet(question, last.datapath):
         return without_localnet(question, last.datapath)
-    return Cause(f"no port of switch {name} has the MAC address {mac}", Row("Logical_Switch", name, "ports", last.datapath.northbound))
+    return Evidence(f"no port of switch {name} has the MAC address {mac}", Row("Logical_Switch", name, "ports", last.datapath.northbound))
 
 
-def _other_mac(side: LogicalPort, port: LogicalPort) -> Cause:
+def _other_mac(side: LogicalPort, port: LogicalPort) -> Evidence:
     """The cause if a switch's router port has a different MAC address than its peer."""
     advertised, own = (format_mac(mac_in(each.addresses)) for each in (side, port))
     fact = f"{side.name} has the MAC address {advertised}, but its router port {port.name} has {own}"
-    return Cause(fact, Row("Logical_Switch_Port", side.name, "addresses"), (nbctl("lsp-set-addresses", side.name, "router"),))
+    return Evidence(fact, Row("Logical_Switch_Port", side.name, "addresses"), (nbctl("lsp-set-addresses", side.name, "router"),))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.value import replace
 from pyovn.diagnostics.endpoints.lookup import INTERNET
 from pyovn.diagnostics.endpoints.translations import is_inside_address
@@ -26,14 +27,13 @@ from pyovn.diagnostics.explain.causes.outside import (
 from pyovn.diagnostics.explain.causes.permissions import arp_blocked
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.hosts import behind
 from pyovn.diagnostics.network.words import nbctl
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.northd.pipeline import Stage
 
 
-def causes(question: Question) -> Iterator[Cause]:
+def causes(question: Question) -> Iterator[Evidence]:
     """Every cause that stops the packet or its reply, in path order. The first one is reported as the answer."""
     yield from port_faults(question, question.entry if question.is_from_other_zone else question.start.port)
     yield from unknown_entry(question)
@@ -43,17 +43,17 @@ def causes(question: Question) -> Iterator[Cause]:
         yield from _blaming_stale_bindings(question, found)
 
 
-def _blaming_stale_bindings(question: Question, found: list[Cause]) -> Iterator[Cause]:
+def _blaming_stale_bindings(question: Question, found: list[Evidence]) -> Iterator[Evidence]:
     """Put stale MAC bindings before the other causes. If the misdirected request is lost, the others are only its consequences."""
     for leg in question.legs:
-        stale = [replace(cause, certain=found[0].certain, missing=found[0].missing) for cause in stale_bindings(question, leg)]
+        stale = [replace(cause, fate=found[0].fate, missing=found[0].missing) for cause in stale_bindings(question, leg)]
         yield from stale
         if stale and leg is question.there and not leg.arrived:
             return
     yield from found
 
 
-def _on_path(question: Question) -> Iterator[Cause]:
+def _on_path(question: Question) -> Iterator[Evidence]:
     yield from no_common_path(question)
     yield from unknown_outside(question)
     there, back = question.there, question.back
@@ -95,14 +95,14 @@ def _on_path(question: Question) -> Iterator[Cause]:
         yield _dropped(question, question.later)
 
 
-def _dropped(question: Question, leg: Leg) -> Cause:
+def _dropped(question: Question, leg: Leg) -> Evidence:
     """The cause of a drop. It is not certain on a host that is behind, because that host may still have older flows."""
     cause = dropped(question, leg)
     is_outdated = question.on_hosts and bool(leg.tables) and not leg.departed and leg.tables[-1].host in behind(question.network)
-    return replace(cause, certain=False) if is_outdated else cause
+    return replace(cause, fate=Fate.PERHAPS_LOST) if is_outdated else cause
 
 
-def no_common_path(question: Question) -> Iterator[Cause]:
+def no_common_path(question: Question) -> Iterator[Evidence]:
     """The causes for which no packet can be sent at all: no physical network leads to the receiver, an endpoint has no IP address, or
     the endpoints have no address family in common.
     """
@@ -112,12 +112,12 @@ def no_common_path(question: Question) -> Iterator[Cause]:
             yield from behind_disabled_router(question, goal.port)
         outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "
         reason = ": no connected switch has a port of type localnet" if goal.port or is_inside_address(question.network, goal) else ""
-        yield Cause(f"{outside}no physical network leads to {goal.name}{reason}")
+        yield Evidence(f"{outside}no physical network leads to {goal.name}{reason}")
     elif not start.addresses or not goal.addresses:
-        yield Cause(f"{(goal if start.addresses else start).name} has no IP address")
+        yield Evidence(f"{(goal if start.addresses else start).name} has no IP address")
     elif not question.families:
         kinds = ["IPv6" if ":" in end.addresses[0] else "IPv4" for end in (start, goal)]
         fact = f"{start.name} has only an {kinds[0]} address, and {goal.name} only an {kinds[1]} one"
         port, missing = (goal.port, kinds[0]) if goal.port else (start.port, kinds[1])
         remedy = (nbctl("lsp-set-addresses", port.name, f"{port.addresses[0]} {missing.upper()}"),) if port and port.addresses else ()
-        yield Cause(fact, Row("Logical_Switch_Port", port.name, "addresses") if port else None, remedy)
+        yield Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses") if port else None, remedy)

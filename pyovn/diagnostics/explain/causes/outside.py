@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import ip_address
 
+from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Masquerade, Publish
@@ -14,7 +15,6 @@ from pyovn.diagnostics.endpoints.translations import balanced, external_addresse
 from pyovn.diagnostics.explain.causes.route_commands import network_of
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.explain.shared_address import for_host
 from pyovn.diagnostics.network.addresses import is_private, is_within, parse_address, text_of
 from pyovn.diagnostics.network.balancers import vips_of, without_port
@@ -37,7 +37,7 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
 
 
-def unknown_outside(question: Question) -> Iterator[Cause]:
+def unknown_outside(question: Question) -> Iterator[Evidence]:
     """The cause for a packet from the internet to a private address."""
     if question.start.port is not None:
         return
@@ -45,18 +45,20 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
     if question.start.key != INTERNET.key or not is_private(address) or (question.there and question.there.next_hop == address):
         return
     if port is None or address not in ips_of(port):
-        yield Cause(f"{address} is a private address, to which the internet has no route; name an external machine by its address")
+        yield Evidence(f"{address} is a private address, to which the internet has no route; name an external machine by its address")
     elif vips := _forwarding_vips(question, address):
-        yield Cause(f"{address} is a private address; a load balancer forwards {some_of(vips)} to it, so ask about that address and port")
+        yield Evidence(
+            f"{address} is a private address; a load balancer forwards {some_of(vips)} to it, so ask about that address and port"
+        )
     else:
         router, free = _free_address(question, port)
         remedy = _published(question, port, router, free, address)
         family = f"IPv{6 if question.ipv6 else 4} " if any((":" in each) != question.ipv6 for each in ips_of(port)) else ""
         fact = f"{called(port)} has only the {family}address {address}, which is unreachable from outside"
-        yield Cause(f"{fact}: no NAT rule gives it an external address", Row("Logical_Router", router, "nat"), (remedy,))
+        yield Evidence(f"{fact}: no NAT rule gives it an external address", Row("Logical_Router", router, "nat"), (remedy,))
 
 
-def unknown_entry(question: Question) -> Iterator[Cause]:
+def unknown_entry(question: Question) -> Iterator[Evidence]:
     """The cause if the packets of a sender without a port do not arrive from a physical network, but may come another way."""
     network, start, goal = question.network, question.start, question.goal
     if start.port is not None or stated_ports(network, start) or (question.back and question.back.arrived):
@@ -64,19 +66,23 @@ def unknown_entry(question: Question) -> Iterator[Cause]:
     address = None if question.is_from_other_zone else parse_address(start.key)
     if not question.is_from_other_zone and is_inside_address(network, start):
         fact = f"{start.name} is an address of a router, a NAT rule or a load balancer, and not of a machine outside"
-        yield Cause(f"{fact}; name the VM behind it", certain=False)
+        yield Evidence(f"{fact}; name the VM behind it", fate=Fate.PERHAPS_LOST)
     elif address and (missing := missing_place(network, start.key)) and (places := behind_vms(network, address)):
         vm = min((place.port for place in places), key=lambda port: port is goal.port)
-        yield Cause(may_be_behind(start.name, vm), certain=False, missing=missing)
+        yield Evidence(may_be_behind(start.name, vm), fate=Fate.PERHAPS_LOST, missing=missing)
     elif question.entry is None and goal.port is None and not is_inside_address(network, goal):
-        yield Cause(f"neither {start.name} nor {goal.name} is in this network; name a VM, a VIP or a NAT address", certain=False)
+        yield Evidence(
+            f"neither {start.name} nor {goal.name} is in this network; name a VM, a VIP or a NAT address", fate=Fate.PERHAPS_LOST
+        )
     elif _is_unclaimed_neighbor(question) and all_remote_ports(network):
-        yield Cause(f"this availability zone does not have {goal.name}, but another zone or a machine outside may", certain=False)
+        yield Evidence(
+            f"this availability zone does not have {goal.name}, but another zone or a machine outside may", fate=Fate.PERHAPS_LOST
+        )
     elif question.entry is None and (zones := all_remote_ports(network)):
         linked = distances(network, goal.port.datapath) if goal.port else None
         if port := next((each for each in zones if linked is None or each.datapath in linked), None):
             fact = f"no physical network leads to {goal.name}, but the availability zone behind {port.name} may forward the packets"
-            yield Cause(f"{fact}; ask in that zone", certain=False)
+            yield Evidence(f"{fact}; ask in that zone", fate=Fate.PERHAPS_LOST)
 
 
 def _is_unclaimed_neighbor(question: Question) -> bool:
@@ -86,19 +92,19 @@ def _is_unclaimed_neighbor(question: Question) -> bool:
     return is_unanswered and goal.port is None and not is_inside_address(question.network, goal)
 
 
-def decided_elsewhere(question: Question) -> Iterator[Cause]:
+def decided_elsewhere(question: Question) -> Iterator[Evidence]:
     """The first cause if the traffic from another availability zone to an address that no port has fails. In ovn-kubernetes, the
     sender's own zone translates VIPs, and sends packets for external addresses to its own physical network.
     """
     if question.is_from_other_zone and question.goal.port is None and question.there:
         fact = f"{question.start.name} is in another availability zone, which may translate {question.there.destination}"
-        yield Cause(f"{fact} or route it another way; ask in that zone", certain=False)
+        yield Evidence(f"{fact} or route it another way; ask in that zone", fate=Fate.PERHAPS_LOST)
 
 
-def answered_by_host(question: Question, leg: Leg) -> Iterator[Cause]:
+def answered_by_host(question: Question, leg: Leg) -> Iterator[Evidence]:
     """The cause if a gateway router refuses a request that its host may answer, because they share the address."""
     if leg.journey and question.goal.port is None:
-        yield from (Cause(fact, certain=False) for fact, _ in for_host(question.network, leg.journey))
+        yield from (replace(each, fate=Fate.PERHAPS_LOST) for each in for_host(question.network, leg.journey))
 
 
 def _forwarding_vips(question: Question, address: str) -> list[str]:
@@ -140,7 +146,7 @@ def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
     return question.record(network.datapath(port.datapath)), free
 
 
-def untranslated(question: Question, leg: Leg) -> Iterator[Cause]:
+def untranslated(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for a NAT rule on a router without a gateway chassis."""
     if leg.port.kind in PHYSICAL:
         for router in external_addresses(question.network).get(leg.destination, ()):
@@ -148,7 +154,7 @@ def untranslated(question: Question, leg: Leg) -> Iterator[Cause]:
             yield from filter(None, [without_gateway(question, router, leg.port.datapath, fact)])
 
 
-def without_gateway(question: Question, router: str, switch: str, fact: str) -> Cause | None:
+def without_gateway(question: Question, router: str, switch: str, fact: str) -> Evidence | None:
     """The cause if a router's port on a switch has no gateway chassis, so that no host applies its NAT rules."""
     ports = [port for port, _ in question.network.routers(switch) if port.datapath == router]
     if not ports or any(map(has_gateway, ports)):
@@ -157,7 +163,7 @@ def without_gateway(question: Question, router: str, switch: str, fact: str) -> 
     hosts = sorted((networks.isdisjoint(bridge_mappings(row)), row.name) for row in question.southbound.where(sb.Chassis))
     remedy = nbctl("lrp-set-gateway-chassis", ports[0].name, hosts[0][1] if hosts else "HOST")
     decided = Row("Logical_Router_Port", ports[0].name, "gateway_chassis")
-    return Cause(f"{fact}, but no port with a gateway chassis, where it would apply", decided, (remedy,))
+    return Evidence(f"{fact}, but no port with a gateway chassis, where it would apply", decided, (remedy,))
 
 
 def _applied(question: Question, leg: Leg, stage: Stage) -> nb.NAT | None:
@@ -169,22 +175,22 @@ def _rule(row: nb.NAT, column: str) -> Row:
     return Row("NAT", f"{row.type} {row.external_ip}", column, row.uuid)
 
 
-def by_nat(question: Question, there: Leg, fact: str) -> Cause:
+def by_nat(question: Question, there: Leg, fact: str) -> Evidence:
     """The cause if a NAT rule translates only the request or only the reply."""
     if rule := _applied(question, there, Stage.LR_IN_DNAT):
-        return Cause(f"{fact}: the {rule.type} rule for {rule.logical_ip} translates only the request", _rule(rule, "logical_ip"))
+        return Evidence(f"{fact}: the {rule.type} rule for {rule.logical_ip} translates only the request", _rule(rule, "logical_ip"))
     if question.back and (rule := _applied(question, question.back, Stage.LR_OUT_SNAT)):
-        return Cause(f"{fact}: the {rule.type} rule for {rule.logical_ip} translates only the reply", _rule(rule, "logical_ip"))
-    return Cause(fact)
+        return Evidence(f"{fact}: the {rule.type} rule for {rule.logical_ip} translates only the reply", _rule(rule, "logical_ip"))
+    return Evidence(fact)
 
 
-def without_snat(question: Question, leg: Leg) -> Iterator[Cause]:
+def without_snat(question: Question, leg: Leg) -> Iterator[Evidence]:
     """The cause for a packet that leaves without SNAT, because the rule's router has no gateway chassis."""
     if leg.arrived and leg.departed and leg.journey:
         for router, _ in snat_without_gateway(question.network, leg.journey.sent.source, leg.journey.steps[-1]):
             fact = f"only an external route can bring replies back to {leg.source}: {called(router)} has a snat rule for it"
             if found := without_gateway(question, router.uuid, leg.departed.datapath, fact):
-                yield replace(found, certain=False, missing=missing_routes(question.network, leg.departed))
+                yield replace(found, fate=Fate.PERHAPS_LOST, missing=missing_routes(question.network, leg.departed))
 
 
 def snat_without_gateway(network: ReadNetwork, source: Bits, arrival: PacketSet | Step) -> Iterator[tuple[Datapath, list[Box]]]:
@@ -200,7 +206,7 @@ def snat_without_gateway(network: ReadNetwork, source: Bits, arrival: PacketSet 
                 yield router, covered
 
 
-def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
+def private_source(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for a packet that leaves with a private source address, to which external hosts cannot reply."""
     if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or is_private(leg.seen_destination):
         return
@@ -221,20 +227,20 @@ def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
     fitting = next((rule for rule in rules if is_within(source, rule.logical_ip)), None)
     if source != leg.source and any(port in gateways_of_one_host(question.network, each)[1:] for each in ips_of(port)):
         fact = f"it leaves router {called(router)} with the address {source}"
-        yield Cause(f"{fact}, and the databases do not show whether the host's provider bridge translates that", certain=False)
+        yield Evidence(f"{fact}, and the databases do not show whether the host's provider bridge translates that", fate=Fate.PERHAPS_LOST)
     elif (applied := _applied(question, leg, Stage.LR_OUT_SNAT)) and applied.uuid in {rule.uuid for rule in rules} and source != leg.source:
         fact = f"it leaves with the address {source}, to which external machines cannot reply: {port.name} is on {own.network}"
-        yield Cause(fact, _rule(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, f"external_ip={atom(str(own.ip))}"),))
+        yield Evidence(fact, _rule(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, f"external_ip={atom(str(own.ip))}"),))
     elif fitting is not None:
         fact = f"{problem}: {called(router)} has a {fitting.type} rule for it"
         found = without_gateway(question, router.uuid, leg.departed.datapath, fact)
-        yield found or Cause(f"{fact}, which does not apply at {port.name}", _rule(fitting, "external_ip"))
+        yield found or Evidence(f"{fact}, which does not apply at {port.name}", _rule(fitting, "external_ip"))
     elif rules := [rule for rule in rules if rule.type == "snat" and (":" in rule.logical_ip) == question.ipv6]:
         fact = f"{problem}: the snat rule of {called(router)} is for {some_of([rule.logical_ip for rule in rules])}"
-        yield Cause(fact, _rule(rules[0], "logical_ip"), (remedy,))
+        yield Evidence(fact, _rule(rules[0], "logical_ip"), (remedy,))
     else:
         row = Row("Logical_Router", called(router), "nat", router.northbound)
-        yield Cause(f"{problem}: {called(router)} has no snat rule", row, (remedy,))
+        yield Evidence(f"{problem}: {called(router)} has no snat rule", row, (remedy,))
 
 
 def _sources(network: ReadNetwork, router: str) -> list[nb.NAT]:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from pyovn.catalogue.evidence import Row
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.cloud import Cloud, ids_of
 from pyovn.diagnostics.clouds.known import describe, describe_holder, owner_of
 from pyovn.diagnostics.database.fetch import elements
 from pyovn.diagnostics.endpoints.lookup import INTERNET
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Answer, Row
+from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.network.view import NORTHBOUND
 from pyovn.diagnostics.network.words import Command, notes_of
 from pyovn.schemas import nb, sb

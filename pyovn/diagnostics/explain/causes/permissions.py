@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.value import Value, replace
 from pyovn.diagnostics.clouds.known import describe, describe_holder, owner_of
 from pyovn.diagnostics.clouds.needs import Allow, AllowAddress
@@ -12,7 +13,6 @@ from pyovn.diagnostics.endpoints.lookup import INTERNET, ips_of
 from pyovn.diagnostics.explain.causes.machines import disabled
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import allowed_by, parse_address, text_of
 from pyovn.diagnostics.network.stages import ACL_EVAL, REFUSING
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES
@@ -86,7 +86,7 @@ def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
     return HeldAcl(row, "switch", switch.name) if row else None
 
 
-def by_acl(question: Question, leg: Leg, last: TraceStep) -> Cause:
+def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a drop in an ACL stage."""
     chosen = next((table for table in reversed(leg.tables) if table.stage in ACL_EVAL), last)
     acl = acl_behind(question, chosen)
@@ -104,22 +104,22 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Cause:
             f"{subject} it as invalid from the second packet on: the reply has bypassed conntrack, "
             "for example through an allow-stateless ACL"
         )
-        return _by_datapath(question, last, Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound)))
+        return _by_datapath(question, last, Evidence(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound)))
     if is_invalid:
         fact = f"{subject} the reply from {leg.seen_source} as invalid: it matches no request that conntrack has seen at this port"
-        return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
+        return Evidence(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
     if broken := _unreadable(question, chosen):
         fact = f"{subject} it{_when(question, leg)}, and the ACL {broken.priority} that may be meant to allow it does not parse"
         decided = Row("ACL", f"{broken.direction} {broken.priority}", "match", broken.uuid)
-        return Cause(f"{fact}: {broken.match}", decided, (nbctl("set", "ACL", broken.uuid, "match=MATCH"),))
+        return Evidence(f"{fact}: {broken.match}", decided, (nbctl("set", "ACL", broken.uuid, "match=MATCH"),))
     if acl is None or acl.row.action not in ("drop", "reject"):
         return _by_default(question, leg, last)
     row = acl.row
     decided = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
-    return Cause(acl.with_match(f"{subject} it{_when(question, leg)}"), decided, (_allow(question, leg, last, acl),))
+    return Evidence(acl.with_match(f"{subject} it{_when(question, leg)}"), decided, (_allow(question, leg, last, acl),))
 
 
-def _by_datapath(question: Question, last: TraceStep, cause: Cause) -> Cause:
+def _by_datapath(question: Question, last: TraceStep, cause: Evidence) -> Evidence:
     """Make the cause for an ACK that conntrack finds invalid uncertain, if the host has the userspace datapath."""
     chassis = question.network.chassis(
         last.host if last.host != ANY_HOST else host_of_mac(question.network, last.datapath.uuid, last.packet[slot.ETH_DST])
@@ -127,11 +127,13 @@ def _by_datapath(question: Question, last: TraceStep, cause: Cause) -> Cause:
     if chassis is None or ChassisConfig.datapath_type(chassis.other_config) != "netdev":
         return cause
     return replace(
-        cause, sentence=f"{cause.sentence}; but that host uses the userspace datapath, whose conntrack may accept the packet", certain=False
+        cause,
+        sentence=f"{cause.sentence}; but that host uses the userspace datapath, whose conntrack may accept the packet",
+        fate=Fate.PERHAPS_LOST,
     )
 
 
-def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Cause | None:
+def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
     """The cause if a localnet port has dropped a packet as invalid. That port uses conntrack only on a switch with a load balancer."""
     port, switch, northbound = _port_at(question, leg, last), last.datapath, question.northbound
     if port.kind != "localnet":
@@ -148,10 +150,10 @@ def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Cause
     # Suggest no fix for traffic to a VIP of this switch, which needs the load balancer.
     steps = (step for step in question.there.tables if step.datapath is switch) if question.there else ()
     is_needed = any(step.stage == Stage.LS_IN_LB and "backends=" in step.actions for step in steps)
-    return Cause(fact, Row("Logical_Switch", called(switch), "load_balancer", switch.northbound), () if is_needed else (remedy,))
+    return Evidence(fact, Row("Logical_Switch", called(switch), "load_balancer", switch.northbound), () if is_needed else (remedy,))
 
 
-def by_stateless(question: Question, switch: Datapath, fact: str, need: Allow | None = None) -> Cause | None:
+def by_stateless(question: Question, switch: Datapath, fact: str, need: Allow | None = None) -> Evidence | None:
     """The cause if an `allow-stateless` ACL made the request bypass a switch's conntrack. `fact` describes the consequence."""
     steps = question.there.tables if question.there else ()
     acls = (acl_behind(question, table) for table in steps if table.datapath is switch)
@@ -160,7 +162,7 @@ def by_stateless(question: Question, switch: Datapath, fact: str, need: Allow | 
         return None
     decided = Row("ACL", f"{row.direction} {row.priority}", "action", row.uuid)
     remedy = nbctl("set", "ACL", row.uuid, "action=allow-related", need=need)
-    return Cause(f"{fact}, because the request was allowed statelessly: {row.match}", decided, (remedy,))
+    return Evidence(f"{fact}, because the request was allowed statelessly: {row.match}", decided, (remedy,))
 
 
 def _when(question: Question, leg: Leg) -> str:
@@ -169,13 +171,13 @@ def _when(question: Question, leg: Leg) -> str:
     return " on the return path" if leg is question.back else ""
 
 
-def _by_default(question: Question, leg: Leg, last: TraceStep) -> Cause:
+def _by_default(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a drop by `default_acl_drop`."""
     fact = f"no ACL of {place(last.datapath)} allows it{_when(question, leg)}, and NB_Global has default_acl_drop=true"
     options = {ACLOptions.apply_after_lb: "true"} if last.stage == Stage.LS_IN_ACL_AFTER_LB_ACTION else {}
     # `acl-add` treats ACLs that differ only in this option as duplicates, so vary the priority too.
     lowest = nb.ACL(direction="from-lport" if last.is_ingress else "to-lport", priority=len(options), options=options)
-    return Cause(fact, Row("NB_Global", ".", "options"), (_allow(question, leg, last, HeldAcl(lowest, "switch", "")),))
+    return Evidence(fact, Row("NB_Global", ".", "options"), (_allow(question, leg, last, HeldAcl(lowest, "switch", "")),))
 
 
 def _unreadable(question: Question, table: TraceStep) -> nb.ACL | None:
@@ -277,7 +279,7 @@ def match_for(question: Question, packet: PacketFields, sides: tuple[str, ...], 
     return f"{addresses} && {NAMES[protocol]}.src == {service}{' && tcp.flags == 0x10/0x10' if protocol == TCP else ''}"
 
 
-def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Cause:
+def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a drop by port security, which also drops the packets of disabled ports."""
     sends, port = last.is_ingress, _port_at(question, leg, last)
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)
@@ -290,10 +292,10 @@ def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Cause:
     fact = f"port_security of {port.name} does not let it {'send from' if sends else 'receive for'} {used}"
     remedy = nbctl("lsp-set-port-security", port.name, *port.security, used, need=AllowAddress(port, text_of(packet[at], ipv6=ipv6)))
     decided = Row("Logical_Switch_Port", port.name, "port_security", row.uuid if row else "")
-    return Cause(f"{fact}, only {' or '.join(port.security)}", decided, (remedy,))
+    return Evidence(f"{fact}, only {' or '.join(port.security)}", decided, (remedy,))
 
 
-def arp_blocked(question: Question, leg: Leg) -> Iterator[Cause]:
+def arp_blocked(question: Question, leg: Leg) -> Iterator[Evidence]:
     """The cause if port security does not let a VM answer ARP for an additional address."""
     port, address, last = question.goal.port, parse_address(leg.seen_destination), leg.tables[-1] if leg.tables else None
     if port is None or address is None or leg.seen_destination in ips_of(port) or (last and last.stage in REFUSING):
@@ -303,4 +305,4 @@ def arp_blocked(question: Question, leg: Leg) -> Iterator[Cause]:
         fact = f"port_security of {port.name} does not let it answer for {address}, only for {' or '.join(port.security)}"
         entry = f"{format_mac(listed[0].mac)} {address}"
         remedy = nbctl("lsp-set-port-security", port.name, *port.security, entry, need=AllowAddress(port, str(address)))
-        yield Cause(fact, Row("Logical_Switch_Port", port.name, "port_security"), (remedy,))
+        yield Evidence(fact, Row("Logical_Switch_Port", port.name, "port_security"), (remedy,))

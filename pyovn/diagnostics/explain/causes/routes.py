@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ipaddress import ip_network
 
+from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
@@ -17,7 +18,6 @@ from pyovn.diagnostics.explain.causes.route_commands import destination_of, netw
 from pyovn.diagnostics.explain.external_router import routed_back
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.explain.result import Cause, Row
 from pyovn.diagnostics.network.addresses import address_of, is_private, is_within, text_of
 from pyovn.diagnostics.network.stages import ROUTING
 from pyovn.diagnostics.network.view import PHYSICAL
@@ -39,16 +39,16 @@ def _route(router: Datapath, row: nb.LogicalRouterStaticRoute, column: str = "ne
     return Row(ROUTE, f"{called(router)} {row.ip_prefix}", column, row.uuid)
 
 
-def unrouted(question: Question, leg: Leg, last: TraceStep) -> Cause:
+def unrouted(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a drop in the routing stage."""
     router, destination = last.datapath, destination_of(last)
     if (route := question.of_router(last, nb.LogicalRouterStaticRoute, "static_routes")) and route.nexthop == "discard":
         fact = f"the route {route.ip_prefix} of {called(router)} discards packets to {destination}"
-        return Cause(fact, _route(router, route), (commands.route_removal(question, router, route),))
+        return Evidence(fact, _route(router, route), (commands.route_removal(question, router, route),))
     return _missing(question, leg, last, f"{called(router)} has no route to {destination}")
 
 
-def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Cause:
+def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Evidence:
     """Explain why a router has no usable route for a packet."""
     router, destination, table = last.datapath, destination_of(last), commands.route_table(question, last)
     for route in commands.routes_for(question, last):
@@ -57,13 +57,13 @@ def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Cause:
             remedy = nbctl("clear", ROUTE, route.uuid, column)
             remedy = commands.route_change(question, leg, last, route) if column == "nexthop" else remedy
             fact = f"{called(router)} does not use its route {route.ip_prefix} via {route.nexthop}: {fault}"
-            return Cause(fact, _route(router, route, column), (remedy,))
+            return Evidence(fact, _route(router, route, column), (remedy,))
     is_inside = question.receiver(leg) is not None or is_private(destination)
     prefix = network_of(question, destination) or str(ip_network(destination if is_inside else "::/0" if question.ipv6 else "0.0.0.0/0"))
     words = "lr-route-add", question.record(router), prefix, commands.next_hop(question, leg, router)
     decided = Row("Logical_Router", called(router), "static_routes", router.northbound)
     remedy = nbctl(*commands.route_options(table), *words)
-    return cut_off(question, leg) or Cause(f"{fact} in the route table {table}" if table else fact, decided, (remedy,))
+    return cut_off(question, leg) or Evidence(f"{fact} in the route table {table}" if table else fact, decided, (remedy,))
 
 
 def _fault(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> tuple[str, str]:
@@ -82,18 +82,18 @@ def _fault(question: Question, router: Datapath, route: nb.LogicalRouterStaticRo
     return "", ""
 
 
-def by_policy(question: Question, leg: Leg, last: TraceStep) -> Cause:
+def by_policy(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a drop by a routing policy."""
     name = called(last.datapath)
     row = question.of_router(last, nb.LogicalRouterPolicy, "policies")
     if row is None:
-        return Cause(f"a routing policy of {name} drops packets to {destination_of(last)}")
+        return Evidence(f"a routing policy of {name} drops packets to {destination_of(last)}")
     decided = Row(POLICY, f"{name} {row.priority}", "match", row.uuid)
     remedy = commands.policy_exception(question, leg, last, row)
-    return Cause(f"the routing policy {row.priority} of {name} drops it: {row.match}", decided, (remedy,))
+    return Evidence(f"the routing policy {row.priority} of {name} drops it: {row.match}", decided, (remedy,))
 
 
-def unresolved(question: Question, leg: Leg, last: TraceStep) -> Cause:
+def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a next hop whose MAC address the router cannot resolve."""
     address, network = destination_of(last), question.network
     port = network.port_at(last.packet[OUTPORT])
@@ -110,11 +110,11 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Cause:
     if chosen := _chosen(question, leg, here):
         return replace(chosen, sentence=f"no port has the address {chosen.sentence}")
     cause = next(port_faults(question, question.receiver(leg)), None) or no_such_address(question, beyond, address)
-    is_nobody = cause.certain and not cause.remedy
+    is_nobody = cause.is_lost and not cause.remedy
     return (missing_backend(question, leg, address) or _nowhere_translated(question, here, address) or cause) if is_nobody else cause
 
 
-def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
+def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
     """The cause for a packet that has left the network by a port other than its receiver's."""
     receiver, routed = question.receiver(leg), [table for table in leg.tables if table.stage == Stage.LR_IN_IP_ROUTING]
     if found := next(port_faults(question, receiver), None):
@@ -128,21 +128,21 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
         fact, address = f"{what} leaves by {where}", leg.seen_destination
         if back.possible:
             fact += f", and the databases do not show whether a router there has a route to {address}"
-            return Cause(fact, certain=False, missing=missing)
+            return Evidence(fact, fate=Fate.PERHAPS_LOST, missing=missing)
         hint = "" if question.start.key == INTERNET.key else f"; `pyovn why internet {address} {question.traffic}` shows the way in"
-        return Cause(f"{fact}, and would not arrive even if a router there had a route to {address}{hint}")
+        return Evidence(f"{fact}, and would not arrive even if a router there had a route to {address}{hint}")
     if missing and leg.seen_destination not in ips_of(port) and may_use(port, address_of(leg.seen_destination)):
-        return Cause(f"{what} goes to {where}, whose VM may have {leg.seen_destination}", certain=False, missing=missing)
+        return Evidence(f"{what} goes to {where}, whose VM may have {leg.seen_destination}", fate=Fate.PERHAPS_LOST, missing=missing)
     if not routed and leg.next_hop != leg.destination and leg.seen_destination not in ips_of(port):
         return _to_next_hop(leg, port, f"{what} goes to {where}", missing)
     if not routed or leg.seen_destination in ips_of(port):
-        return Cause(f"it arrives at {where} instead", decided)
+        return Evidence(f"it arrives at {where} instead", decided)
     chosen = _chosen(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])
     if chosen is None:
-        return cut_off(question, leg) or Cause(f"it arrives at {where} instead", decided)
+        return cut_off(question, leg) or Evidence(f"it arrives at {where} instead", decided)
     if port.kind not in PHYSICAL:
         fact = f"{what} goes to {where}, which would have to forward it: to {chosen.sentence}"
-        return replace(chosen, sentence=fact, certain=not missing, missing=missing)
+        return replace(chosen, sentence=fact, fate=lost_if(not missing), missing=missing)
     if chosen.row and chosen.row.name.endswith("/0") and receiver is not None:
         fact = f"{called(routed[-1].datapath)} has no better route to {leg.seen_destination} than to {where}"
         for router in stated_routers(question.network, port.datapath)[:1]:
@@ -159,15 +159,15 @@ def _is_refused_outside(question: Question, leg: Leg) -> bool:
     return leg.seen_destination == there.source and leg.seen_source != there.destination
 
 
-def _to_next_hop(leg: Leg, port: LogicalPort, fact: str, missing: str) -> Cause:
+def _to_next_hop(leg: Leg, port: LogicalPort, fact: str, missing: str) -> Evidence:
     """The cause for a packet that a VM sends to a router outside, or to another VM."""
     fact = f"{fact}, because {leg.source} uses the router {leg.next_hop}"
     if port.kind in PHYSICAL:
-        return Cause(f"{fact}, which {'is assumed to have' if missing else 'has'} no route to {leg.seen_destination}")
-    return Cause(f"{fact}, and that VM would have to forward it", certain=not missing, missing=missing)
+        return Evidence(f"{fact}, which {'is assumed to have' if missing else 'has'} no route to {leg.seen_destination}")
+    return Evidence(f"{fact}, and that VM would have to forward it", fate=lost_if(not missing), missing=missing)
 
 
-def _nowhere_translated(question: Question, tables: list[TraceStep], address: str) -> Cause | None:
+def _nowhere_translated(question: Question, tables: list[TraceStep], address: str) -> Evidence | None:
     """The cause if a NAT rule translates to an address that no port has."""
     hint = next((table.hint for table in tables if table.stage == Stage.LR_IN_DNAT), "")
     row = question.northbound.hinted(nb.NAT, hint)
@@ -176,10 +176,10 @@ def _nowhere_translated(question: Question, tables: list[TraceStep], address: st
     router = question.record(tables[0].datapath)
     remedy = nbctl("lr-nat-del", router, row.type, row.external_ip)
     decided = Row("NAT", f"{row.type} {row.external_ip}", "logical_ip", row.uuid)
-    return Cause(f"{row.external_ip} is translated to {address}, which no port has", decided, (remedy,))
+    return Evidence(f"{row.external_ip} is translated to {address}, which no port has", decided, (remedy,))
 
 
-def _chosen(question: Question, leg: Leg, tables: list[TraceStep]) -> Cause | None:
+def _chosen(question: Question, leg: Leg, tables: list[TraceStep]) -> Evidence | None:
     """The cause that names the route or policy that chose the next hop. Its sentence is only a noun phrase, which the
     caller must complete.
     """
@@ -193,20 +193,20 @@ def _chosen(question: Question, leg: Leg, tables: list[TraceStep]) -> Cause | No
         if policy is not None and policy.action == "reroute":
             fact = f"{', '.join(policy.nexthops)}, to which policy {policy.priority} of {name} reroutes it"
             decided = Row(POLICY, f"{name} {policy.priority}", "nexthops", policy.uuid)
-            return Cause(fact, decided, (commands.policy_exception(question, leg, table, policy),))
+            return Evidence(fact, decided, (commands.policy_exception(question, leg, table, policy),))
         if table.stage in ROUTING and (route := question.of_router(table, nb.LogicalRouterStaticRoute, "static_routes")):
             fact = f"{route.nexthop}, the next hop of {name}'s route {route.ip_prefix}"
-            return Cause(fact, _route(router, route), (commands.route_change(question, leg, table, route),))
+            return Evidence(fact, _route(router, route), (commands.route_change(question, leg, table, route),))
     return None
 
 
-def looping(question: Question, leg: Leg) -> Cause:
+def looping(question: Question, leg: Leg) -> Evidence:
     """The cause for a routing loop."""
     circle = {table.datapath: table for table in leg.tables[len(leg.tables) // 2 :] if table.stage == Stage.LR_IN_IP_ROUTING}
     fact = f"it loops between {some_of(sorted(map(called, circle)))}"
     routes = [(row, each) for each in circle if (row := question.of_router(circle[each], nb.LogicalRouterStaticRoute, "static_routes"))]
     if not routes:
-        return Cause(fact)
+        return Evidence(fact)
     row, router = max(routes, key=lambda each: circle[each[1]].priority)
     decided, remedy = _route(router, row), commands.route_removal(question, router, row)
-    return Cause(f"{fact}: {called(router)} has the route {row.ip_prefix} via {row.nexthop}", decided, (remedy,))
+    return Evidence(f"{fact}: {called(router)} has the route {row.ip_prefix} via {row.nexthop}", decided, (remedy,))

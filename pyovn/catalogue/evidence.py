@@ -1,0 +1,65 @@
+"""The one type in which the checks, the engine, the model of the outside and the twin report a finding about packets."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from enum import Enum
+from typing import Any
+
+from pyovn.catalogue.fault import Fix, Kind
+from pyovn.core.value import Value
+
+
+class Fate(Enum):
+    """The meaning of some evidence for its packets. `diagnostics/explain/verdict.py` turns it into a verdict."""
+
+    LOST = "the packets get no further"
+    PERHAPS_LOST = "the packets cannot be followed any further, but may still arrive"
+    AT_RISK = "the packets may be lost, but none arrives because of this"
+    UNKNOWN = "the packets may be lost or arrive, whatever the logical flows say"
+    UNMODELLED = "like UNKNOWN, but the twin can decide it"
+    ARRIVES = "the packets have arrived in the twin"
+
+
+class Row(Value, frozen=True):
+    """A column of a database row. A host is its Chassis row."""
+
+    table: str
+    name: str
+    """The row's name, or another recognizable description."""
+    column: str
+    uuid: str = ""
+
+
+class Evidence(Value, frozen=True):
+    """A reason why packets are lost, or why their fate is not known."""
+
+    sentence: str
+    row: Row | None = None
+    remedy: tuple[str, ...] = ()
+    """The command lines of the needed change."""
+    fate: Fate = Fate.LOST
+    packets: tuple[Any, ...] = ()
+    """The packets concerned, as `Box`es of `diagnostics/reach/space.py`. Empty means all those that were asked about."""
+    missing: str = ""
+    """The fact about the outside that would decide their fate."""
+    kind: Kind | None = None
+    """The entry of pyovn-checks(7), if a check of the catalogue has found it."""
+
+    @property
+    def is_lost(self) -> bool:
+        return self.fate is Fate.LOST
+
+
+def lost_if(is_certain: object) -> Fate:
+    return Fate.LOST if is_certain else Fate.PERHAPS_LOST
+
+
+def doubt(sentence: str, packets: Iterable[Any], *, fate: Fate = Fate.UNKNOWN, missing: str = "", row: Row | None = None) -> Evidence:
+    """The evidence that the logical flows do not decide the fate of some packets."""
+    return Evidence(sentence, row, fate=fate, packets=tuple(packets), missing=missing)
+
+
+def evidence_of(kind: Kind, sentence: str, row: Row, fix: Fix) -> Evidence:
+    """The result of a check of the catalogue."""
+    return Evidence(sentence, row, (fix.line(),), kind=kind)
