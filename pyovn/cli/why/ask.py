@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError, ServerError, Unreachable
 from pyovn.cli.packages import reach_packages
-from pyovn.cli.why.invocation import NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, YES, HostAccess, QuestionRun
+from pyovn.cli.why.invocation import NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, YES, HostAccess, QuestionRun, is_file
 from pyovn.core.json_values import text_of, value_at
 from pyovn.core.number import whole_number
 
@@ -73,8 +73,7 @@ def _why(call: QuestionRun) -> int:
     if "pipeline" in options and "no-hosts" in options:
         raise CommandError("--pipeline needs the hosts of a southbound database")
     interfaces = [] if "no-hosts" in options else _interfaces(call)
-    request = [[call.remote(NORTHBOUND), call.remote(SOUTHBOUND)], words, list(options), interfaces]
-    reply = None if options.keys() & {"direct", "pipeline", "outside"} else call.host.ask_compiler(text_of(request))
+    reply = None if options.keys() & {"direct", "pipeline", "outside"} else _ask_compiler(call, words, interfaces)
     result = value_at(reply)[0] if reply else None
     # Use ovn-northd's answer if there is one. Compute the answer here if there is none, or if `pyovn doctor` finds faults on this host
     # that must be added to it.
@@ -108,6 +107,19 @@ def _why(call: QuestionRun) -> int:
         result = pair or result or about_groups(network, words, options)
     call.out.write(result[1].removeprefix(verdict))
     return int(result[0])
+
+
+def _ask_compiler(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> str | None:
+    """The reply of the local ovn-northd. It has all rows, but only the server knows the hosts' sessions."""
+    remotes = [call.remote(NORTHBOUND), call.remote(SOUTHBOUND)]
+    if any(map(is_file, remotes)):
+        return None
+    try:
+        sessions = [] if "no-hosts" in call.options else [call.open(SOUTHBOUND).sessions()]
+    except Unreachable:
+        # ovn-northd may have TLS files that this user lacks.
+        sessions = []
+    return call.host.ask_compiler(text_of([remotes, words, list(call.options), interfaces, *sessions]))
 
 
 def _local_faults(call: QuestionRun, *, as_host: bool) -> Callable[[Answer], Answer] | None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from itertools import count
 from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError, Unreachable
@@ -11,7 +12,9 @@ from pyovn.cli.why.readable import readable_table
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_lines
 from pyovn.diagnostics.database.fetch import typed
+from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.network import view
+from pyovn.diagnostics.network.liveness import HEARTBEAT_MS, sessions
 from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.expectations import FAILED, OK, UNCLEAR, CheckResult, Expectation, check, parse_expectations
@@ -94,6 +97,14 @@ class WatchedNetwork(ReadNetwork):
         northbound.watch(view.NORTHBOUND)
         southbound.watch(view.SOUTHBOUND)
 
+    def follow_sessions(self) -> bool:
+        """Ask again which hosts have a session, because the server does not announce that. Returns whether it has changed."""
+        old, ((new,),) = sessions(self), self.southbound.fetch(Sessions, [[]], Sessions.__columns__)
+        is_changed = (old.hosts, old.is_complete) != (new.hosts, new.is_complete)
+        if is_changed or abs(new.time_ms - old.time_ms) > HEARTBEAT_MS // 2:
+            self.southbound.take([(Sessions, old, new)])
+        return is_changed
+
     def follow(self, seconds: float) -> bool:
         """Apply the changes that have arrived or arrive within this time; returns whether there were any."""
         southbound, northbound = self._servers[1].transactions(seconds), self._servers[0].transactions(0)
@@ -105,10 +116,10 @@ class WatchedNetwork(ReadNetwork):
 
 
 def _watch(report: CheckReport, network: WatchedNetwork, patience_s: int) -> int:
-    status, quiet = report.update(network), 0
+    status, quiet, polls = report.update(network), 0, count(1)
     while not patience_s or quiet < patience_s * POLLS_A_SECOND:
         quiet += 1
-        if network.follow(1 / POLLS_A_SECOND):
+        if network.follow(1 / POLLS_A_SECOND) | (next(polls) % POLLS_A_SECOND == 0 and network.follow_sessions()):
             status, quiet = report.update(network), 0
             network.memory.collect()
     return status

@@ -64,6 +64,10 @@ class HostAccess:
         """Access to the local machine for the checks of `pyovn doctor`; None if they cannot run here."""
         return None
 
+    def now(self) -> float:
+        """The Unix time; 0 if it is not known."""
+        return 0
+
     def is_hung(self, remote: str) -> bool:
         """Whether a local database server accepts a connection, but does not answer."""
         return False
@@ -127,7 +131,7 @@ class QuestionRun:
         remotes, timeout_s = remote or self.remote(database), self.seconds("timeout")
         target = Target(remotes, database, leader_only=leader_only, must_be_current=True, retry=retry, timeout_s=timeout_s, tls=tls)
         self._clients.append(self._connect(target))
-        return ServedDatabase(self._clients[-1], database)
+        return ServedDatabase(self._clients[-1], database, self.host.now)
 
     def close(self) -> None:
         while self._clients:

@@ -19,7 +19,7 @@ from pyovn.cli.why.text import MAX_NAMES
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.endpoints.lookup import owners
-from pyovn.diagnostics.explain.notes import NOT_COMPILED
+from pyovn.diagnostics.explain.outdated import NOT_COMPILED
 from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer
 from pyovn.diagnostics.network.addresses import is_private
 from pyovn.diagnostics.network.errors import Unclear

@@ -9,10 +9,13 @@ from pyovn.cli.why.invocation import NO, WRONG, YES
 from pyovn.cli.why.readable import readable_answer, readable_table
 from pyovn.cli.why.text import answer_lines, as_json, as_text, table_lines
 from pyovn.core.value import replace
+from pyovn.diagnostics.database.fetch import with_sessions
+from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.endpoints.groups import is_name, single_end
 from pyovn.diagnostics.explain.answer import decide, is_one_kind, traffic_of
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.liveness import sessions
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import is_complete
 from pyovn.ovsdb.partial_rows import typed_rows
@@ -76,13 +79,20 @@ def _decision(
 
 
 def _tested(
-    decision: Answer, preview: Preview, words: Sequence[str], options: Collection[str], interfaces: Sequence[vswitch.Interface]
+    decision: Answer,
+    preview: Preview,
+    words: Sequence[str],
+    options: Collection[str],
+    interfaces: Sequence[vswitch.Interface],
+    *,
+    server: Sessions,
 ) -> Answer:
     from pyovn.cli.why.preview import MAX_STEPS
     from pyovn.cli.why.remedy import tried
 
     def ask(on_hosts: bool) -> Answer:
-        network = ReadNetwork(*preview.fetches, outside=preview.outside)
+        northbound, southbound = preview.fetches
+        network = ReadNetwork(northbound, with_sessions(southbound, server), outside=preview.outside)
         if not on_hosts:
             return _decision(network, words, ["no-hosts"], (), needs_every_path=bool(preview.rows)) or decision
         # Once the fix is in the copy, send the packet through the hosts' pipeline too.
@@ -119,9 +129,10 @@ def about_pair(
     if copy is None:
         return untested._replace(is_final=False)
     announce(untested.output)
+    server = Sessions() if "no-hosts" in options else sessions(network)
     preview = copy()
     # Take the names from the copy, because a server may close its idle connection during a long test.
-    tested = _tested(decision, preview, words, options, interfaces)
+    tested = _tested(decision, preview, words, options, interfaces, server=server)
     network = ReadNetwork(*preview.fetches, outside=preview.outside)
     return reply(tested)
 

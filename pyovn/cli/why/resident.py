@@ -9,10 +9,12 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 from pyovn.cli.why.replies import about_pair
-from pyovn.diagnostics.database.fetch import Fetch, fetch_in
+from pyovn.diagnostics.database.fetch import Fetch, fetch_in, with_sessions
 from pyovn.diagnostics.database.memory import KEPT_ROWS, RowListCache
+from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.ovsdb.store import Store
 
 
@@ -28,11 +30,13 @@ def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request:
     `remotes`, if the replicas may be out of date or lack the columns of a newer release, or if a question about groups would block
     `ovn-northd` for too long. The client also tests the fix.
     """
-    asked, words, options, interfaces = json.loads(request)
+    asked, words, options, interfaces, *sessions = json.loads(request)
     if asked != list(remotes) or not all(store.connected and store.synced for store in (northbound, southbound)):
         return ""
-    *fetches, indexes = _readers(northbound, southbound)
-    network = ReadNetwork(*fetches, indexes=indexes)
+    north, south, indexes = _readers(northbound, southbound)
+    for row in typed_rows(Sessions, sessions):
+        south = with_sessions(south, row)
+    network = ReadNetwork(north, south, indexes=indexes)
     try:
         result = None if network.newer_release else about_pair(network, words, options, interfaces, None)
     except Unclear:

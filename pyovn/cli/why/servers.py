@@ -8,7 +8,7 @@ from pyovn.ovsdb.data.plain import plain
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from typing import Any
 
     from pyovn.cli.client import Client
@@ -24,8 +24,9 @@ MANY_GROUPS = 40
 class ServedDatabase:
     """A database read through a `Client`. Tables and columns that an older server lacks are read as empty."""
 
-    def __init__(self, client: Client, name: str) -> None:
-        self.client, self._name = client, name
+    def __init__(self, client: Client, name: str, clock: Callable[[], float] = float) -> None:
+        """`clock` returns the Unix time, or 0 if that is not known."""
+        self.client, self._name, self._clock = client, name, clock
         self._schema: dict[str, Any] | None = None
         """The server's table schemas, fetched on first use."""
         self._version = ""
@@ -47,6 +48,8 @@ class ServedDatabase:
         if table == "_Origin":
             self._tables()
             return [[{"schema_version": self._version, "writer_version": ""}] for _ in conditions]
+        if table == "_Sessions":
+            return [[self.sessions()] for _ in conditions]
         if table == "_Misfit":
             return [self._misfits([each[2]] if each else list(self._tables())) for each in conditions]
         if len(conditions) > SCANS_AT_ONCE and all(each[:2] == [GROUP, "=="] for each in conditions):
@@ -62,6 +65,14 @@ class ServedDatabase:
         if self._known(table, columns) == asked:
             raise ServerError(error)
         return self.fetch(table, conditions, columns)
+
+    def sessions(self) -> dict[str, Any]:
+        """The columns of the `Sessions` row of a southbound database."""
+        try:
+            watched = self.client.call("list_watched", [self._name, "Chassis_Private", "name", "Logical_Flow"])
+        except ServerError:
+            watched = {"values": [], "complete": False}
+        return {"hosts": watched["values"], "is_complete": watched["complete"], "time_ms": int(self._clock() * 1000)}
 
     def _misfits(self, tables: Sequence[str]) -> list[dict[str, Any]]:
         """The `Misfit` rows that a copy of these northbound tables would have. Only the columns whose types differ are read."""
@@ -137,8 +148,8 @@ def _plain_rows(rows: list[dict[str, Any]], columns: Sequence[str]) -> list[dict
     return rows
 
 
-def fetch_through(client: Client, database: str) -> Fetch:
+def fetch_through(client: Client, database: str, clock: Callable[[], float] = float) -> Fetch:
     """Reads a database by `select` operations."""
     from pyovn.diagnostics.database.fetch import typed
 
-    return typed(ServedDatabase(client, database).fetch)
+    return typed(ServedDatabase(client, database, clock).fetch)

@@ -58,7 +58,11 @@ def answer_lines(answer: Answer) -> Iterator[str]:
     yield ""
     yield from _details(answer)
     if answer.verdict is Verdict.YES:
-        yield _SCOPE
+        yield from _scope(answer.unchecked)
+
+
+def _scope(unchecked: str) -> list[str]:
+    return [_SCOPE, f"  {'':8} {unchecked}"] if unchecked else [_SCOPE]
 
 
 def example_lines(answer: Answer) -> Iterator[str]:
@@ -114,7 +118,7 @@ def table_lines(answer: TrafficTable, *, everything: bool, packets: bool) -> Ite
         yield ""
         yield from example_lines(answer.example)
     if answer.reached:
-        yield from ("", _SCOPE)
+        yield from ("", *_scope(answer.unchecked))
 
 
 def limit_lines(title: str, limits: Collection[str]) -> list[str]:

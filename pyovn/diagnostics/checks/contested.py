@@ -21,7 +21,7 @@ from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.view import ReadNetwork, datapath_of
 from pyovn.diagnostics.network.words import called
-from pyovn.diagnostics.outside.segments import Segment, physical_ports
+from pyovn.diagnostics.outside.segments import Segment, ports_on_segment
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.physical import attachments
 from pyovn.diagnostics.reach.steps import is_gateway_port
@@ -47,7 +47,7 @@ def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Evid
 
 
 def _switches_on(network: ReadNetwork, segment: Segment) -> list[str]:
-    return [switch for switch, ports in physical_ports(network).items() if segment in map(network.segment, ports)]
+    return list(dict.fromkeys(port.datapath for port in ports_on_segment(network, segment)))
 
 
 @remembered

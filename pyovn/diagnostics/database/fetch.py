@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeAlias, TypeVar, cast
 
 from pyovn.diagnostics.database.memory import RowListCache
+from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.ovsdb.data.plain import plain
 from pyovn.ovsdb.foreign import Misfit, Origin, record_in
 from pyovn.ovsdb.partial_rows import typed_rows
@@ -43,6 +44,8 @@ def fetch_in(store: Store, kept_rows: int = 0) -> Fetch:
     kept = RowListCache(kept_rows)
 
     def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+        if table is Sessions:
+            return [[] for _ in conditions]
         if table is Origin or table is Misfit:
             rows = record_in(store, table)
             return [[row for row in rows if not each or getattr(row, each[0]) == each[2]] for each in conditions]
@@ -99,6 +102,15 @@ def elements(row: Table, column: str) -> tuple[Any, ...]:
 def present(value: V | None) -> tuple[V, ...]:
     """The value of an optional column, as a set."""
     return () if value is None else (value,)
+
+
+def with_sessions(fetch: Fetch, sessions: Sessions) -> Fetch:
+    """A copy of a southbound database, with the sessions of the server that has the original."""
+
+    def fetch_more(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+        return [[cast("T", sessions)] for _ in conditions] if table is Sessions else fetch(table, conditions, columns)
+
+    return fetch_more
 
 
 def hiding(fetch: Fetch, uuids: Collection[str]) -> Fetch:

@@ -13,6 +13,7 @@ from pyovn.catalogue.hosts import Host, hosts_of
 from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
 from pyovn.diagnostics.database.fetch import Fetch, typed
 from pyovn.diagnostics.database.rows import FetchedRows
+from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.doctor.system import THIS_HOST, CannotCheck, Device, IpObject, System
 from pyovn.logical.hosts import listed
 from pyovn.ovsdb.client.cluster_status import ClusterStatus, parse_cluster_status
@@ -40,7 +41,7 @@ TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-c
 _CLUSTER_FILE = "OVSDB CLUSTER"
 """The beginning of a cluster member's database file."""
 _SHORT_TLS_OPTIONS = {"-p": "private-key", "-c": "certificate", "-C": "ca-cert"}
-_DATABASES = {schema.__name__: schema.SCHEMA for schema in (nb, sb, server_schema, vswitch)}
+_DATABASES = {schema.__name__: schema.SCHEMA for schema in (nb, sb, server_schema, vswitch)} | {Sessions.__module__: sb.SCHEMA}
 ROOTS: dict[str, type[Table]] = {SWITCH: vswitch.OpenvSwitch, NORTHBOUND: nb.NBGlobal, SOUTHBOUND: sb.SBGlobal}
 """The table of each database that has one row."""
 _SSL: dict[str, type[Table]] = {SWITCH: vswitch.SSL, NORTHBOUND: nb.SSL, SOUTHBOUND: sb.SSL}

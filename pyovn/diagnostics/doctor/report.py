@@ -7,6 +7,7 @@ from enum import Enum
 from typing import NamedTuple
 
 from pyovn.diagnostics.doctor import daemons, datapath, listeners, mtus, optional, physical, port_config, ports, probes, redundancy, tunnels
+from pyovn.diagnostics.doctor.liveness import other_hosts
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.owners import with_owners_fix
 from pyovn.diagnostics.doctor.services import with_own_service
@@ -52,7 +53,7 @@ CHECKS = {
     "ovn-controller": Check(daemons.controller, Role.HOST, needs_flows=True),
     "southbound listeners": Check(listeners.southbound_listeners, Role.SOUTHBOUND_SERVER),
     "relay listeners": Check(listeners.relay_listeners, Role.RELAY),
-    "other hosts": Check(daemons.all_controllers, Role.CENTRAL),
+    "other hosts": Check(other_hosts, Role.CENTRAL),
     "gateways": Check(tunnels.gateways, Role.CENTRAL, sees_changes=True),
     "identity": Check(tunnels.identity, Role.HOST),
     "tunnels": Check(tunnels.endpoint, Role.HOST, needs_flows=True, sees_changes=True),

@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Fate
 from pyovn.core.value import replace
+from pyovn.diagnostics.checks.not_understood import not_understood
 from pyovn.diagnostics.database.fetch import Fetch
 from pyovn.diagnostics.endpoints.lookup import (
-    INTERNET,
     End,
     check_compiled,
     check_sender,
@@ -26,7 +26,8 @@ from pyovn.diagnostics.explain.causes.ordered import causes
 from pyovn.diagnostics.explain.causes.owners import with_safe_fix
 from pyovn.diagnostics.explain.depends import assumed_routes, depends, used_tunnels, used_uplinks
 from pyovn.diagnostics.explain.doubts import reasons_to_doubt
-from pyovn.diagnostics.explain.notes import notes, outdated_on_path
+from pyovn.diagnostics.explain.notes import notes
+from pyovn.diagnostics.explain.outdated import hosts_on_path, outdated_on_path, unchecked_hosts
 from pyovn.diagnostics.explain.packet_trace import packet_traces
 from pyovn.diagnostics.explain.path import hops
 from pyovn.diagnostics.explain.question import Question, kind_of
@@ -39,7 +40,7 @@ from pyovn.diagnostics.outside.machines import ways_in
 from pyovn.diagnostics.reach.parties import Party, member_of
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, TARGET, Box
 from pyovn.diagnostics.reach.traffic import BadTraffic, parse_traffic
-from pyovn.diagnostics.reach.walk import WalkContext
+from pyovn.diagnostics.reach.walk import WalkContext, new_visits
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import vswitch
 
@@ -130,7 +131,7 @@ def _by_any_address(question: Question, goal: End) -> Answer:
 def _closer(question: Question, first: Answer, second: Answer) -> Answer:
     """The more useful of two negative answers: the first, unless only the second packet gets from the internet to the receiver's ACLs."""
     is_closer = _is_stopped_at(second, question.goal) and not _is_stopped_at(first, question.goal)
-    return second if question.start.key == INTERNET.key and is_closer else first
+    return second if question.is_from_internet and is_closer else first
 
 
 def _is_stopped_at(found: Answer, goal: End) -> bool:
@@ -183,6 +184,8 @@ def _verified(attempts: list[Question], answer: Answer) -> Answer:
     question = attempts[0]
     journeys = [journey for attempt in attempts for journey in attempt.journeys]
     doubts = [each for journey in journeys for each in reasons_to_doubt(question.network, journey)]
+    if question.there and question.there.context:
+        doubts += not_understood(question.there.context)
     doubts += (each for attempt in attempts for each in outdated_on_path(attempt))
     relevant = _relevant(doubts, answer.verdict)
     twin_decides = answer.certain and {each.fate for each in relevant} == {Fate.UNMODELLED}
@@ -230,10 +233,11 @@ def _sent(question: Question) -> list[Question]:
     if question.entry is None or not question.families:
         return [question]
     network, ipv6 = question.network, question.ipv6
-    sender = member_of(question.start, question.start.family(ipv6=ipv6)[0], question.entry)
+    sender = member_of(question.start, question.start.family(ipv6=ipv6)[0], question.entry, is_internet=question.is_from_internet)
     is_inside = is_inside_address(network, question.goal)
     target = member_of(question.goal, question.goal.family(ipv6=ipv6)[0], question.goal.port, is_virtual=is_inside)
-    context = WalkContext(network, Party(network, SENDER, {0: sender}), Party(network, TARGET, {1: target}), tracing=True)
+    parties = Party(network, SENDER, {0: sender}), Party(network, TARGET, {1: target})
+    context = WalkContext(network, *parties, tracing=True, visits=new_visits(network))
     traces = packet_traces(context, question.traffic.box(ipv6=ipv6))
     return [replace(question, there=there, back=back, later=later) for there, back, later in traces]
 
@@ -256,6 +260,7 @@ def _passing(paths: list[Path]) -> Answer:
         tunnels=tuple(dict.fromkeys(names for each in working for names in used_tunnels(each).values())),
         uplinks=tuple(dict.fromkeys(name for each in working for name in used_uplinks(each))),
         missing=tuple(dict.fromkeys(each.missing for each in failing if each.missing)),
+        unchecked=unchecked_hosts(question.network, {host for each in working for host in hosts_on_path(each)}),
     )  # fmt: skip
 
 

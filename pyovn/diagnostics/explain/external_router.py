@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.duplicates import duplicates_on
+from pyovn.diagnostics.checks.not_understood import not_understood
 from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.explain.doubts import reasons_to_doubt
 from pyovn.diagnostics.network.addresses import PRIVATE, text_of
@@ -147,6 +148,7 @@ def _uncertain(context: WalkContext, sending: Sending) -> Iterator[Box]:
     network, journey = context.network, sending.journey(is_request=not context.answering)
     yield from (box for _, boxes in duplicates_on(network, journey) for box in boxes)
     yield from (box for reason in reasons_to_doubt(network, journey) for box in reason.packets)
+    yield from (box for reason in not_understood(context) for box in reason.packets)
     for stray in sending.strays():
         outport = stray.left.fields[OUTPORT]
         if context.answering and network.localnet_at(outport):

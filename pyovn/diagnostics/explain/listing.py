@@ -14,18 +14,19 @@ from pyovn.diagnostics.endpoints.groups import find_groups, grouped, machines_on
 from pyovn.diagnostics.endpoints.lookup import End
 from pyovn.diagnostics.endpoints.translations import aliases
 from pyovn.diagnostics.explain.answer import explain
-from pyovn.diagnostics.explain.notes import outdated, used_by
+from pyovn.diagnostics.explain.outdated import outdated, unchecked_hosts, used_by
 from pyovn.diagnostics.explain.question import PacketKind, Question, kind_of
 from pyovn.diagnostics.explain.result import Answer, Verdict
 from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
-from pyovn.diagnostics.explain.unknown import reviewed
-from pyovn.diagnostics.explain.verdict import NO, YES, of_any
-from pyovn.diagnostics.network.hosts import behind
+from pyovn.diagnostics.explain.unknown import Undecided, reviewed
+from pyovn.diagnostics.explain.verdict import NO, YES, of_any, undecided_by
+from pyovn.diagnostics.network.liveness import doubtful_hosts
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
 from pyovn.diagnostics.network.words import called, in_order
-from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, members, subtract, to_others
+from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, intersect, is_to_itself, members, subtract, tidy, to_others
 from pyovn.diagnostics.reach.traffic import ALL, as_traffic, describe
-from pyovn.diagnostics.reach.values import HOST, having
+from pyovn.diagnostics.reach.values import HOST, cases, having
+from pyovn.diagnostics.reach.walk import Step
 
 
 class TrafficLine(Value, frozen=True):
@@ -82,6 +83,8 @@ class TrafficTable(Value, frozen=True):
     """Traffic that passes in only one address family, although both endpoints have both."""
     notes: tuple[str, ...] = ()
     """Warnings about daemons that have not applied the latest changes, so that the table may not hold yet."""
+    unchecked: str = ""
+    """As in `Answer`."""
 
     @property
     def reached(self) -> bool:
@@ -97,7 +100,7 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
     """Follow all packets from one group to another. Raises `Unclear`."""
     doubts = reviewed(network, survey(network, *find_groups(network, source, destination), terms))
     parts = list(doubts)
-    doubts = {part: found + (_dropped_on_late_hosts(network, part) if terms.on_hosts else []) for part, found in doubts.items()}
+    doubts = {part: found + (_on_doubtful_hosts(network, part) if terms.on_hosts else []) for part, found in doubts.items()}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     passes = lines(network, parts, lambda part: subtract(part.reliable, unknown[part]))
     sometimes = lines(network, parts, lambda part: subtract(part.answered, [*part.reliable, *unknown[part]]) if part.at_risk else [])
@@ -117,21 +120,33 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
         lines(network, parts, lambda part: subtract(part.one_way, unknown[part])), lines(network, parts, blocked.__getitem__),
         example, tuple(in_order(unbound)), lines(network, parts, unknown.__getitem__),
         *single_families(network, parts), tuple(each.sentence for each in late),
+        unchecked_hosts(network, hosts_of_parts(parts)) if terms.on_hosts and verdict.reached else "",
     )  # fmt: skip
 
 
-def _dropped_on_late_hosts(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box], Answer]]:
-    """The packets that a host which is behind should drop, or whose replies it should. Each set has an example answer."""
-    results, late = [], behind(network)
-    if late:
-        for passage in part.passages:
-            for journey in passage.journeys:
-                drops = (step for step in journey.steps if not step.uuid)
-                lost = (box for step in drops for host in late for box in having(step.fields[HOST], host, -1, step.boxes)[0])
-                boxes = to_others(subtract(as_traffic(lost), part.answered))
-                if boxes and not (answer := explained(network, part, min(boxes), on_hosts=True)).certain:
-                    results.append((boxes, answer))
+def _on_doubtful_hosts(network: ReadNetwork, part: Reachability) -> Undecided:
+    """The packets that a doubtful host should drop, and those that pass only if it forwards them. Each set has an example answer."""
+    results: Undecided = []
+    for host in doubtful_hosts(network):
+        dropped, forwarded = list[Box](), list[Box]()
+        for step in _steps(part):
+            (forwarded if step.uuid else dropped).extend(as_traffic(having(step.fields[HOST], host, -1, step.boxes)[0]))
+        for boxes in map(to_others, (subtract(tidy(dropped), part.answered), intersect(tidy(forwarded), part.answered))):
+            if boxes and not (answer := explained(network, part, min(boxes), on_hosts=True)).certain:
+                reason = next(outdated(network, partial(frozenset.intersection, frozenset([host]))))
+                results.append((boxes, undecided_by(answer, reason) if answer.reached else answer))
     return results
+
+
+def _steps(part: Reachability) -> Iterator[Step]:
+    for passage in part.passages:
+        for journey in passage.journeys:
+            yield from journey.steps
+
+
+def hosts_of_parts(parts: Sequence[Reachability]) -> set[int]:
+    """The hosts that forward some of the packets."""
+    return {host for part in parts for step in _steps(part) for host, _ in cases(step.fields[HOST], step.boxes)}
 
 
 def single_families(network: ReadNetwork, parts: Sequence[Reachability]) -> tuple[tuple[TrafficLine, ...], tuple[TrafficLine, ...]]:

@@ -2,31 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Iterator
 
-from pyovn.catalogue.evidence import Evidence, Fate
 from pyovn.catalogue.reports import decode
 from pyovn.catalogue.tunnels import small_mtu, tunnel_overhead
-from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.endpoints.lookup import INTERNET, End
 from pyovn.diagnostics.explain.causes.hosts import own_tunnel, tunnels
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path
 from pyovn.diagnostics.explain.dhcp import without_lease
 from pyovn.diagnostics.explain.near_misses import near_miss
+from pyovn.diagnostics.explain.outdated import outdated_on_path
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.network.hosts import behind, is_compiled
-from pyovn.diagnostics.network.view import MACHINES, ReadNetwork
-from pyovn.diagnostics.network.words import in_order, nbctl
+from pyovn.diagnostics.network.view import MACHINES
+from pyovn.diagnostics.network.words import nbctl
 from pyovn.diagnostics.outside.machines import stated_ports
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterPortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
-NOT_COMPILED = "the southbound database lacks the latest changes; is ovn-northd running?"
 ETHERNET_MTU = 1500
 
 
@@ -35,7 +31,7 @@ def notes(question: Question) -> Iterator[str]:
     for end in (question.start, question.goal):
         if end.is_guessed:
             yield f"{end.name} has no IP address in the databases, so {end.addresses[0]} is assumed; give its address as {end.key}@ADDRESS"
-    is_placed = question.start.port or question.start.key == INTERNET.key or stated_ports(question.network, question.start)
+    is_placed = question.start.port or question.is_from_internet or stated_ports(question.network, question.start)
     if question.entry and not is_placed:
         yield f"{question.start.name} is not a VM of this network, so its packets are assumed to enter through {question.entry.name}"
     for name in sorted(without_lease(question.network, filter(None, (question.start.port, question.goal.port)))):
@@ -48,29 +44,6 @@ def notes(question: Question) -> Iterator[str]:
         yield from _narrow_tunnels(question)
         yield from (each.sentence for each in outdated_on_path(question))
         yield from _reports(question)
-
-
-def outdated_on_path(question: Question) -> Iterator[Evidence]:
-    """The `outdated` evidence for the path of a question."""
-    if question.on_hosts:
-        yield from outdated(question.network, lambda late: late & {table.host for leg in question.legs for table in leg.tables})
-
-
-def outdated(network: ReadNetwork, relevant: Callable[[frozenset[int]], frozenset[int]]) -> Iterator[Evidence]:
-    """The daemons that have not applied the latest `nb_cfg`, so that older flows are in effect. If any hosts are behind,
-    `relevant` selects those that matter.
-    """
-    if not is_compiled(network):
-        yield Evidence(NOT_COMPILED, fate=Fate.AT_RISK)
-    if (late := behind(network)) and (late := relevant(late)):
-        names = in_order(str(row.hostname or row.name) for row in map(network.chassis, late) if row)
-        fact = f"{some_of(names)} {'has' if len(names) == 1 else 'have'} not applied the latest changes"
-        yield Evidence(f"{fact}; is ovn-controller running there?", fate=Fate.AT_RISK)
-
-
-def used_by(network: ReadNetwork, ends: Collection[End], hosts: frozenset[int]) -> frozenset[int]:
-    """Those of the hosts that have one of these endpoints. An endpoint without a port may use any host."""
-    return hosts & {network.host_of(end.port) for end in ends if end.port} if all(end.port for end in ends) else hosts
 
 
 def _reports(question: Question) -> Iterator[str]:

@@ -16,6 +16,7 @@ from pyovn.diagnostics.endpoints.translations import translating
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.network.addresses import is_private, parse_address
 from pyovn.diagnostics.network.view import NORTHBOUND, ReadNetwork
+from pyovn.diagnostics.outside.machines import is_on_internet
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowest
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NAMES, as_echo, with_ports
@@ -104,6 +105,10 @@ class Question(Value, frozen=True):
         return INTERNET.key in (self.start.key, self.goal.key)
 
     @property
+    def is_from_internet(self) -> bool:
+        return is_on_internet(self.network, self.start)
+
+    @property
     def is_from_other_zone(self) -> bool:
         """Whether the first packet comes from another availability zone."""
         return self.entry is not None and self.entry.kind == "remote"
@@ -112,7 +117,7 @@ class Question(Value, frozen=True):
     def is_for_one_address(self) -> bool:
         """Whether the target was given by an address that the sender can use, so that its VIPs and NAT addresses do not count."""
         name = self.goal.name
-        return name in self.goal.addresses and not (self.start.key == INTERNET.key and is_private(name))
+        return name in self.goal.addresses and not (is_private(name) and self.is_from_internet)
 
     @property
     def legs(self) -> list[Leg]:

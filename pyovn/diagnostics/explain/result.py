@@ -91,6 +91,8 @@ class Answer(Value, frozen=True):
     """If the answer is *unknown*, the facts about the outside that would decide it."""
     always: bool | None = True
     """For a *yes*, whether it holds for every backend and route. None if that is unknown for some, and none is known to fail."""
+    unchecked: str = ""
+    """For a *yes*, a line about the hosts of the path for which nothing shows that they are alive."""
     awaits_twin: bool = False
     """Whether the twin could decide the answer, but was not allowed to run. Not in the JSON output."""
 

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
 from pyovn.core.value import replace
+from pyovn.diagnostics.checks.not_understood import not_understood
 from pyovn.diagnostics.clouds.needs import Allow, EnableDhcp
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.groups import single_end
@@ -16,12 +17,12 @@ from pyovn.diagnostics.explain.causes.machines import is_plugged_here, port_faul
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path, with_safe_fix
 from pyovn.diagnostics.explain.causes.permissions import HeldAcl, acl_above, acl_behind
 from pyovn.diagnostics.explain.dhcp import DHCP_REQUESTS
-from pyovn.diagnostics.explain.notes import outdated
+from pyovn.diagnostics.explain.outdated import outdated
 from pyovn.diagnostics.explain.packet_trace import tables_passed
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import PacketKind, Question
 from pyovn.diagnostics.explain.result import Answer, Hop
-from pyovn.diagnostics.explain.verdict import judged, of_any
+from pyovn.diagnostics.explain.verdict import NO, YES, judged, of_any, verdict_after
 from pyovn.diagnostics.network.addresses import PortAddress, is_within, mac_in
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.words import any_address, called, nbctl, place
@@ -131,7 +132,11 @@ def _losses(question: Question, port: LogicalPort, target: PortAddress, kind: Pa
     network, mac = question.network, mac_in(port.addresses)
     client = PartyMember(port, PortAddress(link_local(mac) if target.ipv6 else 0, target.ipv6, -1, mac))
     walk = sent_on_link(network, [client], target, kind.box(ipv6=target.ipv6), tracing=True)
-    if any(network.port_at(last.fields[OUTPORT]) is receiver for last in walk.delivered):
+    arrives = any(network.port_at(last.fields[OUTPORT]) is receiver for last in walk.delivered)
+    for each in not_understood(walk.context):
+        if not verdict_after([each], YES if arrives else NO).certain:
+            yield replace(each, fate=Fate.PERHAPS_LOST)
+    if arrives:
         return
     steps = tables_passed(network, walk.lost[0]) if walk.lost else ()
     for step in reversed(steps):

@@ -10,13 +10,13 @@ from typing import NamedTuple
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.groups import OUTSIDE, EndGroup, EndSet, ends_in
-from pyovn.diagnostics.endpoints.lookup import INTERNET, End, check_sender, is_one_vm, sending_port
+from pyovn.diagnostics.endpoints.lookup import End, check_sender, is_one_vm, sending_port
 from pyovn.diagnostics.endpoints.translations import aliases, is_inside_address, node_ports
 from pyovn.diagnostics.explain.question import PacketKind
 from pyovn.diagnostics.network.addresses import text_of
 from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import bridged_sender, node_of
-from pyovn.diagnostics.outside.machines import stated_ports, ways_in
+from pyovn.diagnostics.outside.machines import is_on_internet, stated_ports, uplinks_of, ways_in
 from pyovn.diagnostics.outside.places import exits_toward
 from pyovn.diagnostics.outside.zones import ports_toward_zone
 from pyovn.diagnostics.reach.parties import Party, PartyMember, member_of
@@ -25,7 +25,7 @@ from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, SOURCE_PORT, TARGET,
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NO_PORT, as_traffic
 from pyovn.diagnostics.reach.used_facts import UsedFact, used_facts
 from pyovn.diagnostics.reach.values import OUTPORT, cases
-from pyovn.diagnostics.reach.walk import Visits, WalkContext
+from pyovn.diagnostics.reach.walk import WalkContext, new_visits
 from pyovn.logical.lexer import quote
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
@@ -245,7 +245,7 @@ def _by_entry(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Sur
     alike: dict[tuple[object, ...], list[End]] = {}
     for sender in sorted(senders, key=lambda end: end.key):
         places = *stated_ports(network, sender), *ports_toward_zone(network, sender), *exits_toward(network, sender)
-        alike.setdefault((sender.key == INTERNET.key, *places), []).append(sender)
+        alike.setdefault((is_on_internet(network, sender), uplinks_of(network, sender), *places), []).append(sender)
     for some in alike.values():
         behind: dict[LogicalPort, list[End]] = {}
         for entries, end in (ways_in(network, some[0], end, is_translated=not terms.by_aliases) for end in targets):
@@ -262,13 +262,15 @@ def _parties(network: ReadNetwork, ends: EndSet, dimension: int, ipv6: bool, ent
     ranks: dict[tuple[int, bool], dict[int, PartyMember]] = {}
     for number, end in _numbered(network, ends).items():
         is_virtual = dimension == TARGET and is_inside_address(network, end)
+        is_internet = dimension == SENDER and is_on_internet(network, end)
         port = sending_port(network, end.port) if end.port and dimension == SENDER else end.port
         for rank, address in enumerate(end.family(ipv6=ipv6)):
-            ranks.setdefault((rank, port is end.port), {})[number] = member_of(end, address, port or entry, is_virtual=is_virtual)
+            ranks.setdefault((rank, port is end.port), {})[number] = member_of(
+                end, address, port or entry, is_internet=is_internet, is_virtual=is_virtual
+            )
     return [Party(network, dimension, members) for members in ranks.values()]
 
 
 @remembered
 def _passage(network: ReadNetwork, sender: Party, target: Party, terms: SurveyTerms) -> Passage:
-    visits: Visits | None = {} if network.memory.watching else None
-    return Passage(WalkContext(network, sender, target, terms.on_hosts, visits=visits, absent=terms.absent), terms.traffic)
+    return Passage(WalkContext(network, sender, target, terms.on_hosts, visits=new_visits(network), absent=terms.absent), terms.traffic)

@@ -7,7 +7,7 @@ from itertools import chain
 
 from pyovn.diagnostics.database.fetch import elements, present
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.endpoints.lookup import INTERNET, End, guest_addresses, owners
+from pyovn.diagnostics.endpoints.lookup import End, guest_addresses, owners
 from pyovn.diagnostics.endpoints.translations import (
     external_macs,
     is_inside_address,
@@ -28,7 +28,7 @@ from pyovn.diagnostics.network.addresses import (
 from pyovn.diagnostics.network.links import links
 from pyovn.diagnostics.network.view import MACHINES, NO_HOST, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.network.words import called
-from pyovn.diagnostics.outside.machines import addresses_elsewhere
+from pyovn.diagnostics.outside.machines import addresses_elsewhere, is_on_internet
 from pyovn.diagnostics.outside.routers import best_routes, external_gateways, routers_on, tenant_subnets, translates
 from pyovn.diagnostics.outside.segments import joined, l2_segment, physical_ports, segment_name
 from pyovn.diagnostics.reach.parties import member_of
@@ -233,7 +233,7 @@ class _Behavior:
             return False
         if goal.port is not None:
             return machine.name == called(goal.port) and machine.has_ip(packet.destination)
-        if goal.key == INTERNET.key and not self._has_route_from_internet(packet):
+        if is_on_internet(self._question.network, goal) and not self._has_route_from_internet(packet):
             return False
         is_translated = packet.destination != self._destination
         return machine.has_ip(packet.destination) and (is_translated or not is_inside_address(self._question.network, goal))

@@ -8,6 +8,7 @@ from typing import TypeAlias
 from pyovn.catalogue.evidence import Evidence, Fate, doubt
 from pyovn.core.value import replace
 from pyovn.diagnostics.checks.duplicates import duplicates_on
+from pyovn.diagnostics.checks.not_understood import not_understood
 from pyovn.diagnostics.endpoints.lookup import INTERNET, End, ips_of
 from pyovn.diagnostics.endpoints.translations import balanced, external_addresses
 from pyovn.diagnostics.explain.answer import explain, is_one_kind
@@ -52,6 +53,12 @@ def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = T
             if answer and not answer.certain and not answer.awaits_twin:
                 results.append((boxes, answer))
     return results
+
+
+def not_followed(network: ReadNetwork, part: Reachability) -> Undecided:
+    """The packets that may arrive or be lost because of something that pyovn does not understand."""
+    reasons = [(passage, each) for passage in part.passages for each in _effective(not_understood(passage.context), part.arrives)]
+    return _unknown(network, part, reasons)
 
 
 def reviewed(network: ReadNetwork, parts: Iterable[Reachability]) -> dict[Reachability, Undecided]:
@@ -102,7 +109,7 @@ def _unknown(network: ReadNetwork, part: Reachability, reasons: list[tuple[Passa
 
 
 def _reasons(network: ReadNetwork, passage: Passage) -> Iterator[Evidence]:
-    reasons: list[Evidence] = []
+    reasons = list(not_understood(passage.context))
     for journey in passage.journeys:
         reasons += (replace(each.faults[0], fate=Fate.UNKNOWN, packets=tuple(boxes)) for each, boxes in duplicates_on(network, journey))
         reasons += reasons_to_doubt(network, journey)

@@ -8,9 +8,10 @@ from pyovn.catalogue.tunnels import obstacles
 from pyovn.catalogue.upstream import runs_upstream
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.network.liveness import tunnel_fate
 from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, ReadNetwork, bridge_mappings
 from pyovn.schemas import nb, sb
-from pyovn.schemas.sb_settings import ChassisReports, PortOptions
+from pyovn.schemas.sb_settings import PortOptions
 
 
 def _private(network: ReadNetwork, chassis: sb.Chassis | Host) -> sb.ChassisPrivate:
@@ -28,31 +29,9 @@ def is_mapped(network: ReadNetwork, host: int, localnet: LogicalPort) -> bool:
     return all(report.subject != f"network:{name}" for report in decode(_private(network, chassis).external_ids))
 
 
-@remembered
-def behind(network: ReadNetwork) -> frozenset[int]:
-    """The hosts whose `nb_cfg` is behind. They are down, or still use older flows."""
-    wanted = max((row.sb_cfg for row in network.northbound.where(nb.NBGlobal)), default=0)
-    late = [row.name for row in network.southbound.where(sb.ChassisPrivate, columns="name nb_cfg") if row.nb_cfg < wanted]
-    return frozenset(network.host_number(row.uuid) for row in network.southbound.among(sb.Chassis, "name", late))
-
-
 def is_compiled(network: ReadNetwork) -> bool:
     """Whether `sb_cfg` has caught up with `nb_cfg`."""
     return all(row.sb_cfg >= row.nb_cfg for row in network.northbound.where(nb.NBGlobal))
-
-
-def is_bfd_down(network: ReadNetwork, near: Host, far: Host) -> bool:
-    """Whether either chassis reports that BFD is down on the tunnel between them."""
-    return _is_reported(network, near, far, ChassisReports.ovn_tunnels_down)
-
-
-def is_bfd_newly_down(network: ReadNetwork, near: Host, far: Host) -> bool:
-    return _is_reported(network, near, far, ChassisReports.ovn_tunnels_newly_down)
-
-
-def _is_reported(network: ReadNetwork, near: Host, far: Host, key: str) -> bool:
-    both = (near, far), (far, near)
-    return any(other.name in _private(network, one).external_ids.get(key, "").split(",") for one, other in both)
 
 
 def is_linked(network: ReadNetwork, datapath: str, near: int, far: int) -> bool:
@@ -69,7 +48,7 @@ def is_linked(network: ReadNetwork, datapath: str, near: int, far: int) -> bool:
 @remembered
 def _has_tunnel(network: ReadNetwork, near: int, far: int) -> bool:
     one, other = host_at(network, near), host_at(network, far)
-    return one is None or other is None or not (obstacles(one, other) or is_bfd_down(network, one, other))
+    return one is None or other is None or not (obstacles(one, other) or tunnel_fate(network, one.name, other.name))
 
 
 @remembered

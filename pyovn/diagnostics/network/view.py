@@ -133,6 +133,8 @@ class ReadNetwork:
         """Numbers the spoofing senders, as elements of the `SENDER` dimension. One endpoint can have several numbers."""
         self.steps = 0
         """A measure of work: the number of flows tried, with more weight for packet sets that consist of many `Box`es."""
+        self.unreadable_tests = 0
+        """How often packets have been tested against a text that does not parse."""
         self.chores: list[Callable[[], None]] = []
         """Functions to call periodically during a long analysis, for example to answer the servers' inactivity probes."""
         self._paused_at = 0

@@ -16,6 +16,7 @@ from pyovn.diagnostics.endpoints.translations import (
     balanced,
     distributed_addresses,
     external_addresses,
+    is_inside_address,
     router_port_for,
     seen_from_outside,
     translating,
@@ -26,7 +27,7 @@ from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, subnets, union
 from pyovn.diagnostics.network.ranges import RangeSet, exactly
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import node_of
-from pyovn.diagnostics.outside.places import inner_entries
+from pyovn.diagnostics.outside.places import exits_toward, inner_entries
 from pyovn.diagnostics.outside.routers import (
     best_routes,
     connected_routers,
@@ -48,7 +49,7 @@ def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool
     are its external addresses if `is_translated`, unless the sender is in another availability zone or on an inner physical network.
     """
     stated, is_translated = stated_ports(network, sender), is_translated and not _is_routed(network, sender, goal)
-    ports = stated or ports_toward_zone(network, sender) or inner_entries(network, sender, goal)
+    ports = [] if is_on_internet(network, sender) else stated or ports_toward_zone(network, sender) or inner_entries(network, sender, goal)
     if ports and (home := goal.port.datapath if goal.port else next(iter(translating(network, goal.key)), "")):
         far = distances(network, home)
         ports = sorted((port for port in ports if port.datapath in far), key=lambda port: far[port.datapath]) or stated
@@ -57,7 +58,7 @@ def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool
     if ports:
         return ports[:1], goal
     goal = seen_from_outside(network, goal) if is_translated else goal
-    entries = _entries_of_one_host(network, goal) or filter(None, [_entry_of(network, goal)])
+    entries = _entries_of_one_host(network, goal) or filter(None, [_entry_of(network, sender, goal)])
     return [each for entry in entries for each in _segments_for(network, entry, goal)], goal
 
 
@@ -69,9 +70,30 @@ def stated_ports(network: ReadNetwork, end: End) -> list[LogicalPort]:
     return ports_of_machine(network, machine) if machine else []
 
 
+@remembered
+def is_on_internet(network: ReadNetwork, end: End) -> bool:
+    """Whether an endpoint is `internet`, or a public address that neither the databases nor the user place anywhere else."""
+    if end.key == INTERNET.key:
+        return True
+    address = None if end.port or network.port(end.key) else parse_address(next(iter(end.addresses), ""))
+    if address is None or is_private(str(address)) or end.key in stated_machines(network) or is_inside_address(network, end):
+        return False
+    subnets_near = [own for _, own in router_addresses(network)]
+    subnets_near += (route.prefix for router in network.outside.router for route in routing_table(router) if route.prefix.mask)
+    is_inner = any(place.is_likely for place in exits_toward(network, end))
+    return not (is_inner or ports_toward_zone(network, end) or any(subnet.covers(address) for subnet in subnets_near))
+
+
+def uplinks_of(network: ReadNetwork, sender: End) -> frozenset[str]:
+    """The switches on which a router has the subnet of a sender without a port."""
+    addresses = list(filter(None, map(parse_address, sender.addresses))) if sender.key != INTERNET.key else []
+    ports = (network.port(name) for name, own in router_addresses(network) if any(map(own.covers, addresses))) if addresses else ()
+    return frozenset(side.datapath for port in ports if port and (side := network.peer(port)))
+
+
 def _is_routed(network: ReadNetwork, sender: End, goal: End) -> bool:
     """Whether the user has named the goal by an address to which a stated route leads from this sender."""
-    if not network.outside.router or goal.name not in goal.addresses or (sender.key == INTERNET.key and is_private(goal.name)):
+    if not network.outside.router or goal.name not in goal.addresses or (is_private(goal.name) and is_on_internet(network, sender)):
         return False
     prefixes = (route.prefix for router in network.outside.router for route in routing_table(router))
     return any(prefix.mask and prefix.covers(address_of(goal.name)) for prefix in prefixes)
@@ -116,8 +138,8 @@ def _owner_counts(network: ReadNetwork) -> Counter[int]:
     return Counter(own.ip for _, own in router_addresses(network))
 
 
-def _entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
-    """The port by which packets from a physical network enter for an endpoint."""
+def _entry_of(network: ReadNetwork, sender: End, goal: End) -> LogicalPort | None:
+    """The port by which packets from a physical network enter for an endpoint. Of several, that with the sender's subnet."""
     asked = parse_address(goal.addresses[0]) if goal.addresses else None
     near = list(external_addresses(network).get(str(asked), ()))
     # Packets for a VIP enter at the router that has it, even if the backend's own switch has a physical network.
@@ -132,7 +154,8 @@ def _entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
     # A tenant's VLAN can be as near to a router as its provider network.
     providers = (port for port in found if len(found) == 1 or is_provider_network(network, port.datapath))
     shared = (port for port in on_link if not is_routed_only_by_ovn(network, port.datapath))
-    return next(chain(shared, providers, on_link, found), None)
+    beside_sender = (port for port in found if len(found) > 1 and port.datapath in uplinks_of(network, sender))
+    return next(chain(beside_sender, shared, providers, on_link, found), None)
 
 
 @remembered

@@ -22,7 +22,7 @@ from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, PUBLIC, s
 from pyovn.diagnostics.network.ranges import RangeSet
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.leases import ON_LINK, leases
-from pyovn.diagnostics.outside.segments import Segment, physical_ports, toward_outside
+from pyovn.diagnostics.outside.segments import Segment, bridged, l2_segment, physical_ports, toward_outside
 from pyovn.schemas import nb, sb
 
 T = TypeVar("T")
@@ -105,8 +105,8 @@ def stated_routers(network: ReadNetwork, switch: str) -> list[Router]:
 @remembered
 def routes_onto(network: ReadNetwork, router: Router, switch: str) -> list[PhysicalRoute]:
     """The routes by which a router sends packets to a segment of a logical switch."""
-    segments = {network.segment(port) for port in network.localnets(switch)}
-    return [route for route in routing_table(router) if route.segment in segments]
+    segments = {l2_segment(network, port) for port in network.localnets(switch)}
+    return [route for route in routing_table(router) if bridged(network, route.segment) in segments]
 
 
 @remembered
@@ -130,9 +130,9 @@ def connected_routers(network: ReadNetwork, switch: str) -> list[Router]:
     """The user's routers on a logical switch's segments, and those that are connected to them."""
     found = list(stated_routers(network, switch))
     for router in found:
-        segments = {route.segment for route in routing_table(router)}
+        segments = {bridged(network, route.segment) for route in routing_table(router)}
         others = [other for other in network.outside.router if other not in found]
-        found += [other for other in others if any(route.segment in segments for route in routing_table(other))]
+        found += [other for other in others if any(bridged(network, route.segment) in segments for route in routing_table(other))]
     return found
 
 
@@ -260,8 +260,11 @@ def follow_routes(
 
 
 def _next_router(network: ReadNetwork, route: PhysicalRoute) -> Router | None:
+    if route.via is None:
+        return None
+    next_hop = route.via.ip, bridged(network, route.segment)
     for router in network.outside.router:
-        if route.via and any((own.source.ip, own.segment) == (route.via.ip, route.segment) for own in routing_table(router)):
+        if any((own.source.ip, bridged(network, own.segment)) == next_hop for own in routing_table(router)):
             return router
     return None
 

@@ -68,8 +68,9 @@ def segment_at(network: ReadNetwork, number: object) -> LogicalPort | None:
 
 @remembered
 def ports_on_segment(network: ReadNetwork, segment: Segment) -> list[LogicalPort]:
-    """The localnet and l2gateway ports that lead to a segment."""
-    return [port for ports in physical_ports(network).values() for port in ports if network.segment(port) == segment]
+    """The localnet and l2gateway ports that lead to a segment, or to one that is bridged to it. The former come first."""
+    ports = (port for ports in physical_ports(network).values() for port in ports if l2_segment(network, port) == bridged(network, segment))
+    return sorted(ports, key=lambda port: network.segment(port) != segment)
 
 
 def ports_of_machine(network: ReadNetwork, machine: Machine) -> list[LogicalPort]:
@@ -87,6 +88,10 @@ def joined(network: ReadNetwork, name: str) -> str:
     return next((entry.networks[0] for entry in network.outside.segment if name in entry.networks), name)
 
 
+def bridged(network: ReadNetwork, segment: Segment) -> Segment:
+    """The one name for all segments that are bridged to this one."""
+    return joined(network, segment[0]), segment[1]
+
+
 def l2_segment(network: ReadNetwork, port: LogicalPort) -> Segment:
-    name, vlan = network.segment(port)
-    return joined(network, name), vlan
+    return bridged(network, network.segment(port))

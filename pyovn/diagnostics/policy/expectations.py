@@ -14,11 +14,11 @@ from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, End, end_of, 
 from pyovn.diagnostics.endpoints.routes import vms_on_routes
 from pyovn.diagnostics.explain.absent_hosts import old_flows
 from pyovn.diagnostics.explain.answer import traffic_of
-from pyovn.diagnostics.explain.listing import TrafficLine, explained, lines, single_families
-from pyovn.diagnostics.explain.notes import outdated, used_by
+from pyovn.diagnostics.explain.listing import TrafficLine, explained, hosts_of_parts, lines, single_families
+from pyovn.diagnostics.explain.outdated import outdated, unchecked_hosts, used_by
 from pyovn.diagnostics.explain.result import Answer, Verdict
 from pyovn.diagnostics.explain.survey import Reachability, SurveyTerms, survey
-from pyovn.diagnostics.explain.unknown import is_stranger, may_be_outside, reviewed, undecided
+from pyovn.diagnostics.explain.unknown import is_stranger, may_be_outside, not_followed, reviewed, undecided
 from pyovn.diagnostics.explain.verdict import NO, UNKNOWN, YES
 from pyovn.diagnostics.network.addresses import PortAddress, parse_address
 from pyovn.diagnostics.network.errors import Unclear
@@ -28,7 +28,7 @@ from pyovn.diagnostics.outside.facts import missing_routes
 from pyovn.diagnostics.outside.guests import further_addresses, held_by, pairs_behind
 from pyovn.diagnostics.outside.segments import physical_ports, segment_name
 from pyovn.diagnostics.outside.zones import all_remote_ports
-from pyovn.diagnostics.policy.exposure import ExposureTerms, arrivals
+from pyovn.diagnostics.policy.exposure import ExposureTerms, arrivals, ways_not_followed
 from pyovn.diagnostics.policy.witness import Exposed, best_witness
 from pyovn.diagnostics.reach.forging import OUTSIDE_ROUTER
 from pyovn.diagnostics.reach.space import Box, subtract, to_others
@@ -160,7 +160,9 @@ def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], o
     only_ipv4, only_ipv6 = single_families(network, parts)
     limits = (SAMPLED,) if any(INTERNET in group.get(OUTSIDE, ()) for group in groups) else ()
     skipped = (NODE_PORTS,) if any(part.fails_from_node_ports for part in parts) else ()
-    zones = (OTHER_ZONES,) if any(part.crosses_zones() for part in parts) else ()
+    zones: tuple[str, ...] = (OTHER_ZONES,) if any(part.crosses_zones() for part in parts) else ()
+    unchecked = unchecked_hosts(network, hosts_of_parts(parts)) if on_hosts else ""
+    zones += (unchecked,) if unchecked else ()
     return replace(found, not_examined=(*limits, *skipped, *zones), only_ipv4=only_ipv4, only_ipv6=only_ipv6)
 
 
@@ -200,7 +202,10 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
         return plain
     if plain.result == OK and (doubt := _neighbor_to_host(network, expected, groups)):
         plain = CheckResult(expected.line, expected.text, UNCLEAR, doubt)
-    arrived = list(arrivals(network, ends_in(groups[0]), ends_in(groups[1]), ExposureTerms(expected.traffic, well_behaved)))
+    search = network, ends_in(groups[0]), ends_in(groups[1]), ExposureTerms(expected.traffic, well_behaved)
+    if plain.result == OK and (reason := next(ways_not_followed(*search), None)):
+        plain = CheckResult(expected.line, expected.text, UNCLEAR, reason.sentence)
+    arrived = list(arrivals(*search))
     sure = [each for each in arrived if not each.doubt]
     # For a path through an external router, prefer the example of `arrived`, which has a packet and continues to the receiver.
     is_routed_back = any(each.doubt == OUTSIDE_ROUTER for each in arrived)
@@ -239,10 +244,16 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
 
     The expectation fails only if a violation is certain. Otherwise it is unclear if the outcome of any packet is unknown.
     """
-    doubts = reviewed(network, parts) if expected.must else {part: undecided(network, part, needs_reply=False) for part in parts}
+    unread = {} if expected.must else {part: not_followed(network, part) for part in parts}
+    doubts = (
+        reviewed(network, parts) if expected.must else {part: unread[part] + undecided(network, part, needs_reply=False) for part in parts}
+    )
     parts = list(doubts)
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
-    wrong = {part: to_others(subtract(part.missing, unknown[part]) if expected.must else part.arrives) for part in parts}
+    if expected.must:
+        wrong = {part: to_others(subtract(part.missing, unknown[part])) for part in parts}
+    else:
+        wrong = {part: to_others(subtract(part.arrives, (box for boxes, _ in unread[part] for box in boxes))) for part in parts}
     failing = [part for part in parts if wrong[part]]
     if failing:
         example = explained(network, failing[0], min(wrong[failing[0]]), on_hosts=on_hosts)

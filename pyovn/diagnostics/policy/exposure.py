@@ -6,11 +6,15 @@ from collections.abc import Iterator
 from itertools import product
 from typing import NamedTuple
 
+from pyovn.catalogue.evidence import Evidence
+from pyovn.core.value import replace
+from pyovn.diagnostics.checks.not_understood import not_understood
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.groups import EndSet
 from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, End, sending_port
 from pyovn.diagnostics.endpoints.routes import router_addresses
+from pyovn.diagnostics.explain.verdict import NO, verdict_after
 from pyovn.diagnostics.network.addresses import PROTOCOLS, UNKNOWN_MAC, PortAddress, addresses_in, allowed_by, mac_in, parse_address
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, PUBLIC, subnets, union
 from pyovn.diagnostics.network.ranges import RangeSet, exactly
@@ -26,7 +30,7 @@ from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.physical import vm_addresses
-from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, Box, divide, members, spread, tidy
+from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, Box, divide, intersect, members, spread, subtract, tidy
 from pyovn.diagnostics.reach.traffic import ANY_PORT, OTHERS, is_ping
 from pyovn.diagnostics.reach.values import OUTPORT, is_chosen, number_at, within
 from pyovn.logical.port_security import entries_in_effect
@@ -72,16 +76,32 @@ def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expo
         attack = _attack(network, senders, targets, terms, ipv6)
         if attack is None:
             continue
-        ends = _plan(network, senders, targets, terms, ipv6).senders
+        ends, unread = _plan(network, senders, targets, terms, ipv6).senders, _not_understood(attack)
         for target, packets, doubt in _at_targets(attack, targets, terms):
             elements = members(spread(packets.boxes, SENDER))
             own = sum(1 << element for element in elements if _is_same(ends[element], target, attack.watch, packets))
             boxes = tidy(_asked(packets.copy(divide(packets.boxes, SENDER, own)[1]), terms.traffic))
+            for reason in unread:
+                if doubted := intersect(boxes, reason.packets):
+                    yield Arrival(attack, ends, target, packets.copy(doubted), reason.sentence)
+                    boxes = subtract(boxes, doubted)
             sure = [] if doubt else headers.certain(boxes, ipv6=ipv6)
             if sure:
                 yield Arrival(attack, ends, target, packets.copy(sure))
             if boxes:
                 yield Arrival(attack, ends, target, packets.copy(boxes), doubt or DATAPATHS)
+
+
+def ways_not_followed(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms) -> Iterator[Evidence]:
+    """The things that pyovn does not understand, and that may let further packets of the senders arrive."""
+    for ipv6 in (False, True):
+        if attack := _attack(network, senders, targets, terms, ipv6):
+            yield from (reason for reason in _not_understood(attack) if not verdict_after([reason], NO).certain)
+
+
+def _not_understood(attack: Attack) -> list[Evidence]:
+    reasons = not_understood(attack.context)
+    return [replace(each, packets=tuple(box[: headers.DIMENSIONS] for box in each.packets)) for each in reasons]
 
 
 def _is_same(sender: End, target: End, watch: Watch, packets: PacketSet) -> bool:

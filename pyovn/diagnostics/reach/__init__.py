@@ -14,6 +14,6 @@ tables that only test and set registers. `physical.py` models tunnels and physic
 - Ordinary VMs (`exchange.py`) choose a route (`routing.py`), resolve their next hop, send, and reply. `passage.py` collects the result.
 - Spoofing VMs (`forging.py`) choose every header field (`headers.py`), and replies are not followed.
 
-`used_facts.py` lists the facts about the outside on which a result rests. A flow that does not
-parse matches nothing, as in ovn-controller. An analysis that would be too large raises `Undecidable`.
+`used_facts.py` lists the facts about the outside on which a result rests. A flow that does not parse matches nothing, and is recorded
+in `WalkContext.unparsed`. An analysis that would be too large raises `Undecidable`.
 """

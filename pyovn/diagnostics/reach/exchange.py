@@ -38,7 +38,7 @@ from pyovn.diagnostics.reach.space import (
 )
 from pyovn.diagnostics.reach.ties import Tie
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at, within
-from pyovn.diagnostics.reach.walk import SetWalk, Step, WalkContext
+from pyovn.diagnostics.reach.walk import SetWalk, Step, WalkContext, new_visits
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
 
@@ -107,7 +107,7 @@ def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
 def sent_on_link(network: ReadNetwork, clients: list[PartyMember], server: PortAddress, traffic: Box, *, tracing: bool = False) -> SetWalk:
     """Send requests from VMs of one switch straight to a server's MAC address."""
     parties = Party(network, SENDER, dict(enumerate(clients, 1))), Party(network, TARGET, {0: PartyMember(None, server)})
-    context = WalkContext(network, *parties, tracing=tracing)
+    context = WalkContext(network, *parties, tracing=tracing, visits=new_visits(network))
     packets = _first_packets(context, [traffic])
     packets.fields[slot.ETH_DST] = server.mac
     return SetWalk(context, [packets])

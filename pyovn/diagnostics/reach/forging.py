@@ -22,7 +22,7 @@ from pyovn.diagnostics.network.prefixes import ANY_ADDRESS
 from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, Undecidable, exactly
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PAIRED, ReadNetwork
 from pyovn.diagnostics.outside.inward import forwarded_between, routes_with_vms
-from pyovn.diagnostics.outside.segments import physical_ports
+from pyovn.diagnostics.outside.segments import l2_segment, physical_ports
 from pyovn.diagnostics.reach import exchange, headers
 from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flows import TableId
@@ -34,7 +34,7 @@ from pyovn.diagnostics.reach.parties import Party, PartyMember
 from pyovn.diagnostics.reach.physical import attachments, is_foreign
 from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, Divided, divide, members, spread, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, having, is_chosen, number_at, within
-from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, merged
+from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, merged, new_visits
 from pyovn.logical.sets import Range, contains
 from pyovn.logical.tables import Pipeline
 from pyovn.ovsdb.row import replace as row_with
@@ -174,16 +174,16 @@ class ForgedWalk(SetWalk):
             if doubtful.boxes:
                 self._try(row_with(flow, match=match), doubtful, doubtful.boxes)
 
-    def _split(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> Divided:
-        """Like `SetWalk._split`, but flows cannot match the L4 ports of fragments, unless they read the ports from conntrack."""
+    def _test(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> Divided:
+        """Like `SetWalk._test`, but flows cannot match the L4 ports of fragments, unless they read the ports from conntrack."""
         if not _tests_transport(flow.match):
-            return super()._split(flow, packets, boxes)
+            return super()._test(flow, packets, boxes)
         if packets.fields[slot.CT_STATE] and self.network.is_translated(flow):
             return match_predicate(flow.match)(self.network, packets.as_tracked(), boxes)
         whole, fragments = having(packets.fields[slot.NW_FRAG], 0, slot.FRAG_ANY, boxes)
-        inside, outside = super()._split(flow, packets, whole)
+        inside, outside = super()._test(flow, packets, whole)
         for is_later, some in enumerate(having(packets.fields[slot.NW_FRAG], 0, slot.FRAG_LATER, fragments)):
-            more, less = super()._split(flow, _as_fragment(packets, is_later=bool(is_later)), some) if some else ([], [])
+            more, less = super()._test(flow, _as_fragment(packets, is_later=bool(is_later)), some) if some else ([], [])
             inside, outside = inside + more, outside + less
         return (tidy(inside), tidy(outside)) if inside else ([], boxes)
 
@@ -256,9 +256,7 @@ class Attack:
         self._party = Party(network, SENDER, {element: each.member for element, each in spoofers.items()})
         nobody = Party(network, TARGET, {0: PartyMember(None, PortAddress(0, watch.ipv6, 0))})
         watched = {name: addresses.ranges() for name, addresses in watch.ports.items()}
-        context = WalkContext(
-            network, self._party, nobody, tracing=tracing, visits={} if network.memory.watching else None, watched=watched
-        )
+        context = WalkContext(network, self._party, nobody, tracing=tracing, visits=new_visits(network), watched=watched)
         self.context, limit = context, network.steps + max_steps
         self.delivered: list[PacketSet] = []
         self.reflected: list[PacketSet] = []
@@ -326,7 +324,11 @@ class Attack:
         for ports in physical_ports(network).values():
             for other in ports:
                 boxes = self._not_sent_directly(other, outsiders, packets.boxes)
-                if other.kind == "localnet" and network.segment(other) == network.segment(port) and not is_foreign(network, other, mac):
+                if (
+                    other.kind == "localnet"
+                    and l2_segment(network, other) == l2_segment(network, port)
+                    and not is_foreign(network, other, mac)
+                ):
                     # Always follow frames that a router has addressed to some other VM, which may forward them.
                     beside = boxes if is_chosen(mac) or mac in _listeners(network, other.datapath, self._watched) else packets.boxes
                     if beside:

@@ -36,7 +36,7 @@ _IN_LABEL = re.compile(r"\bct_label\.(blocked|natted|skip_snat|force_snat|ecmp_r
 
 @lru_cache(maxsize=KEPT)
 def match_predicate(match: str) -> Predicate:
-    """The predicate for a match. A match that ovn-controller cannot parse matches nothing."""
+    """The predicate for a match. A match that does not parse matches nothing."""
     parts = sorted(conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)), key=_cost)
     later = list(map(_later, parts))
     if groups := optional_groups(match):
@@ -44,10 +44,30 @@ def match_predicate(match: str) -> Predicate:
     return every(later if "$" in parts[0] or "@" in parts[0] else [_plain(parts[0]), *later[1:]])
 
 
-@lru_cache(maxsize=KEPT)
+def _unreadable(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+    """The predicate for a text that does not parse. The count lets a walk notice that, without a cost for all other flows."""
+    network.unreadable_tests += 1
+    return [], boxes
+
+
 def is_unreadable(match: str) -> bool:
-    """Whether a part of a match fails to parse. Parts with sets or template variables are not checked."""
-    return any(_plain(part) is NEVER for part in conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)) if part != "0" and not {*"$@^"} & {*part})
+    """Whether a part of a match fails to parse, whatever its sets contain. Parts with template variables are not checked."""
+    return any(_is_unreadable_part(part) for part in conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)) if "^" not in part)
+
+
+@lru_cache(maxsize=KEPT)
+def _is_unreadable_part(part: str) -> bool:
+    sets: dict[str, dict[str, Sequence[str]]] = {"$": {}, "@": {}}
+    for sign, name in _SET.findall(part):
+        sets[sign][name] = []
+    return _parsed(part, Scope(sets["$"], sets["@"])) is _unreadable
+
+
+@lru_cache(maxsize=KEPT)
+def readable_predicate(match: str) -> Predicate:
+    """The predicate for the packets that a match may select: those that satisfy all of its parts that parse."""
+    parts = [part for part in conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)) if not _is_unreadable_part(part)]
+    return every([_later(part) for part in parts]) if parts else ALWAYS
 
 
 def _later(part: str) -> Predicate:
@@ -152,7 +172,7 @@ def _parsed(part: str, scope: Scope) -> Predicate:
     try:
         return predicate_of(annotate(parse(part, scope), scope))
     except LogicalError:
-        return NEVER
+        return _unreadable
 
 
 @remembered
@@ -171,7 +191,9 @@ def _named(network: ReadNetwork, part: str, datapath_key: int, host: int) -> Pre
             sets[sign][name] = []
     if (simple := _IN_SET.fullmatch(part)) and (predicate := _in_addresses(simple[1], simple[2], tuple(sets["$"].get(simple[3], ())))):
         return predicate
-    return _parsed(part, Scope(sets["$"], sets["@"]))
+    predicate = _parsed(part, Scope(sets["$"], sets["@"]))
+    # ovn-controller is known to ignore a flow whose address set is missing, or has a member that does not fit.
+    return NEVER if predicate is _unreadable and not _is_unreadable_part(part) else predicate
 
 
 @lru_cache(maxsize=256)
@@ -199,4 +221,4 @@ def actions_of(text: str, pipeline: Pipeline, table: int) -> tuple[tuple[Action,
         actions, needs = parse_actions(_IN_LABEL.sub(r"ct_mark.\1", text), ActionContext(pipeline, table))
         return actions, ALWAYS if needs is None else predicate_of(annotate(needs))
     except LogicalError:
-        return (), NEVER
+        return (), _unreadable

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from pyovn.core.value import Value
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.endpoints.lookup import INTERNET, End
+from pyovn.diagnostics.endpoints.lookup import End
 from pyovn.diagnostics.network.addresses import (
     UNKNOWN_MAC,
     PortAddress,
@@ -85,9 +85,9 @@ def _is_entitled(member: PartyMember) -> bool:
     return is_listed or not entries_in_effect(security)
 
 
-def member_of(end: End, address: str, port: LogicalPort | None, *, is_virtual: bool = False) -> PartyMember:
+def member_of(end: End, address: str, port: LogicalPort | None, *, is_internet: bool = False, is_virtual: bool = False) -> PartyMember:
     """Convert an endpoint with one of its addresses to a member of a `Party`."""
     asked = parse_address(address, mac_in((*end.port.addresses, *end.port.security)) if end.port else UNKNOWN_MAC)
     assert asked is not None, address
     own = next((each for each in addresses_in(end.port.addresses) if each.ip == asked.ip), asked) if end.port else asked
-    return PartyMember(port, own, end.key == INTERNET.key, is_virtual)
+    return PartyMember(port, own, is_internet, is_virtual)

@@ -23,6 +23,7 @@ from pyovn.diagnostics.endpoints.translations import external_macs
 from pyovn.diagnostics.network.addresses import MULTICAST_BIT, UNKNOWN_MAC, PortAddress, addresses_in, mac_in, text_of
 from pyovn.diagnostics.network.hosts import is_mapped
 from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, PAIRED, ReadNetwork, segment_of
+from pyovn.diagnostics.outside.segments import bridged, l2_segment
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import on_segments
 from pyovn.diagnostics.reach.space import Box, divide, subtract, tidy
@@ -124,10 +125,10 @@ class Attachment(NamedTuple):
 
 @remembered
 def attachments(network: ReadNetwork, segment: tuple[str, int]) -> list[Attachment]:
-    """The logical switches on `segment`, which is a physical network and a VLAN."""
+    """The logical switches on `segment`, which is a physical network and a VLAN, and on the segments that are bridged to it."""
     localnets = sorted(network.southbound.where(sb.PortBinding, "type", "localnet"), key=attrgetter("logical_port"))
     network.southbound.note(sb.PortBinding, "logical_port", localnets)
-    found = {row.logical_port: row.datapath for row in localnets if segment_of(row) == segment}
+    found = {row.logical_port: row.datapath for row in localnets if bridged(network, segment_of(row)) == bridged(network, segment)}
     # Read only the columns with addresses, because ovn-kubernetes has a switch on the segment for each host.
     rows = network.southbound.among(sb.PortBinding, "datapath", list(dict.fromkeys(found.values())), columns=_ADDRESS_COLUMNS)
     sides = {PortOptions.peer(row.options): row.datapath for row in rows if row.type in PAIRED}
@@ -214,7 +215,7 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
     # Also follow the remaining frames to the receiver's switch, because the receiver may have addresses that are in no database.
     if outside:
         for port, machines in on_segments(network, context.receiver).items():
-            if network.segment(port) == network.segment(localnet):
+            if l2_segment(network, port) == l2_segment(network, localnet):
                 # The frames for an external next hop are not for the receiver.
                 hops = next_hops(network, packets)
                 direct = within(packets.destination, merge((hop, hop) for hop in hops), outside)[0] if hops else outside

@@ -22,7 +22,7 @@ from pyovn.diagnostics.network.view import ANY_HOST, ReadNetwork
 from pyovn.diagnostics.reach import connections as ct
 from pyovn.diagnostics.reach.conjuncts import KEPT
 from pyovn.diagnostics.reach.flows import TableId, tables_in
-from pyovn.diagnostics.reach.matches import actions_of, groups_of, match_predicate
+from pyovn.diagnostics.reach.matches import actions_of, groups_of, match_predicate, readable_predicate
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import Party
 from pyovn.diagnostics.reach.segments import on_other_segment
@@ -75,6 +75,19 @@ class Step(NamedTuple):
         return self.fields[slot.IPV6_DST if self.fields[slot.ETH_TYPE] == ETH_IPV6 else slot.NW_DST]
 
 
+class Unparsed(NamedTuple):
+    """A flow whose match or actions do not parse, and the packets that it may apply to."""
+
+    datapath: Datapath
+    flow: sb.LogicalFlow
+    boxes: list[Box]
+
+
+def new_visits(network: ReadNetwork) -> Visits | None:
+    """The record of a new `WalkContext`. It is needed to follow changes, and to find the rows of a newer release on a path."""
+    return {} if network.memory.watching or network.newer_release else None
+
+
 @lru_cache(maxsize=KEPT)
 def is_forwarding(actions: str) -> bool:
     """Whether a flow outputs or routes packets, or chooses among logical or L4 destination ports."""
@@ -102,6 +115,8 @@ class WalkContext(Value, frozen=True):
     """For spoofing senders: the ports that their packets must not reach, each with the addresses for which its VM answers ARP."""
     absent: frozenset[int] = frozenset()
     """Hosts that are assumed to be down."""
+    unparsed: list[Unparsed] = []  # noqa: RUF012
+    """The flows that all walks with this context have had to leave out."""
 
     def turned(self) -> WalkContext:
         """The context for the replies."""
@@ -238,6 +253,13 @@ class SetWalk:
 
     def _split(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> Divided:
         """Divide packets by whether they match a flow."""
+        count = self.network.unreadable_tests
+        divided = self._test(flow, packets, boxes)
+        if self.network.unreadable_tests != count and (possible := readable_predicate(flow.match)(self.network, packets, boxes)[0]):
+            self.context.unparsed.append(Unparsed(packets.datapath, flow, possible))
+        return divided
+
+    def _test(self, flow: sb.LogicalFlow, packets: PacketSet, boxes: list[Box]) -> Divided:
         matches = match_predicate(flow.match)
         if not self.network.is_translated(flow):
             return matches(self.network, packets, boxes)
@@ -263,8 +285,11 @@ class SetWalk:
             self.go_on(self._matched(flow, packets, inside if outside else boxes))
             return outside
         actions, needs = actions_of(flow.actions, packets.pipeline, packets.table)
+        count = self.network.unreadable_tests
         inside, unfit = needs(self.network, packets, inside)
         if not inside:
+            if self.network.unreadable_tests != count:
+                self.context.unparsed.append(Unparsed(packets.datapath, flow, unfit))
             return boxes
         matched = self._matched(flow, packets, inside if outside or unfit else boxes)
         if matched.fields[HOST] == ANY_HOST and (resident := RESIDENT.search(flow.match)):

@@ -24,6 +24,9 @@ class NodeAccess(HostAccess):
     def database(self, schema: ModuleType, name: str) -> Local:
         return read_database(self._run.node, schema, name)
 
+    def now(self) -> float:
+        return self.system().now()
+
     def system(self) -> NodeSystem:
         return NodeSystem(self._run.node)
 

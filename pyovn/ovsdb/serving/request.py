@@ -19,6 +19,7 @@ from pyovn.ovsdb.protocol import lookahead, own_rows
 from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode_json
 from pyovn.ovsdb.protocol.undecoded import Undecoded
 from pyovn.ovsdb.protocol.wire import operation_from_json, outcome_to_json
+from pyovn.ovsdb.serving import watchers
 from pyovn.ovsdb.serving.guards import Guarded
 from pyovn.ovsdb.serving.lookahead import look_ahead
 from pyovn.ovsdb.serving.monitor import Form, View, changes_between, sorted_json, view_of, view_with_conditions
@@ -347,6 +348,10 @@ def _lock_name(request: Request) -> str:
     return str(params[0])
 
 
+def _list_watched(server: ServerState, session: Session, request: Request) -> Any:
+    return watchers.list_watched(_served(server, session, request), request.params)
+
+
 def _served(server: ServerState, session: Session, request: Request) -> Served:
     """The database that the first parameter names."""
     params, method = request.params, request.method
@@ -371,6 +376,7 @@ METHODS: dict[str, Callable[[ServerState, Session, Request], Any]] = {
     "transact": _transact,
     own_rows.METHOD: _omit_own_rows,
     lookahead.METHOD: _look_ahead,
+    watchers.METHOD: _list_watched,
     "convert": _convert,
     "monitor": _monitor,
     "monitor_cond": _monitor_cond,

@@ -215,3 +215,7 @@ def _alarm(number: int, _frame: object) -> None:
     sys.stderr.flush()
     signal.signal(number, signal.SIG_DFL)
     signal.raise_signal(number)
+
+
+def time_of_day() -> float:
+    return time.time()

@@ -167,6 +167,7 @@ _PARTS = (
     ),
     Heading("OVSDB-SERVER"),
     Paragraph("The additional request `look_ahead` follows a chain of rows in one round trip, for `ovn-controller`'s monitor conditions."),
+    Paragraph("The additional request `list_watched` tells `pyovn why` and `pyovn doctor` which hosts have a session."),
     Paragraph(
         "If two backup servers are set to replicate from each other, both report `connecting` until you promote one. Upstream servers "
         "do replicate in that case, so an empty or outdated file can overwrite the current one."

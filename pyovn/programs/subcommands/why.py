@@ -10,6 +10,7 @@ from pyovn.cli.client import CommandError
 from pyovn.cli.why.invocation import HostAccess
 from pyovn.programs.client import blocking, compiler
 from pyovn.programs.client.ctl import connect, read_file
+from pyovn.programs.client.ctl_client import time_of_day
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -47,6 +48,9 @@ class ThisHost(HostAccess):
         from pyovn.programs.client.local_system import LocalSystem
 
         return LocalSystem(DAEMON_TIMEOUT_S)
+
+    def now(self) -> float:
+        return time_of_day()
 
     def is_hung(self, remote: str) -> bool:
         try:

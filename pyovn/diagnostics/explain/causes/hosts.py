@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from itertools import pairwise
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
-from pyovn.catalogue.hosts import missing_bridge, unmapped
+from pyovn.catalogue.hosts import Host, missing_bridge, unmapped
 from pyovn.catalogue.placement import GATEWAYS, Gateway, is_registered, without_host
 from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.core.listing import some_of
@@ -18,7 +18,8 @@ from pyovn.diagnostics.explain.absent_hosts import is_stranded, needs_tunnel
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_bfd_down, is_bfd_newly_down, is_mapped
+from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_mapped
+from pyovn.diagnostics.network.liveness import CHECK_COMMAND, is_starting, tunnel_fate, witnesses_of_death
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, on_host
 from pyovn.diagnostics.reach.physical import is_vxlan
@@ -181,14 +182,29 @@ def _tunnel(question: Question, near: int, far: int) -> Iterator[Evidence]:
         yield tunnel_fault(kind, first, second, all_hosts(network))
     if fault := loopback_endpoint(first, second) or loopback_endpoint(second, first):
         yield fault
-    own = filter(None, (own_tunnel(question, near, far), own_tunnel(question, far, near)))
-    if is_bfd_down(network, first, second) or any(row.bfd_status.get("state") == "down" for row in own):
-        ends = " and ".join(f"{host.title} ({some_of(sorted(host.ips))})" for host in (first, second))
-        types = "/".join(sorted(first.types))
-        fact = f"BFD is down on the tunnel between {ends}: a host is down, its address is wrong, or a firewall drops {types}"
-        is_recent = is_bfd_newly_down(network, first, second)
-        yield Evidence(
-            fact, Row("Chassis", second.title, "encaps"), (on_host("ovs-appctl bfd/show", first.title),), fate=lost_if(not is_recent)
-        )
-        if is_recent:
-            yield Evidence("the BFD session may merely be starting; ask again in a few seconds", fate=Fate.PERHAPS_LOST)
+    for host in (first, second):
+        if witnesses := witnesses_of_death(network, host.name):
+            titles = sorted(each.title for each in all_hosts(network) if each.name in witnesses)
+            fact = f"{host.title} is down or cut off: it has no session with the southbound database"
+            yield Evidence(f"{fact}, and BFD is down between it and {some_of(titles)}", host.column("encaps"))
+            return
+    yield from _bfd(question, near, far, first, second)
+
+
+def _bfd(question: Question, near: int, far: int, first: Host, second: Host) -> Iterator[Evidence]:
+    """The evidence if the hosts report that BFD is down between them, or if the switch of this machine shows that."""
+    network, own = question.network, filter(None, (own_tunnel(question, near, far), own_tunnel(question, far, near)))
+    fate = tunnel_fate(network, first.name, second.name)
+    is_new = fate is not None and is_starting(network, first.name, second.name)
+    if not is_new and any(row.bfd_status.get("state") == "down" for row in own):
+        fate = Fate.LOST
+    if fate is None:
+        return
+    ends = " and ".join(f"{host.title} ({some_of(sorted(host.ips))})" for host in (first, second))
+    types = "/".join(sorted(first.types))
+    fact = f"BFD is down on the tunnel between {ends}: a host is down, its address is wrong, or a firewall drops {types}"
+    yield Evidence(fact, Row("Chassis", second.title, "encaps"), (on_host("ovs-appctl bfd/show", first.title),), fate)
+    if is_new:
+        yield Evidence("the BFD session may merely be starting; ask again in a few seconds", fate=Fate.PERHAPS_LOST)
+    elif fate is not Fate.LOST:
+        yield Evidence(f"only one host reports that, and nothing shows that it is alive; `{CHECK_COMMAND}` checks that", fate=fate)

@@ -27,7 +27,7 @@ from pyovn.diagnostics.explain.causes.outside import (
 from pyovn.diagnostics.explain.causes.permissions import arp_blocked
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.network.hosts import behind
+from pyovn.diagnostics.network.liveness import doubtful_hosts
 from pyovn.diagnostics.network.words import nbctl
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.northd.pipeline import Stage
@@ -96,9 +96,9 @@ def _on_path(question: Question) -> Iterator[Evidence]:
 
 
 def _dropped(question: Question, leg: Leg) -> Evidence:
-    """The cause of a drop. It is not certain on a host that is behind, because that host may still have older flows."""
+    """The cause of a drop. It is not certain on a doubtful host, because that host may still have older flows."""
     cause = dropped(question, leg)
-    is_outdated = question.on_hosts and bool(leg.tables) and not leg.departed and leg.tables[-1].host in behind(question.network)
+    is_outdated = question.on_hosts and bool(leg.tables) and not leg.departed and leg.tables[-1].host in doubtful_hosts(question.network)
     return replace(cause, fate=Fate.PERHAPS_LOST) if is_outdated else cause
 
 

@@ -10,7 +10,7 @@ from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Masquerade, Publish
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
-from pyovn.diagnostics.endpoints.lookup import INTERNET, gateways_of_one_host, ips_of
+from pyovn.diagnostics.endpoints.lookup import gateways_of_one_host, ips_of
 from pyovn.diagnostics.endpoints.translations import balanced, external_addresses, is_inside_address
 from pyovn.diagnostics.explain.causes.route_commands import network_of
 from pyovn.diagnostics.explain.packet_trace import Leg
@@ -42,10 +42,10 @@ def unknown_outside(question: Question) -> Iterator[Evidence]:
     if question.start.port is not None:
         return
     port, address = question.goal.port, next(iter(question.goal.family(ipv6=question.ipv6)), "")
-    if question.start.key != INTERNET.key or not is_private(address) or (question.there and question.there.next_hop == address):
+    if not is_private(address) or not question.is_from_internet or (question.there and question.there.next_hop == address):
         return
     if port is None or address not in ips_of(port):
-        yield Evidence(f"{address} is a private address, to which the internet has no route; name an external machine by its address")
+        yield Evidence(f"{address} is a private address, to which the internet has no route; name a machine on a physical network")
     elif vips := _forwarding_vips(question, address):
         yield Evidence(
             f"{address} is a private address; a load balancer forwards {some_of(vips)} to it, so ask about that address and port"

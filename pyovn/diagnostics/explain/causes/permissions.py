@@ -17,6 +17,7 @@ from pyovn.diagnostics.network.addresses import allowed_by, parse_address, text_
 from pyovn.diagnostics.network.stages import ACL_EVAL, REFUSING
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES
 from pyovn.diagnostics.network.words import CIDR, called, nbctl, nbctl_rule, place
+from pyovn.diagnostics.outside.machines import is_on_internet
 from pyovn.diagnostics.reach.flows import tables_in
 from pyovn.diagnostics.reach.mac_hosts import host_of_mac
 from pyovn.diagnostics.reach.matches import is_unreadable
@@ -209,7 +210,7 @@ def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
     port, is_reply = _port_at(question, leg, last), leg is question.back and leg.resolved
     is_tracked = port.kind in MACHINES and any(each.packet[slot.CT_STATE] for each in leg.tables if each.datapath is last.datapath)
     # But a stateless rule for the replies of the whole internet would be worse.
-    is_tracked |= port.kind in MACHINES and question.goal.key == INTERNET.key
+    is_tracked |= port.kind in MACHINES and is_on_internet(question.network, question.goal)
     is_turned = is_reply and is_tracked
     side, far = ("inport", "dst") if (acl.direction == "from-lport") != is_turned else ("outport", "src")
     packet = last.packet.copy()

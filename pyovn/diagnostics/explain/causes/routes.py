@@ -8,7 +8,7 @@ from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
-from pyovn.diagnostics.endpoints.lookup import INTERNET, ips_of
+from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes import route_commands as commands
 from pyovn.diagnostics.explain.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
 from pyovn.diagnostics.explain.causes.balancing import missing_backend
@@ -129,7 +129,7 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
         if back.possible:
             fact += f", and the databases do not show whether a router there has a route to {address}"
             return Evidence(fact, fate=Fate.PERHAPS_LOST, missing=missing)
-        hint = "" if question.start.key == INTERNET.key else f"; `pyovn why internet {address} {question.traffic}` shows the way in"
+        hint = "" if question.is_from_internet else f"; `pyovn why internet {address} {question.traffic}` shows the way in"
         return Evidence(f"{fact}, and would not arrive even if a router there had a route to {address}{hint}")
     if missing and leg.seen_destination not in ips_of(port) and may_use(port, address_of(leg.seen_destination)):
         return Evidence(f"{what} goes to {where}, whose VM may have {leg.seen_destination}", fate=Fate.PERHAPS_LOST, missing=missing)

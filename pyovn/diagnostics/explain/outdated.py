@@ -1,0 +1,64 @@
+"""The daemons that may be down or may have older flows, so that the databases do not show how they treat packets."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator
+
+from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.hosts import runs_controller
+from pyovn.core.listing import some_of
+from pyovn.diagnostics.endpoints.lookup import End
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.hosts import is_compiled
+from pyovn.diagnostics.network.liveness import BEHIND, CHECK_COMMAND, REPORTED_DOWN, SILENT, doubtful_hosts, is_alive
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import in_order
+
+NOT_COMPILED = "the southbound database lacks the latest changes; is ovn-northd running?"
+_SENTENCES = {
+    BEHIND: "{hosts} {has} not applied the latest changes; is ovn-controller running there?",
+    SILENT: "{hosts} {has} no session with the southbound database; is the host up, and ovn-controller running there?",
+    REPORTED_DOWN: "another host reports that BFD to {hosts} is down; is the host up?",
+}
+
+
+def hosts_on_path(question: Question) -> set[int]:
+    return {table.host for leg in question.legs for table in leg.tables} if question.on_hosts else set()
+
+
+def outdated_on_path(question: Question) -> Iterator[Evidence]:
+    """The `outdated` evidence for the path of a question."""
+    if question.on_hosts:
+        yield from outdated(question.network, lambda hosts: hosts & hosts_on_path(question))
+
+
+def outdated(network: ReadNetwork, relevant: Callable[[frozenset[int]], frozenset[int]]) -> Iterator[Evidence]:
+    """The evidence about ovn-northd, and about the doubtful hosts. If there are any, `relevant` selects those that matter."""
+    if not is_compiled(network):
+        yield Evidence(NOT_COMPILED, fate=Fate.AT_RISK)
+    reasons = doubtful_hosts(network)
+    hosts = relevant(frozenset(reasons)) if reasons else frozenset()
+    for reason, sentence in _SENTENCES.items():
+        if names := _names(network, (host for host in hosts if reasons[host] == reason)):
+            sentence = sentence.format(hosts=some_of(names), has="has" if len(names) == 1 else "have")
+            yield Evidence(sentence, Row("Chassis", names[0], "name"), fate=Fate.AT_RISK)
+
+
+def used_by(network: ReadNetwork, ends: Collection[End], hosts: frozenset[int]) -> frozenset[int]:
+    """Those of the hosts that have one of these endpoints. An endpoint without a port may use any host."""
+    return hosts & {network.host_of(end.port) for end in ends if end.port} if all(end.port for end in ends) else hosts
+
+
+def unchecked_hosts(network: ReadNetwork, hosts: Iterable[int]) -> str:
+    """A line about those of the hosts for which nothing shows whether they are alive; empty if there are none."""
+    unchecked = []
+    for host in hosts:
+        chassis = network.chassis(host)
+        if chassis and runs_controller(chassis) and not is_alive(network, chassis.name) and host not in doubtful_hosts(network):
+            unchecked.append(host)
+    names = _names(network, unchecked)
+    return f"nothing shows that {some_of(names)} {'is' if len(names) == 1 else 'are'} alive; `{CHECK_COMMAND}` checks that" if names else ""
+
+
+def _names(network: ReadNetwork, hosts: Iterable[int]) -> list[str]:
+    return in_order(row.hostname or row.name for row in map(network.chassis, hosts) if row)
