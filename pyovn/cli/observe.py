@@ -13,7 +13,7 @@ from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, parse_options
 from pyovn.diagnostics.observe import text
 from pyovn.diagnostics.observe.describe import without_agent
-from pyovn.diagnostics.observe.event import Answer, Batch, Described, Question, Sampled
+from pyovn.diagnostics.observe.event import Batch, Described, DescribeReply, DescribeRequest, Sampled
 from pyovn.diagnostics.observe.selection import ANY, Selection
 from pyovn.diagnostics.reach.traffic import BadTraffic, parse_traffic
 
@@ -130,16 +130,16 @@ class Observation:
         is_known, self._connections[key] = key in self._connections, packet.time
         return is_known
 
-    def _describe(self, packets: list[Sampled], names: list[str]) -> Answer:
+    def _describe(self, packets: list[Sampled], names: list[str]) -> DescribeReply:
         try:
-            reply = self._around.ask("ovn-controller", ["pyovn/observe", json.encode(Question(packets, names)).decode()])
+            reply = self._around.ask("ovn-controller", ["pyovn/observe", json.encode(DescribeRequest(packets, names)).decode()])
         except CommandError:
             if self._has_agent:
                 self._around.err.write("pyovn observe: pyovn's ovn-controller does not answer here, so names and causes are not shown\n")
             self._has_agent = False
-            return Answer([*map(without_agent, packets)], names)
+            return DescribeReply([*map(without_agent, packets)], names)
         self._has_agent = True
-        return json.decode(reply, type=Answer)
+        return json.decode(reply, type=DescribeReply)
 
 
 def _is_traffic(words: Sequence[str]) -> bool:

@@ -136,7 +136,9 @@ class ServedDatabase:
 
 
 def _plain_rows(rows: list[dict[str, Any]], columns: Sequence[str]) -> list[dict[str, Any]]:
-    for column in columns if rows else ():
+    if not rows:
+        return rows
+    for column in columns:
         if column not in rows[0]:
             rows = [row | {column: {} if column == "options" else []} for row in rows]
             continue

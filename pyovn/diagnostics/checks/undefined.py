@@ -63,8 +63,10 @@ def _contested_ports(network: ReadNetwork, journey: Journey) -> Iterator[Evidenc
 def _ties(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     """Report the northbound rules that disagree about a packet and have the same priority."""
     ties = [tie for tie in journey.ties if tie.flow.priority < _ABOVE_ACLS]
+    if not ties:
+        return
     conditions = [["_uuid", "==", ["uuid", tie.flow.uuid]] for tie in ties]
-    for tie, rows in zip(ties, network.southbound.fetch(sb.LogicalFlow, conditions, ("_uuid", "external_ids")) if ties else ()):
+    for tie, rows in zip(ties, network.southbound.fetch(sb.LogicalFlow, conditions, ("_uuid", "external_ids"))):
         stage = stage_named(FlowIds.stage_name(rows[0].external_ids)) if rows else None
         if stage is Stage.LR_OUT_UNDNAT:
             fact = "two load balancers or NAT rules of a router disagree on translating the sender's address back"

@@ -69,7 +69,8 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
         for check in CHECKS:
             result = report.result_of(check, checks[check], node)
             # The path of an answer can show that the host needs an uplink after all.
-            faults += (LocalFault(host, check, each) for each in (*result.findings, *(result.notes if check == "uplinks" else ())))
+            findings = [*result.findings, *result.notes] if check == "uplinks" else result.findings
+            faults += (LocalFault(host, check, each) for each in findings)
         subports = _subports(node, {fault.finding.port for fault in faults if fault.finding.port})
     # A subport has a conntrack zone of its own.
     yield from (each._replace(subports=subports.get(each.finding.port, ())) if each.check != "conntrack" else each for each in faults)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pyovn.diagnostics.network.stages import ACL_EVAL, Drop, drop_reason, is_refusal, stage_named
-from pyovn.diagnostics.observe.event import Cause, Sampled
+from pyovn.diagnostics.observe.event import Explanation, Sampled
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import ACL_DROP, ACL_REJECT, PORT_SEC_DROP
 from pyovn.northd.switch.acl import ABOVE_DEFAULTS
@@ -28,12 +28,12 @@ class TraceStep(NamedTuple):
     def stage(self) -> Stage | None:
         return stage_named(FlowIds.stage_name(self.flow.external_ids))
 
-    def cause(self, kind: str, text: str) -> Cause:
-        """A `Cause` with this flow's uuid and stage hint."""
-        return Cause(kind, text, FlowIds.stage_hint(self.flow.external_ids), self.flow.uuid)
+    def cause(self, kind: str, text: str) -> Explanation:
+        """An `Explanation` with this flow's uuid and stage hint."""
+        return Explanation(kind, text, FlowIds.stage_hint(self.flow.external_ids), self.flow.uuid)
 
 
-def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
+def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Explanation:
     """The reason why the last logical flow in `passed` dropped the packet."""
     last = passed[-1]
     reason, flow = drop_reason(last.stage, last.flow.match, last.flow.actions), last.flow
@@ -67,7 +67,7 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
     return last.cause("undelivered", f"{last.place} has no path from this host to the port")
 
 
-def _by_acl(passed: Sequence[TraceStep]) -> Cause:
+def _by_acl(passed: Sequence[TraceStep]) -> Explanation:
     """The cause of a drop in an ACL stage. The ACL's own flow only stores a verdict, so it is searched for earlier in the trace."""
     last = passed[-1]
     deciding = next((each for each in reversed(passed) if each.stage in ACL_EVAL), last)

@@ -14,7 +14,7 @@ from pyovn.core.management import CommandError
 from pyovn.diagnostics.network.stages import is_refusal
 from pyovn.diagnostics.observe.causes import TraceStep, cause_of
 from pyovn.diagnostics.observe.ends import Directory, name_of
-from pyovn.diagnostics.observe.event import Answer, Cause, Described, End, Question, Sampled
+from pyovn.diagnostics.observe.event import Described, DescribeReply, DescribeRequest, End, Explanation, Sampled
 from pyovn.logical.tables import Table
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMPV6
 from pyovn.query import Engine
@@ -28,12 +28,12 @@ _ON_PURPOSE = ("acl", "acl-default", "port-security", "disabled")
 
 
 def reply(db: Engine, flows: dict[int, str], request: str) -> str:
-    """Describe the packets in `request`, a JSON `Question` from `pyovn observe`, and return the JSON `Answer`.
+    """Describe the packets in `request`, a JSON `DescribeRequest` from `pyovn observe`, and return the JSON `DescribeReply`.
 
     `flows` caches logical flows by their cookies, which are the first 32 bits of their uuids.
     """
     try:
-        question = json.decode(request, type=Question)
+        question = json.decode(request, type=DescribeRequest)
     except DecodeError as error:
         raise CommandError(f"not a request of pyovn observe: {error}") from None
     if len(flows) > MAX_COOKIES:
@@ -45,7 +45,9 @@ def reply(db: Engine, flows: dict[int, str], request: str) -> str:
     directory = Directory(db)
     unknown = [name for name in question.names if not directory.knows(name)]
     passed = cache(partial(_passed, db, flows, directory))
-    return json.encode(Answer([_describe(db, directory, packet, passed(packet.trail)) for packet in question.packets], unknown)).decode()
+    return json.encode(
+        DescribeReply([_describe(db, directory, packet, passed(packet.trail)) for packet in question.packets], unknown)
+    ).decode()
 
 
 def _passed(db: Engine, flows: dict[int, str], directory: Directory, trail: Sequence[tuple[int, int, int]]) -> list[TraceStep]:
@@ -78,13 +80,13 @@ def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequenc
     return Described(sender, to, packet.fate != "new", cause)
 
 
-def _undelivered(db: Engine, cause: Cause, receiver: sb.PortBinding, name: str) -> Cause:
+def _undelivered(db: Engine, cause: Explanation, receiver: sb.PortBinding, name: str) -> Explanation:
     """The `cause` with the reason why this host cannot send to a VM, if that is known."""
     # Import late, because the command `pyovn observe` loads this module too.
     from pyovn.controller.host.chassis import chassis_ref
 
     if receiver.chassis is None:
-        return Cause("unbound", f"port {name} is not bound to a host", logical_flow=cause.logical_flow)
+        return Explanation("unbound", f"port {name} is not bound to a host", logical_flow=cause.logical_flow)
     rows = list(filter(None, (db.get(sb.Chassis, ref) for ref in (chassis_ref(db) or "", receiver.chassis))))
     hosts = hosts_of(rows, filter(None, (db.get(sb.Encap, ref) for row in rows for ref in row.encaps)))
     if len(hosts) == 2 and (kinds := obstacles(*hosts)):
@@ -100,23 +102,23 @@ def without_agent(packet: Sampled) -> Described | None:
     return Described(*ends, packet.fate != "new", by_switch(packet) or by_table(packet))
 
 
-def by_switch(packet: Sampled) -> Cause | None:
-    """The `Cause` for outcomes that ovs-vswitchd decides without a logical flow: a new connection, an exceeded MTU or a full conntrack
+def by_switch(packet: Sampled) -> Explanation | None:
+    """The `Explanation` for outcomes that ovs-vswitchd decides without a logical flow: a new connection, an exceeded MTU or a full conntrack
     zone. None for others.
     """
     return {
-        "new": Cause("forwarded", f"out by {packet.out_port}"),
-        "too-big": Cause("mtu", f"longer than the MTU of {packet.mtu}, reported by {packet.reporter}"),
-        "zone-full": Cause("zone-full", f"conntrack zone {packet.zone} is full, with {packet.limit} connections"),
+        "new": Explanation("forwarded", f"out by {packet.out_port}"),
+        "too-big": Explanation("mtu", f"longer than the MTU of {packet.mtu}, reported by {packet.reporter}"),
+        "zone-full": Explanation("zone-full", f"conntrack zone {packet.zone} is full, with {packet.limit} connections"),
     }.get(packet.fate)
 
 
-def by_table(packet: Sampled) -> Cause:
+def by_table(packet: Sampled) -> Explanation:
     """A cause that names the packet's last OpenFlow flow."""
     if not packet.trail:
-        return Cause("openflow", f"no flow for packets of {packet.in_port or 'the switch itself'}")
+        return Explanation("openflow", f"no flow for packets of {packet.in_port or 'the switch itself'}")
     table, cookie, _ = packet.trail[-1]
-    return Cause("openflow", f"at or after the flow with cookie {cookie:#x} in OpenFlow table {table}")
+    return Explanation("openflow", f"at or after the flow with cookie {cookie:#x} in OpenFlow table {table}")
 
 
 def is_chatter(packet: Sampled) -> bool:

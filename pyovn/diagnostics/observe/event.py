@@ -51,7 +51,7 @@ class End(Struct, frozen=True):
     """The logical switch's display name and its northbound name, which differ for a Neutron network."""
 
 
-class Cause(Struct, frozen=True):
+class Explanation(Struct, frozen=True):
     """Why a packet was dropped, or where a new connection went."""
 
     kind: str
@@ -67,17 +67,17 @@ class Described(Struct, frozen=True):
     sender: End
     receiver: End
     is_dropped: bool
-    cause: Cause
+    cause: Explanation
 
 
-class Question(Struct, frozen=True):
+class DescribeRequest(Struct, frozen=True):
     """A request to ovn-controller: packets to describe, and names to resolve."""
 
     packets: list[Sampled]
     names: list[str]
 
 
-class Answer(Struct, frozen=True):
+class DescribeReply(Struct, frozen=True):
     """ovn-controller's reply: each packet's description (None if it is to be ignored), and the names that the host does not know."""
 
     packets: list[Described | None]

@@ -86,8 +86,10 @@ def is_on_internet(network: ReadNetwork, end: End) -> bool:
 
 def uplinks_of(network: ReadNetwork, sender: End) -> frozenset[str]:
     """The switches on which a router has the subnet of a sender without a port."""
-    addresses = list(filter(None, map(parse_address, sender.addresses))) if sender.key != INTERNET.key else []
-    ports = (network.port(name) for name, own in router_addresses(network) if any(map(own.covers, addresses))) if addresses else ()
+    if sender.key == INTERNET.key:
+        return frozenset()
+    addresses = list(filter(None, map(parse_address, sender.addresses)))
+    ports = (network.port(name) for name, own in router_addresses(network) if any(map(own.covers, addresses)))
     return frozenset(side.datapath for port in ports if port and (side := network.peer(port)))
 
 

@@ -99,7 +99,7 @@ def _start(trace: Trace, datapath: Datapath, packet: PacketFields, root: Node) -
     enter(step, step.add_node(Kind.PIPELINE, pipeline_title(step, datapath, Pipeline.INGRESS)), datapath, Pipeline.INGRESS, packet)
 
 
-class Fate(Value, frozen=True):
+class TraceResult(Value, frozen=True):
     """The outcome of a trace: the ports by which packets leave the network, with those packets, and the packets that `ovn-controller`
     buffers."""
 
@@ -107,7 +107,7 @@ class Fate(Value, frozen=True):
     held: list[PacketFields]
 
 
-def fate(network: Network, inport: str, packet: PacketFields, warn: Callable[[str], None]) -> Fate:
+def fate(network: Network, inport: str, packet: PacketFields, warn: Callable[[str], None]) -> TraceResult:
     """Trace a packet that is sent from `inport`, and return where it ends up. Raises `UnknownName` if the port does not exist."""
     port = network.port(inport)
     if port is None:
@@ -116,4 +116,4 @@ def fate(network: Network, inport: str, packet: PacketFields, warn: Callable[[st
     flow = list(packet)
     flow[INPORT] = port.key
     _start(trace, network.datapaths[port.datapath], flow, Node(Kind.PIPELINE, ""))
-    return Fate([(left.name, there) for left, there in trace.departures], trace.held)
+    return TraceResult([(left.name, there) for left, there in trace.departures], trace.held)

@@ -25,7 +25,7 @@ _ECHOED = (ChassisConfig.ovn_bridge_mappings, ChassisConfig.ovn_chassis_mac_mapp
 """The settings that a host copies to its Chassis row, and that affect its flows."""
 
 
-class Host:
+class TwinHost:
     """The host of a Chassis row. `interfaces` has the external ids of each device of the integration bridge."""
 
     def __init__(

@@ -8,7 +8,7 @@ from functools import partial
 from ipaddress import ip_address
 
 from pyovn.diagnostics.network.addresses import macs_in
-from pyovn.diagnostics.twin.host import Host, interface_ids
+from pyovn.diagnostics.twin.host import TwinHost, interface_ids
 from pyovn.diagnostics.twin.machine import Identity, Machine
 from pyovn.diagnostics.twin.packets import MARK
 from pyovn.diagnostics.twin.rows import idle_port
@@ -53,12 +53,12 @@ class Site:
         self._turns = 0
         self._in_flight: deque[Callable[[], None]] = deque()
         self._segments: dict[str, _Segment] = {}
-        self._cables: dict[tuple[Host, str], list[Receive]] = {}
+        self._cables: dict[tuple[TwinHost, str], list[Receive]] = {}
         """The receivers of the frames that a host sends on a device."""
         self._store = Local(southbound)
         self._ports = {row.logical_port: row for row in self._store.rows(sb.PortBinding).values()}
         self._devices = {identity.attachment.port: f"vm{number}" for number, identity in enumerate(identities)}
-        self._hosts: dict[str, Host] = {}
+        self._hosts: dict[str, TwinHost] = {}
         self._vteps: dict[tuple[int, bytes], Receive] = {}
         """The machine behind each VTEP gateway, by the gateway's address and the VXLAN header of its logical switch."""
         for chassis in list(self._store.rows(sb.Chassis).values()):
@@ -70,7 +70,7 @@ class Site:
         interfaces = {self._devices[name]: interface_ids(self._ports[name]) for name in ports}
         if idle := self._ports.get(idle_port(chassis.uuid)):
             interfaces["idle"] = interface_ids(idle)
-        host = self._hosts[chassis.uuid] = Host(self._store.database, chassis, interfaces, lambda: self.now)
+        host = self._hosts[chassis.uuid] = TwinHost(self._store.database, chassis, interfaces, lambda: self.now)
         for device, network in host.uplinks.items():
             self._cables[host, device] = [self._plug(network, partial(self._enter, host, device), host.name)]
 
@@ -129,11 +129,11 @@ class Site:
 
         return send
 
-    def _send_to_host(self, host: Host, device: str, frame: bytes) -> None:
+    def _send_to_host(self, host: TwinHost, device: str, frame: bytes) -> None:
         self._note(frame, host.name)
         self._in_flight.append(partial(self._enter, host, device, frame))
 
-    def _enter(self, host: Host, device: str | None, packet: bytes | Datagram) -> None:
+    def _enter(self, host: TwinHost, device: str | None, packet: bytes | Datagram) -> None:
         host.switch.receive(device, packet, self.now)
 
     def _note(self, packet: bytes, *places: str) -> None:
@@ -142,7 +142,7 @@ class Site:
                 if place and self.path[-1:] != [place]:
                     self.path.append(place)
 
-    def _carry(self, host: Host, packet: Transmit | Udp) -> None:
+    def _carry(self, host: TwinHost, packet: Transmit | Udp) -> None:
         if isinstance(packet, Transmit):
             for receive in self._cables.get((host, packet.interface), ()):
                 self._note(packet.frame, host.name)
@@ -192,6 +192,6 @@ class Site:
         return all(host.is_ready for host in self._hosts.values())
 
 
-def _endpoints(host: Host, family: int) -> list[int]:
+def _endpoints(host: TwinHost, family: int) -> list[int]:
     addresses = [ip_address(encap.ip) for encap in host.encaps]
     return [int(address) for address in addresses if address.version == family]

@@ -93,7 +93,9 @@ def _chassis(db: Engine, name: str, *, by_host: bool = False) -> tuple[str, str]
 def gateway(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a gateway port's `gateway_chassis` that does not exist."""
     row = db.get(LogicalRouterPort, ref)
-    for each in row.gateway_chassis if row else ():
+    if row is None:
+        return
+    for each in row.gateway_chassis:
         member = db.get(GatewayChassis, each)
         wrong = _chassis(db, member.chassis_name) if member else None
         if row and member and wrong:
@@ -113,7 +115,9 @@ def gateway_router(db: Engine, ref: str) -> Iterator[Problem]:
 def group(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports members of an HA chassis group whose chassis does not exist."""
     row = db.get(HAChassisGroup, ref)
-    for each in row.ha_chassis if row else ():
+    if row is None:
+        return
+    for each in row.ha_chassis:
         member = db.get(HAChassis, each)
         wrong = _chassis(db, member.chassis_name) if member else None
         if row and member and wrong:

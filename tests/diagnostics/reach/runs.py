@@ -6,7 +6,7 @@ from collections import Counter
 
 
 def run_seeds(compare, default_count, noun):
-    """Call `compare(seed, count)` for each seed, and print its wrong results and then the totals. Returns the exit status."""
+    """Call `compare(seed, count)` for each seed, and print its wrong and unknown results, and then the totals. Returns the exit status."""
     gc.set_threshold(100_000)
     total, failures = Counter(), 0
     for seed in range(*map(int, sys.argv[1].split(":"))):
@@ -14,6 +14,8 @@ def run_seeds(compare, default_count, noun):
         total, failures = total + results, failures + len(wrong)
         gc.unfreeze()
         gc.collect()
+        if results["unknown"]:
+            print(f"seed {seed}: {results['unknown']} unknown")
         print(*wrong, sep="\n", end="\n" * bool(wrong), flush=True)
     print(f"{total.total()} {noun}: {dict(total)}, {failures} wrong")
     return int(failures > 0)

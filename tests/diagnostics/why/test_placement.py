@@ -1,0 +1,53 @@
+"""A sender outside is placed by its address, and bridged physical networks are one segment."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.diagnostics.why.small_network import type_in
+
+SECOND_UPLINK = """
+ls-add second -- lsp-add-localnet-port second second-physical physnet2 -- lrp-add r1 r1-second 02:00:00:00:04:01 198.51.100.1/24
+lsp-add-router-port second second-r1 r1-second -- lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1
+lb-add lb 192.0.2.80:80 10.0.2.2:80 -- lr-lb-add r1 lb
+"""
+TWO_NETWORKS = """
+ls-add left -- lsp-add-localnet-port left left-wire physnet3 -- lsp-add left a -- lsp-set-addresses a '02:00:00:00:05:01 10.0.5.1'
+ls-add right -- lsp-add-localnet-port right right-wire physnet4 -- lsp-add right b -- lsp-set-addresses b '02:00:00:00:05:02 10.0.5.2'
+"""
+ROUTER = """[[router]]
+name = "core"
+interfaces = [{ address = "10.0.5.254/24", network = "physnet3" }]
+complete = true
+"""
+
+
+def status(net, line):
+    return net.sh("node1", line).status
+
+
+@pytest.mark.parametrize("sender", ["internet", "1.1.1.1", "8.8.8.8"])
+def test_public_address_is_on_the_internet_and_has_no_route_to_a_private_one(net, sender):
+    assert net.sh("node1", f"pyovn why --no-preview {sender} vm1").out.startswith("no: vm1 has only the address 10.0.1.2")
+    assert status(net, f"echo must {sender} vm1 | pyovn check -") == 1
+    assert status(net, f"echo never {sender} vm1 | pyovn check -") == 0
+    type_in(net, "lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2")
+    assert status(net, f"pyovn why {sender} vm1") == status(net, f"pyovn why {sender} 10.0.1.2") == 0
+
+
+@pytest.mark.parametrize(("sender", "switch"), [("172.16.0.77", "outside"), ("198.51.100.77", "second")])
+def test_machine_enters_by_the_uplink_that_has_its_subnet(net, sender, switch):
+    type_in(net, SECOND_UPLINK)
+    outcome = net.sh("node1", f"pyovn why --no-hosts {sender} 192.0.2.80 tcp/80")
+    assert outcome.status == 0 and f"switch {switch} → router r1" in outcome.out, outcome.out
+    assert status(net, f"echo must 172.16.0.77,{sender} 192.0.2.80 tcp/80 | pyovn check --no-hosts -") == 0
+
+
+def test_bridged_networks_are_one_segment(net):
+    type_in(net, TWO_NETWORKS)
+    net.must("node1", f"echo '{ROUTER}' >apart.toml; cp apart.toml bridged.toml")
+    net.must("node1", """printf '[[segment]]\\nnetworks = ["physnet3", "physnet4"]\\n' >>bridged.toml""")
+    assert status(net, "pyovn why --no-hosts --outside=apart.toml a b") != 0
+    options = "--no-hosts --outside=bridged.toml"
+    lines = f"pyovn why {options} a b", *(f"echo {kind} a b | pyovn check {options} -" for kind in ("must", "never"))
+    assert [status(net, line) for line in lines] == [0, 0, 1]
