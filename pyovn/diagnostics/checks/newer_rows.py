@@ -72,7 +72,7 @@ def _matching(network: ReadNetwork, rows: list[NewerRow], sets: list[PacketSet])
 
 @remembered
 def _of_datapath(network: ReadNetwork, datapath: Datapath) -> list[NewerRow]:
-    roots = network.northbound.where(nb.NBGlobal, columns="")
+    roots = network.northbound.where(nb.NBGlobal, columns="name")
     found = [NewerRow(row, phrases, _EVERYTHING) for row in roots if (phrases := network.not_understood(row))]
     found += _with_children(network, nb.LogicalRouter if datapath.is_router else nb.LogicalSwitch, datapath.northbound, _EVERYTHING)
     groups = [] if datapath.is_router else network.northbound.where(nb.PortGroup, columns="name")

@@ -29,7 +29,8 @@ def other_hosts(node: Node) -> Iterator[Finding]:
     network = node.settled(lambda: _read(node), lambda each: not silent(each) - {own}, RECONNECTION_S)
     reasons = {host.name: doubtful_hosts(network).get(network.host_number(host.uuid)) for host in others}
     for reason, (problem, evidence) in _FINDINGS.items():
-        if hosts := some_of(sorted(name for name in reasons if reasons[name] == reason)):
+        if names := sorted(name for name in reasons if reasons[name] == reason):
+            hosts = some_of(names)
             yield Finding(problem.format(hosts), evidence, f"pyovn doctor  # on {hosts}")
     if unchecked := sorted(name for name, reason in reasons.items() if not reason and not is_alive(network, name)):
         evidence = "the southbound server shows no session of theirs, and nb_cfg has not been raised lately"

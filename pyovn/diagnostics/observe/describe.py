@@ -103,7 +103,7 @@ def without_agent(packet: Sampled) -> Described | None:
 
 
 def by_switch(packet: Sampled) -> Explanation | None:
-    """The `Explanation` for outcomes that ovs-vswitchd decides without a logical flow: a new connection, an exceeded MTU or a full conntrack
+    """Explain the outcomes that ovs-vswitchd decides without a logical flow: a new connection, an exceeded MTU or a full conntrack
     zone. None for others.
     """
     return {

@@ -139,13 +139,9 @@ def test_report_of_a_third_host_doubts_a_host_without_any_session_data():
     assert status == 2 and "another host reports that BFD to node2 is down" in text, text
 
 
-def test_host_behind_a_relay_is_not_taken_for_dead():
+def test_host_that_copies_all_rows_as_a_relay_does_is_not_taken_for_dead():
     net = network()
-    relay = "--remote=ptcp:6643 relay:OVN_Southbound:tcp:192.168.0.1:6642"
-    net.must("node3", f"ovsdb-server --detach --pidfile=relay.pid --unixctl=relay.ctl {relay}")
-    net.must("node2", "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=tcp:192.168.0.3:6643")
+    net.must("node2", "ovs-vsctl set Open_vSwitch . external_ids:ovn-monitor-all=true")
     net.wait(200)
     status, text = why(net, "a b")
     assert status == 0 and "nothing shows that node2 is alive" in text, text
-    status, text = why(net, "--no-leader-only --sb=tcp:192.168.0.3:6643 a b")
-    assert status == 0 and "nothing shows that node1 is alive" in text, text

@@ -18,6 +18,7 @@ from tests.diagnostics.why.ways import in_lab, through_northd, through_sockets
 
 SEEDS = range(*map(int, os.environ.get("PYOVN_SEEDS", "0:6").split(":")))
 QUESTIONS, TRAFFIC = 8, ("icmp", "tcp/80", "tcp/22", "udp/53")
+NAMED = nb.LogicalSwitch, nb.LogicalRouter, nb.LoadBalancer
 OTHER_TENANT = (
     "ls-add other -- lr-add other-r -- lrp-add other-r other-p 02:00:00:77:00:01 10.77.0.1/24 -- lsp-add-router-port other other-q other-p"
     " -- lsp-add other stranger -- lsp-set-addresses stranger '02:00:00:77:00:02 10.77.0.2' -- acl-add other to-lport 9 ip drop"
@@ -44,10 +45,11 @@ def party_of(machine):
     return Party((machine.name, instance_id(machine)), (f"{machine.name}@{address}", address), f"{address}/32")
 
 
-def gist(answer):
-    """The verdict and the row. A row with a UUID may have been renamed."""
-    row = answer["row"]
-    return answer["reached"], answer["certain"], answer["always"], row and (row["table"], row["uuid"] or row["name"], row["column"])
+def gist(answer, uuids=()):
+    """The verdict and the row. `uuids` identifies the rows that may be renamed, by their table and name."""
+    row = answer["row"] or dict.fromkeys(("table", "name", "column", "uuid"), "")
+    identity = row["uuid"] or dict(uuids).get((row["table"], row["name"]), row["name"])
+    return answer["reached"], answer["certain"], answer["always"], row["table"], identity, row["column"]
 
 
 @pytest.fixture(scope="module", params=[pytest.param(seed, marks=[pytest.mark.long] * (seed != SEEDS[0])) for seed in SEEDS])
@@ -130,10 +132,11 @@ def test_renaming_another_tenant_and_removing_marks_change_nothing(cloud):
     lab, questions = cloud
 
     def gists():
-        return [gist(in_lab(lab, [sender.whole[0], target.whole[0], traffic])) for sender, target, traffic in questions]
+        uuids = {(row.__table__, row.name): row.uuid for table in NAMED for row in lab.rows(table)}
+        return [gist(in_lab(lab, [sender.whole[0], target.whole[0], traffic]), uuids) for sender, target, traffic in questions]
 
     before = gists()
-    named = [row for table in (nb.LogicalSwitch, nb.LogicalRouter, nb.LoadBalancer) for row in lab.rows(table)]
+    named = [row for table in NAMED for row in lab.rows(table)]
     renaming = " -- ".join(f"set {row.__table__} {row.uuid} name=row{number}" for number, row in enumerate(named))
     unmarking = " -- ".join(f"clear Logical_Switch_Port {row.uuid} external_ids" for row in lab.rows(nb.LogicalSwitchPort))
     for change in (OTHER_TENANT, unmarking, renaming):
