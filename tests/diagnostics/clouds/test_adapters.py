@@ -8,6 +8,7 @@ import pytest
 from pyovn.cli.copies import scratch
 from pyovn.core.value import replace
 from pyovn.diagnostics.endpoints.problems import with_readable_names
+from pyovn.diagnostics.network.liveness import CHECK_COMMAND
 from pyovn.northd.flow import Problem
 from pyovn.programs.subcommands import graph
 from pyovn.schemas import nb
@@ -62,7 +63,7 @@ def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
 def test_answer_is_in_the_words_of_the_cloud(zone, question, phrases):
     text = zone.why(f"--no-preview {question}").text
     assert [phrase for phrase in phrases if phrase not in text] == [], text
-    assert "ovn-nbctl" not in text and "set that MTU" not in text
+    assert "ovn-nbctl" not in text.replace(CHECK_COMMAND, "") and "set that MTU" not in text
 
 
 @pytest.mark.long
