@@ -318,6 +318,11 @@ _PARTS = (
         "Dropped after 30 seconds. Until then, it can spoil a later datagram with the same identification. In Linux: dropped after 30 "
         "seconds, or after 64 other fragments from its source (`net.ipv4.ipfrag_max_dist`).",
     ),
+    Heading("ALL PROGRAMS"),
+    Entry(
+        "The output goes to a pipe that nobody reads any more",
+        "The program ends at once, silently, with the exit status 141. Upstream's ovn-nbctl continues, and exits with 0.",
+    ),
     Heading("OVS-OFCTL"),
     Paragraph("It asks the switch for port and table names only when it needs them, so transaction ids can be lower."),
     Paragraph("`dump-ports-desc PORT` and `dump-groups GROUP` print only that port or group, in every OpenFlow version."),
