@@ -65,7 +65,7 @@ def test_promised_commands_and_fixtures_exist():
     assert {"ovn", "ovn_sockets"} <= vars(pkgutil.resolve_name(PROJECT["entry-points"]["pytest11"]["pyovn"])).keys()
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize(
     ("module", "program"),
     [

@@ -101,13 +101,13 @@ THE_SAME = [
 ]
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize(("words", "text"), SAID, ids=lambda value: " ".join(value)[:40] if isinstance(value, list) else "")
 def test_ovsdb_client_commands_print_the_expected_output(place: Place, words: list[str], text: str) -> None:
     assert shown(place, *words) == text
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize("words", THE_SAME, ids=lambda words: " ".join(words)[:50])
 def test_ovsdb_client_output_matches_upstream(place: Place, words: list[str]) -> None:
     theirs = program("ovsdb-client")
@@ -150,6 +150,7 @@ def test_client_is_notified_of_a_stolen_lock(place: Place) -> None:
             assert [holder.readline() for _ in range(2)] == ["stolen\n", '["l"]\n']
 
 
+@pytest.mark.long
 def test_a_backup_can_be_served_and_restored(place: Place, tmp_path: Path) -> None:
     backup = place.run("ovsdb-client", "backup").stdout
     (place.folder / "copy.db").write_text(backup)
@@ -162,6 +163,7 @@ def test_a_backup_can_be_served_and_restored(place: Place, tmp_path: Path) -> No
     assert after != before and plain(place, after) == plain(place, before)
 
 
+@pytest.mark.long
 def test_restore_accepts_the_database_file_of_a_running_server(place):
     assert shown(place, "restore", text=place.run("ovsdb-client", "backup").stdout) == ""
     file, before = (place.folder / "nb.db").read_text(), shown(place, "dump")
@@ -169,6 +171,7 @@ def test_restore_accepts_the_database_file_of_a_running_server(place):
     assert (shown(place, "restore", text=file), shown(place, "dump")) == ("", before)
 
 
+@pytest.mark.long
 def test_restore_of_an_invalid_backup_leaves_the_database_unchanged(place):
     backup, before = place.run("ovsdb-client", "backup").stdout, place.run("ovsdb-client", "dump").stdout
     schema = backup[: backup.rindex("OVSDB JSON")]
@@ -198,6 +201,7 @@ def test_wait_command_retries_until_the_server_listens(place):
         waiting.kill()
 
 
+@pytest.mark.long
 def test_replay_option_reproduces_the_output_of_a_recorded_ovsdb_client_run(place: Place, tmp_path: Path) -> None:
     words = ["monitor", f"unix:{place.folder}/db.sock", NB, "Logical_Switch", "name"]
     with running(place, f"--record={tmp_path}", *words) as output:

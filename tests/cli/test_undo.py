@@ -144,6 +144,7 @@ LINES = (
 )  # fmt: skip
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("seed", range(5))
 def test_undoing_all_later_commits_restores_the_earlier_rows(central, seed):
     dice = random.Random(seed)

@@ -70,6 +70,7 @@ def test_invalid_zone_range_is_logged(said, span, complaints, caplog):
     assert len(caplog.messages) == complaints
 
 
+@pytest.mark.long
 @given(st.lists(st.dictionaries(st.text("abcdef", min_size=1, max_size=2), st.none() | st.integers(0, 9))))
 def test_conntrack_zone_is_shared_only_if_it_is_explicitly_requested(steps):
     zones = {}

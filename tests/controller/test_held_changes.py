@@ -98,6 +98,7 @@ class Network:
         )
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("seed", range(int(os.environ.get("PYOVN_SEEDS", "4"))))
 def test_rows_of_each_local_datapath_equal_a_recent_southbound_snapshot(seed, monkeypatch):
     monkeypatch.setattr("pyovn.controller.monitor_conditions.WIDE_S", 0.5)

@@ -574,7 +574,7 @@ def omniscient(host):
     return db
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize(("name", "seed"), CASES)
 def test_conditional_monitoring_gives_the_same_flows_as_full_monitoring(name, seed, monkeypatch):
     if seed % 2:

@@ -111,6 +111,7 @@ def ask(place: Place, transaction: str) -> str:
     return place.run("ovsdb-client", "transact", "unix:sock", transaction).stdout
 
 
+@pytest.mark.long
 def test_full_disk_fails_the_transaction_but_leaves_the_server_and_its_file_usable(tmp_path: Path) -> None:
     place = Place(tmp_path)
     create_file(disk_world(tables_for), str(tmp_path / "nb.db"), schema_of(nb))

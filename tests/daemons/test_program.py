@@ -16,6 +16,8 @@ from pyovn.runtime.process.descriptors import pidfd_open
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
 
+pytestmark = pytest.mark.sampled(step=2)
+
 
 @pytest.fixture
 def place(tmp_path: Path) -> Iterator[Place]:

@@ -16,7 +16,7 @@ FOUND = (282, 358, 816, 899)
 """Seeds beyond the default range that have found bugs."""
 
 
-@pytest.mark.sampled(step=20)
+@pytest.mark.sampled(step=40)
 @pytest.mark.parametrize("seed", [*seeds(72), *FOUND])
 def test_random_edits_and_faults_keep_the_invariants(seed):
     HISTORIES.check(seed)

@@ -13,7 +13,7 @@ from tests.histories.databases import HISTORIES
 from tests.histories.seeds import seeds
 
 
-@pytest.mark.sampled(step=20)
+@pytest.mark.sampled(step=80)
 @pytest.mark.parametrize("seed", seeds(200))
 def test_random_transactions_and_faults_keep_the_invariants(seed):
     HISTORIES.check(seed)
@@ -48,6 +48,7 @@ KNOWN = {
 }  # fmt: skip
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("name", KNOWN)
 def test_database_histories_that_once_failed_now_keep_the_invariants(name, seed):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given, settings
 
 from pyovn.logical.annotate import annotate
@@ -23,6 +24,7 @@ def test_nested_conjunctions_are_flattened() -> None:
     assert format_expression(disjoin((one, conjoin((two, three))))) == "reg0 == 0x1 || (reg0 == 0x2 && reg0 == 0x3)"
 
 
+@pytest.mark.long
 @settings(deadline=None)
 @given(expressions(), packets())
 def test_a_negation_holds_when_the_expression_does_not(text: str, flow: PacketFields) -> None:

@@ -37,6 +37,7 @@ def test_expression_has_the_expected_normal_form(text: str, expected: str) -> No
     assert format_expression(clause_expression(form(text))) == expected
 
 
+@pytest.mark.long
 @settings(deadline=None)
 @given(expressions(), packets())
 def test_normalized_expression_matches_the_same_packets(text: str, flow: PacketFields) -> None:
@@ -44,6 +45,7 @@ def test_normalized_expression_matches_the_same_packets(text: str, flow: PacketF
     assert evaluate(clause_expression(form(text)), flow, PORTS.get) == evaluate(expression, flow, PORTS.get)
 
 
+@pytest.mark.long
 @settings(deadline=None)
 @given(expressions())
 def test_fields_like_eth_type_have_one_value_in_each_normalized_clause(text: str) -> None:

@@ -24,6 +24,7 @@ def test_expressions_parse_as_recorded(text: str, expected: list[str]) -> None:
     assert [read(text)] == (expected or [""])
 
 
+@pytest.mark.long
 @settings(deadline=None)
 @given(expressions())
 def test_printed_expressions_parse_back(text: str) -> None:

@@ -34,6 +34,7 @@ def test_simplified_expression_equals_the_recording(text: str, expected: list[st
     assert [format_expression(reduce(text))] == expected
 
 
+@pytest.mark.long
 @settings(deadline=None)
 @given(expressions(), packets())
 def test_simplified_expression_matches_the_same_packets(text: str, flow: PacketFields) -> None:

@@ -224,6 +224,7 @@ wishes = st.sampled_from(["dynamic", f"{MAC} dynamic", "gone", "", "dynamic 10.0
 steps = st.lists(st.tuples(st.sampled_from("abcdef"), wishes), max_size=15)
 
 
+@pytest.mark.long
 @settings(max_examples=40, deadline=None)
 @examples(steps)
 def test_no_address_is_assigned_twice(history: list[tuple[str, str]]) -> None:

@@ -37,6 +37,7 @@ def serves(pair: Pair) -> bool:
     return {"sane-1", "sane-2"} <= bindings and any('outport = "sane-1"' in row.actions for row in lookups)
 
 
+@pytest.mark.long
 @given(seed=st.integers(0, 2**32), sizes=st.lists(st.integers(1, 60), min_size=1, max_size=3))
 @settings(max_examples=60, deadline=None, suppress_health_check=list(HealthCheck))
 def test_invalid_northbound_rows_do_not_affect_valid_ones(seed: int, sizes: list[int]) -> None:

@@ -139,6 +139,7 @@ options = st.dictionaries(option, junk | st.just("end"), max_size=4)
 kind = st.sampled_from(["", "router", "localnet", "external", "virtual", "localport", "junk"])
 
 
+@pytest.mark.long
 @settings(max_examples=60, deadline=None)
 @example([("", {"dynamic"}, {})], {"ipv6_prefix": "fd00::/64"}, {}, "", set())
 @given(st.lists(st.tuples(kind, st.sets(junk), options), max_size=4), options, options, junk, st.sets(junk))

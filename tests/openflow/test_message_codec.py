@@ -217,6 +217,7 @@ def test_every_message_type_has_a_test_case() -> None:
     assert tried == FORMS.keys()
 
 
+@pytest.mark.long
 @settings(max_examples=100)
 @given(matches(), ACTIONS, st.integers(0, 4), st.integers(0, 254), st.integers(0, 0xFFFF))
 def test_flow_mods_round_trip(match: Match, actions: tuple[()], command: int, table: int, priority: int) -> None:

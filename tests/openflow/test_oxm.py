@@ -14,6 +14,7 @@ from pyovn.openflow.wire.oxm import decode_fields, decode_match, encode_fields, 
 from tests.openflow.samples import PLAIN, matches
 
 
+@pytest.mark.long
 @settings(max_examples=200)
 @given(matches(), st.booleans())
 def test_nxm_and_oxm_match_fields_round_trip(match: Match, oxm: bool) -> None:

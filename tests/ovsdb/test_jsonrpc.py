@@ -21,6 +21,7 @@ JSON = st.recursive(
 )
 
 
+@pytest.mark.long
 @given(st.lists(st.dictionaries(st.text(max_size=3), JSON, max_size=3), max_size=4), st.data(), st.sampled_from(["", " ", "\n\t "]))
 def test_framing_is_independent_of_how_the_stream_is_split(objects: list[dict[str, Any]], data: st.DataObject, blank: str) -> None:
     stream = blank.join(["", *(json.dumps(each, ensure_ascii=data.draw(st.booleans())) for each in objects), ""]).encode()

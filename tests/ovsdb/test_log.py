@@ -169,6 +169,7 @@ def test_all_writes_are_refused_after_a_failed_fsync() -> None:
         log.append({"x": 2}, durable=True)
 
 
+@pytest.mark.long
 @given(st.lists(st.dictionaries(st.text(max_size=3), st.integers() | st.text(max_size=3) | st.none(), max_size=3), min_size=1, max_size=5))
 def test_database_file_records_round_trip(records: list[dict[str, Any]]) -> None:
     assert decode(b"".join(encode(record) for record in records), "f").records == records

@@ -94,6 +94,7 @@ CHANGES = [
 """Sequences of VLAN and MPLS operations to apply."""
 
 
+@pytest.mark.long
 @settings(max_examples=300)
 @given(st.sampled_from(EVERY), st.sampled_from([0, 7, 30]), st.data())
 def test_rewriting_headers_before_or_after_segmentation_gives_the_same_frames(what, size, data):

@@ -62,6 +62,7 @@ BY_KIND = {
 }
 
 
+@pytest.mark.long
 @settings(max_examples=300)
 @given(st.sampled_from(sorted(RIGHT)), st.data())
 def test_changed_fields_are_written_to_the_frame_with_valid_checksums(kind: str, data: st.DataObject) -> None:

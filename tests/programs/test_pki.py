@@ -11,6 +11,7 @@ from pyovn.runtime.pki import openssl
 pytestmark = pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl")
 
 
+@pytest.mark.long
 def test_certificate_verifies_only_against_the_ca_that_signed_it(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     assert run(["-d", "pki", "init"]) == 0

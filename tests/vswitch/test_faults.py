@@ -55,7 +55,7 @@ def handling() -> Board:
     return board
 
 
-@pytest.mark.sampled
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(2))
 def test_cached_megaflows_give_the_same_result_as_a_fresh_translation(seed: int) -> None:
     """After any sequence of packets, the cached megaflows must give the same result as a fresh translation."""

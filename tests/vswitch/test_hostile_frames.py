@@ -46,6 +46,7 @@ RULES = {
 }
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("rules", RULES)
 @pytest.mark.parametrize("seed", range(2))
 def test_no_frame_crashes_the_switch(seed, rules):

@@ -138,6 +138,7 @@ def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, ca
     return count
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_flipping_a_wildcarded_bit_never_changes_the_translation_of_a_packet(seed: int) -> None:
     random, count = Random(seed), 0

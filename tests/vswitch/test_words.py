@@ -75,6 +75,7 @@ def varied_board(random, flow):
     return board
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_random_flows_and_frames_of_every_kind_give_the_same_megaflows(seed):
     random, fitted = Random(seed), []
@@ -92,6 +93,7 @@ def test_random_flows_and_frames_of_every_kind_give_the_same_megaflows(seed):
     assert sum(fitted) > 0.8 * len(fitted)
 
 
+@pytest.mark.sampled(step=2)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_index_follows_a_history_of_flow_changes(seed):
     random = Random(seed)

@@ -1,5 +1,7 @@
 """Containers' names in OVN's DNS, and in the output of `ovn-nbctl show`, `pyovn graph` and `pyovn why`."""
 
+import pytest
+
 from tests.cli.containers.hosts import addresses, cni, network, remains, remote
 
 WEB = {"CNI_ARGS": "IgnoreUnknown=1;K8S_POD_NAME=Web"}
@@ -39,6 +41,7 @@ def test_no_dns_records_are_created_without_a_domain(host):
     assert host.sh("ovn-nbctl list DNS") == ""
 
 
+@pytest.mark.long
 def test_nbctl_show_graph_and_why_print_the_container_name(host):
     cni(host, "ADD", "a", WEB)
     cni(host, "ADD", "b", {"CNI_ARGS": "K8S_POD_NAME=db"})

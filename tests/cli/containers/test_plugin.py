@@ -11,6 +11,8 @@ from pyovn.cli.containers import plugin
 from pyovn.cli.containers.request import Attachment
 from tests.cli.containers.hosts import NETWORK, Faulty, Killed, addresses, cni, network, reaches, remains, remote, vanish
 
+pytestmark = pytest.mark.sampled(step=2)
+
 
 def test_added_containers_can_ping_over_ipv4_and_ipv6_at_once_and_del_removes_everything(host):
     first, second = cni(host, "ADD", "a", dns={"nameservers": ["10.5.0.53"]}), cni(host, "ADD", "b")
@@ -287,7 +289,7 @@ DAMAGES = [
 ]
 
 
-@pytest.mark.sampled
+@pytest.mark.sampled(step=8)
 @pytest.mark.parametrize(("line", "words"), DAMAGES)
 def test_cni_check_names_the_broken_part_of_an_attachment(host, line, words):
     result = cni(host, "ADD")

@@ -137,6 +137,7 @@ def test_refused_route_is_logged_and_others_are_installed(kernel, caplog):
     tables.close()
 
 
+@pytest.mark.long
 def test_controller_advertises_and_learns_kernel_routes_until_its_chassis_is_removed(kernel):
     lab = Lab()
     lab.nb("--wait=hv set Logical_Router_Port internet-phys options:dynamic-routing-maintain-vrf=false")

@@ -10,6 +10,8 @@ import pytest
 from tests.vswitch.host.test_dummy import Host
 from tests.waiting import PATIENCE_S
 
+pytestmark = pytest.mark.sampled(step=2)
+
 
 def session(host):
     """Connect to the management socket of br0, and read the header of its OpenFlow hello message."""

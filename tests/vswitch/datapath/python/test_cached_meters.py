@@ -39,6 +39,7 @@ def random_burst(random: Random) -> list[bytes | OffloadedFrame]:
     return [frame] * random.randrange(1, 8)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("pipeline", PIPELINES)
 @pytest.mark.parametrize("seed", range(3))
 def test_cache_gives_the_same_frames_packet_ins_and_meter_counters_as_the_megaflows(pipeline, seed):
