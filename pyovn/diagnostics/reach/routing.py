@@ -107,7 +107,7 @@ def _by_stated_routes(context: WalkContext, packets: PacketSet, localnet: Logica
 def _entry_for(network: ReadNetwork, route: PhysicalRoute, localnet: LogicalPort) -> LogicalPort | None:
     """The port by which a route leads into the logical network. That is `localnet` if the route leads to any segment of its switch."""
     ports = ports_on_segment(network, route.segment)
-    if route.segment in map(network.segment, network.localnets(localnet.datapath)):
+    if any(port in ports for port in network.localnets(localnet.datapath)):
         ports = [localnet, *ports]
     return next((port for port in ports if not route.via or route.via.ip in own_addresses(network, port.datapath)), None)
 
