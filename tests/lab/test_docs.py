@@ -42,6 +42,7 @@ def block(begin, fence="```"):
     return re.search(rf"^{fence}{begin}(.*?)^{fence}$", LAB, re.MULTILINE | re.DOTALL)[1]
 
 
+@pytest.mark.long
 def test_prompt_example_matches_the_output():
     prompt = Prompt(load(SMALL), read(SMALL))
     session = "".join(blocks("docs/tutorials/lab.md", language=""))

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pyovn.controller.evpn.neighbors import FLOOD, TABLES, Address, Family, Neighbor, Table
 from pyovn.lab.network import Network
 from pyovn.vswitch.commands.flows import dump_rules
+import pytest
 
 VNI = 10
 
@@ -65,6 +66,7 @@ def test_packets_cross_the_evpn_fabric() -> None:
     assert lab.known() == []
 
 
+@pytest.mark.long
 def test_evpn_advertises_local_macs_and_ips_as_the_redistribute_option_specifies() -> None:
     lab = Lab()
     bare = {Table(Family.FDB, "vxlan-10", ()), Table(Family.FDB, "advertise-10", ()), Table(Family.IPV4, "bridge-10", ()),

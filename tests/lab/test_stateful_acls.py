@@ -65,7 +65,7 @@ def test_routing_protocol_multicast_follows_the_acls(guarded: Guarded, protocol:
     assert not guarded.arrives(2, protocol, group)
 
 
-@pytest.mark.sampled
+@pytest.mark.long
 @pytest.mark.parametrize("tier", [0, 1, 3])
 def test_connection_ends_when_an_acl_of_any_tier_blocks_it(tier: int) -> None:
     net, icmp = provider_network(), "'outport == \"p2\" && icmp4'"

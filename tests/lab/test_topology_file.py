@@ -36,12 +36,14 @@ host = "right"
 """
 
 
+@pytest.mark.long
 def test_all_vms_of_the_default_network_reach_each_other():
     vms = simulated(read(SMALL)).vms
     assert {vm.host for vm in vms.values()} == {"node1", "node2"}
     assert all(vm.ping(other) for vm in vms.values() for other in [*vms.values(), "172.16.0.1"] if other is not vm)
 
 
+@pytest.mark.long
 def test_network_matches_its_topology_file():
     net = simulated(read(OWN))
     a, b, c, d = (net.vms[name] for name in "abcd")

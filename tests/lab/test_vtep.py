@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from pyovn.lab.network import Network
+import pytest
 
 MACS = {"vm1": "02:00:00:00:00:01", "vm2": "02:00:00:00:00:02", "server": "02:00:00:00:00:09"}
 
 
+@pytest.mark.long
 def test_vms_and_a_server_behind_a_vtep_gateway_reach_each_other() -> None:
     net = Network()
     for number in (1, 2):
