@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from pyovn.controller.evpn.neighbors import FLOOD, TABLES, Address, Family, Neighbor, Table
 from pyovn.lab.network import Network
 from pyovn.vswitch.commands.flows import dump_rules
-import pytest
 
 VNI = 10
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from pyovn.lab.network import Network
 import pytest
+
+from pyovn.lab.network import Network
 
 MACS = {"vm1": "02:00:00:00:00:01", "vm2": "02:00:00:00:00:02", "server": "02:00:00:00:00:09"}
 

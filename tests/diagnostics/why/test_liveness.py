@@ -15,6 +15,8 @@ from pyovn.ovsdb.serving import request, watchers
 from tests.diagnostics.reach.networks import servers
 from tests.diagnostics.why.ways import through_northd
 
+pytestmark = pytest.mark.sampled(step=2)
+
 TOPOLOGY = """
 hosts = 3
 switch = { red = { subnet = "10.0.0.0/24" } }
@@ -49,6 +51,7 @@ def from_files(net, question):
     return why(net, f"--nb=nb.db --sb=sb.db {question}")
 
 
+@pytest.mark.long
 def test_dead_gateway_makes_every_form_of_the_question_unknown_and_the_doctor_names_it():
     net = network()
     assert why(net, "a internet")[0] == 0 and "nothing shows" not in why(net, "a internet")[1]
@@ -77,6 +80,7 @@ def test_watched_line_becomes_unclear_when_its_host_loses_its_session():
     assert (watched.follow_sessions(), check(watched, line, True).result) == (True, "unclear")
 
 
+@pytest.mark.long
 def test_lost_session_and_a_live_peers_report_give_no_only_where_a_tunnel_is_needed():
     net = network(with_bfd=True)
     net.stop("node2")
@@ -86,6 +90,7 @@ def test_lost_session_and_a_live_peers_report_give_no_only_where_a_tunnel_is_nee
     assert why(net, "b c")[0] == 2
 
 
+@pytest.mark.long
 def test_report_of_a_stopped_controller_does_not_count():
     net = network(with_bfd=True)
     net.stop("node1", "ovs-vswitchd")
@@ -111,6 +116,7 @@ def test_lasting_report_outweighs_the_new_one_of_a_host_that_has_died():
     assert why(net, "a b")[0] == from_files(net, "a b")[0] == 1
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("upstream_server")
 def test_yes_stays_where_nothing_shows_liveness_and_the_printed_command_settles_it():
     net = network()
@@ -129,6 +135,7 @@ def test_yes_stays_where_nothing_shows_liveness_and_the_printed_command_settles_
     assert status == 0 and "nothing shows" not in text, text
 
 
+@pytest.mark.long
 @pytest.mark.usefixtures("upstream_server")
 def test_report_of_a_third_host_doubts_a_host_without_any_session_data():
     net = network(with_bfd=True)

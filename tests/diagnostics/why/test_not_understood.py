@@ -23,6 +23,8 @@ from tests.diagnostics.reach.clouds import bring_up, plan_cloud
 from tests.diagnostics.reach.networks import read
 from tests.diagnostics.why.small_network import type_in
 
+pytestmark = pytest.mark.sampled(step=2)
+
 SEEDS = range(*map(int, os.environ.get("PYOVN_SEEDS", "0:6").split(":")))
 DAMAGES = (
     ("match", "{} && future.field == 1"), ("match", "future({})"), ("match", "({}) && future.src == $some_set"), ("match", "{} <=> 1"),
@@ -70,6 +72,7 @@ def traced(network, source, target, traffic):
     return seen
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", [pytest.param(seed, marks=[pytest.mark.long] * (seed != SEEDS[0])) for seed in SEEDS])
 def test_damaged_flow_or_unknown_option_on_the_path_gives_the_true_verdict_or_unknown(seed):
     plan = plan_cloud(seed)

@@ -188,6 +188,7 @@ def test_fix_does_not_remove_a_load_balancer_that_the_traffic_needs(lab):
     assert done.status == 1 and "ls-lb-add db" not in done.out and "ls-lb-del" not in done.out
 
 
+@pytest.mark.long
 def test_offline_backend_is_not_blamed_on_a_probe_source_that_a_localport_reserves(lab):
     change(lab, "lsp-add web hm -- lsp-set-type hm localport -- lsp-set-addresses hm '02:00:00:00:00:05 10.0.1.5'")
     check = """--id=@check create Load_Balancer_Health_Check vip='"10.0.9.9:81"' options:interval=1 options:failure_count=1"""
@@ -216,6 +217,7 @@ def add_external_port(lab):
     change(lab, "--id=@g get HA_Chassis_Group g -- set Logical_Switch_Port xp ha_chassis_group=@g")
 
 
+@pytest.mark.long
 def test_check_refuses_changes_that_move_or_unbind_an_external_port_or_its_router(lab):
     add_external_port(lab)
     change(lab, "lb-add lb 10.0.9.9:80 10.0.1.3:80")
@@ -241,6 +243,7 @@ def test_check_refuses_changes_that_move_or_unbind_an_external_port_or_its_route
         assert gate(lab, "must w3 xp tcp/80", f"ha-chassis-group-add-chassis g node2 {priority}").status == 1
 
 
+@pytest.mark.long
 def test_disabled_external_port_still_gets_the_packets_of_its_switch(lab):
     add_external_port(lab)
     change(lab, "lsp-set-enabled xp disabled")
@@ -248,6 +251,7 @@ def test_disabled_external_port_still_gets_the_packets_of_its_switch(lab):
     assert [lab.sh("node1", line).status for line in lines] == [0, 1]
 
 
+@pytest.mark.long
 def test_packets_of_an_external_port_enter_by_the_localnet_port_and_miss_its_acls(lab):
     add_external_port(lab)
     change(lab, """acl-add db from-lport 1000 'inport == "xp" && ip' drop""")
@@ -263,6 +267,7 @@ def test_packets_of_an_external_port_enter_by_the_localnet_port_and_miss_its_acl
     assert lab.sh("node1", "echo never xp w3 | pyovn check -").status == 1
 
 
+@pytest.mark.long
 def test_packets_for_an_external_port_arrive_by_the_localnet_port(lab):
     add_external_port(lab)
     # OVN applies no ACL at an external port.
@@ -277,6 +282,7 @@ def test_packets_for_an_external_port_arrive_by_the_localnet_port(lab):
     assert "forged packets for the external port xp" in lab.must("node1", "echo never w3 xp tcp/80 | pyovn check -")
 
 
+@pytest.mark.long
 def test_traffic_from_outside_to_an_external_port_on_the_same_network_is_unknown(lab):
     change(lab, "lsp-add outside xq -- lsp-set-type xq external -- lsp-set-addresses xq '02:00:00:00:00:89 172.16.0.89'")
     change(lab, "ha-chassis-group-add g -- ha-chassis-group-add-chassis g node1 1")
@@ -287,6 +293,7 @@ def test_traffic_from_outside_to_an_external_port_on_the_same_network_is_unknown
         assert done.status == 2 and "do not pass OVN" in done.out, done.out
 
 
+@pytest.mark.long
 def test_pipeline_decides_if_a_switch_balances_the_frames_that_every_host_receives(lab):
     set_chassis_macs(lab)
     change(lab, "lb-add lb 10.0.1.100:80 10.0.1.4:80 -- lr-lb-add r1 lb -- ls-lb-add db lb")
@@ -294,6 +301,7 @@ def test_pipeline_decides_if_a_switch_balances_the_frames_that_every_host_receiv
     assert done.status == 1 and "request: a machine on outside" in done.out, done.out
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("option", ["", "--well-behaved"])
 def test_never_line_from_another_tenant_to_a_vlan_holds_if_an_acl_drops_the_traffic(lab, option):
     change(lab, "lr-add r2 -- ls-add other -- lsp-add other o -- lsp-set-addresses o '02:00:00:00:09:02 10.0.9.2'")
