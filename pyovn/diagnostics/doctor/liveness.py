@@ -39,5 +39,5 @@ def other_hosts(node: Node) -> Iterator[Finding]:
 
 
 def _read(node: Node) -> ReadNetwork:
-    (server,) = node.current_rows(Sessions, "hosts is_complete")
+    server = next(iter(node.current_rows(Sessions, "hosts is_complete")), Sessions())
     return ReadNetwork(node.fetch, with_sessions(node.fetch, replace(server, time_ms=int(node.system.now() * 1000))))
