@@ -118,7 +118,7 @@ def setup(process: DaemonProcess) -> Northd:
     machine = drive(process, *replicas, replicas[1].want_lock)
     process.loop.add(ExpiryWatch(process))
     offer_why(process, machine, (northbound, southbound))
-    offer_previews(process, machine, southbound)
+    offer_previews(process, machine, (northbound, southbound))
     return machine
 
 
@@ -135,24 +135,30 @@ def offer_why(process: DaemonProcess, machine: Northd, remotes: Sequence[str]) -
     process.commands.register("pyovn/why", answer, min_args=1, max_args=1, usage="REQUEST")
 
 
-def offer_previews(process: DaemonProcess, machine: Northd, southbound: str) -> None:
-    """Register `pyovn/preview`, which serves `ovn-nbctl --preview` and `--check` in a forked process. An empty reply tells the client
-    to compute the preview itself.
+def offer_previews(process: DaemonProcess, machine: Northd, remotes: Sequence[str]) -> None:
+    """Register `pyovn/preview`, which serves `ovn-nbctl --preview` and `--check` in a forked process, and `pyovn/test-fix`, which does
+    so for the fix of `pyovn why`. An empty reply tells the client to compute the result itself.
     """
     forks: list[Later] = []
 
     def tried(request: str) -> str:
         from pyovn.cli.why.preview import on_compiler
 
-        return on_compiler(machine, southbound, request)
+        return on_compiler(machine, remotes[1], request)
 
-    def answer(words: Sequence[str]) -> str | Later:
+    def tested(request: str) -> str:
+        from pyovn.cli.why.resident import with_tested_fix
+
+        return with_tested_fix(machine, remotes, request)
+
+    def answer(work: Callable[[str], str], words: Sequence[str]) -> str | Later:
         forks[:] = [each for each in forks if not each.done]
-        later = process.fork("ovn-preview", partial(tried, words[0])) if machine.has_compiled and len(forks) < MAX_PREVIEWS else None
+        later = process.fork("ovn-preview", partial(work, words[0])) if machine.has_compiled and len(forks) < MAX_PREVIEWS else None
         forks.extend(filter(None, [later]))
         return later or ""
 
-    process.commands.register("pyovn/preview", answer, min_args=1, max_args=1, usage="REQUEST")
+    for command, work in (("pyovn/preview", tried), ("pyovn/test-fix", tested)):
+        process.commands.register(command, partial(answer, work), min_args=1, max_args=1, usage="REQUEST")
 
 
 def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: Callable[[str | None], None]) -> Northd:

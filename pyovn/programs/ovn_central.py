@@ -92,7 +92,7 @@ def setup(process: Process) -> None:
     process.loop.add(Collector())
     sockets = [remote.format(rundir=rundir).removeprefix("p") for remote in REMOTES[:2]]
     ovn_northd.offer_why(process, machine, sockets)
-    ovn_northd.offer_previews(process, machine, sockets[1])
+    ovn_northd.offer_previews(process, machine, sockets)
     ovsdb_server_commands.register(
         process.commands, ovsdb_server_commands.ServerCommands(process, databases, reserved=(nb.SCHEMA, sb.SCHEMA))
     )

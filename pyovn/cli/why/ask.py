@@ -43,7 +43,7 @@ TRAFFIC
 
 OPTIONS
   --packets           add an example packet for ovn-trace to each line of a table
-  --preview           test the fix against all other traffic, however long that takes
+  --preview           test the fix however long that takes, and also with --pipeline
   --no-preview        do not test the fix on a copy of the databases
   --pipeline          also send the packet through a copy of the hosts' ovn-controller and switch
   --direct            read the databases instead of asking the local ovn-northd
@@ -73,7 +73,8 @@ def _why(call: QuestionRun) -> int:
     if "pipeline" in options and "no-hosts" in options:
         raise CommandError("--pipeline needs the hosts of a southbound database")
     interfaces = [] if "no-hosts" in options else _interfaces(call)
-    reply = None if options.keys() & {"direct", "pipeline", "outside"} else _ask_compiler(call, words, interfaces)
+    request = "" if options.keys() & {"direct", "pipeline", "outside"} else _request(call, words, interfaces)
+    reply = request and call.host.ask_compiler(request)
     result = value_at(reply)[0] if reply else None
     # Use ovn-northd's answer if there is one. Compute the answer here if there is none, or if `pyovn doctor` finds faults on this host
     # that must be added to it.
@@ -90,6 +91,8 @@ def _why(call: QuestionRun) -> int:
     is_untested = result is not None and result[2:] == [False]
     if result and is_untested and not amend:
         announce(result[1])
+        if reply := call.host.have_fix_tested(request):
+            result, is_untested = value_at(reply)[0], False
     if result is None or is_untested or amend:
         reach_packages()
         from functools import cache
@@ -109,17 +112,17 @@ def _why(call: QuestionRun) -> int:
     return int(result[0])
 
 
-def _ask_compiler(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> str | None:
-    """The reply of the local ovn-northd. It has all rows, but only the server knows the hosts' sessions."""
+def _request(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> str:
+    """The request to the local ovn-northd; empty for files. It has all rows, but only the server knows the hosts' sessions."""
     remotes = [call.remote(NORTHBOUND), call.remote(SOUTHBOUND)]
     if any(map(is_file, remotes)):
-        return None
+        return ""
     try:
         sessions = [] if "no-hosts" in call.options else [call.open(SOUTHBOUND).sessions()]
     except Unreachable:
         # ovn-northd may have TLS files that this user lacks.
         sessions = []
-    return call.host.ask_compiler(text_of([remotes, words, list(call.options), interfaces, *sessions]))
+    return text_of([remotes, words, list(call.options), interfaces, *sessions])
 
 
 def _local_faults(call: QuestionRun, *, as_host: bool) -> Callable[[Answer], Answer] | None:

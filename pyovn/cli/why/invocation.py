@@ -76,6 +76,10 @@ class HostAccess:
         """The reply of the local ovn-northd to the command `pyovn/why`; None if it does not answer."""
         return None
 
+    def have_fix_tested(self, request: str) -> str | None:
+        """The same for the command `pyovn/test-fix`."""
+        return None
+
 
 class QuestionRun:
     """One run of `pyovn why` or `pyovn check`, with its options and database connections."""

@@ -18,7 +18,8 @@ from pyovn.cli.why.preview import MAX_STEPS
 from pyovn.cli.why.text import MAX_NAMES
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
-from pyovn.diagnostics.endpoints.lookup import owners
+from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, owners
+from pyovn.diagnostics.explain.listing import TrafficLine
 from pyovn.diagnostics.explain.outdated import NOT_COMPILED
 from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer
 from pyovn.diagnostics.network.addresses import is_private
@@ -33,7 +34,7 @@ from pyovn.schemas import nb
 MAX_COMMANDS, MAX_SERVERS = 12, 16
 
 
-class _PreviewClient(ReadOnlyClient):
+class PreviewClient(ReadOnlyClient):
     """A `Client` that commits its transactions to a `Preview` instead of a server."""
 
     def __init__(self, preview: Preview) -> None:
@@ -92,10 +93,11 @@ def tried(
     changes = consequences(preview, None, max_steps, servers=servers[: MAX_SERVERS if max_steps else None])
     if max_steps and len(servers) > MAX_SERVERS:
         changes = replace(changes, left_out=(*changes.left_out, f"only {MAX_SERVERS} of the public prefixes in ACLs were checked"))
+    network = preview.networks()[1]
     opens, closes, ports = list[str](), list[str](), set(original.ports_briefly)
     for each in changes.reachability:
         if not _is_asked(each, original, after) and each.change != "lost unusual":
-            (closes if each.change.startswith(("lost", "only")) else opens).append(_line(each))
+            (closes if each.change.startswith(("lost", "only")) else opens).append(_line(network, each))
             ports.update(
                 each.line.senders_briefly[:MAX_NAMES], each.line.targets_briefly[:MAX_NAMES], each.line.senders[:1], each.line.targets[:1]
             )
@@ -128,7 +130,7 @@ def _apply(remedy: Sequence[str], preview: Preview) -> str:
     output = StringIO()
     for each in remedy:
         assert isinstance(each, Command)
-        if each.words and nbctl.run(list(each.words), {}, out=output, err=output, connect=lambda target: _PreviewClient(preview)):
+        if each.words and nbctl.run(list(each.words), {}, out=output, err=output, connect=lambda target: PreviewClient(preview)):
             return output.getvalue().splitlines()[-1]
     return ""
 
@@ -142,11 +144,21 @@ def _is_asked(change: TrafficChange, before: Answer, after: Answer) -> bool:
     return change.change == "gained" and line.pairs == 1 and bool(is_pair) and line.traffic == before.traffic
 
 
-def _line(change: TrafficChange) -> str:
+def _line(network: ReadNetwork, change: TrafficChange) -> str:
     line = change.line
     details = [line.traffic, *(word for word in ("one way", "sometimes") if word in change.change)]
     if change.ipv6:
         details.append("IPv6")
     if line.how:
-        details.append(f"for some packets, such as {line.how}")
+        details.append(_condition(network, line))
     return f"{some_of(line.senders_briefly, MAX_NAMES)} → {some_of(line.targets_briefly, MAX_NAMES)}  {', '.join(details)}"
+
+
+def _condition(network: ReadNetwork, line: TrafficLine) -> str:
+    """Describe the unusual packets of a line."""
+    source = re.search(r"from ([0-9a-f]*[.:][0-9a-f.:]+)", line.how)
+    has_outsiders = not {INTERNET.key, NEIGHBOR.key}.isdisjoint(line.senders)
+    # A sender outside may own any address that no VM has.
+    if source is None or (has_outsiders and not owners(network, source[1])):
+        return f"for unusual packets, such as {line.how}"
+    return f"if they forge a source address such as {source[1]}; port security prevents that{' for VMs' * has_outsiders}"

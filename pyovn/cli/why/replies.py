@@ -95,8 +95,8 @@ def _tested(
         network = ReadNetwork(northbound, with_sessions(southbound, server), outside=preview.outside)
         if not on_hosts:
             return _decision(network, words, ["no-hosts"], (), needs_every_path=bool(preview.rows)) or decision
-        # Once the fix is in the copy, send the packet through the hosts' pipeline too.
-        return _decision(network, words, ["pipeline"] if preview.rows else [], interfaces) or decision
+        is_thorough = bool(preview.rows) and ("preview" in options or "pipeline" in options)
+        return _decision(network, words, ["pipeline"] if is_thorough else [], interfaces) or decision
 
     return tried(decision, preview, ask, on_hosts="no-hosts" not in options, max_steps=None if "preview" in options else MAX_STEPS)
 

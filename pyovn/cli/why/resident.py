@@ -4,9 +4,11 @@ client can fetch the logical flows.
 
 from __future__ import annotations
 
+import gc
 import json
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import lru_cache
+from typing import TYPE_CHECKING
 
 from pyovn.cli.why.replies import about_pair
 from pyovn.diagnostics.database.fetch import Fetch, fetch_in, with_sessions
@@ -16,6 +18,11 @@ from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.ovsdb.store import Store
+from pyovn.schemas import nb, sb
+
+if TYPE_CHECKING:
+    from pyovn.diagnostics.policy.preview import Preview
+    from pyovn.northd.northd import Northd
 
 
 @lru_cache(maxsize=1)
@@ -28,8 +35,22 @@ def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request:
 
     An empty reply makes the client compute the answer itself. That happens if the question is about other databases than those at
     `remotes`, if the replicas may be out of date or lack the columns of a newer release, or if a question about groups would block
-    `ovn-northd` for too long. The client also tests the fix.
+    `ovn-northd` for too long. The fix is not tested.
     """
+    return _reply(northbound, southbound, remotes, request, None)
+
+
+def with_tested_fix(compiler: Northd, remotes: Sequence[str], request: str) -> str:
+    """Like `reply`, with the test of the fix. It runs in a disposable fork of `ovn-northd`, which has to compile only the fix."""
+    from pyovn.cli.copies import copy_of
+    from pyovn.diagnostics.policy.preview import Preview
+
+    # The fork ends soon, and a collection would make it copy the memory of the whole daemon.
+    gc.disable()
+    return _reply(compiler.nb, compiler.sb, remotes, request, lambda: Preview(copy_of(nb, compiler.nb), copy_of(sb, compiler.sb), compiler))
+
+
+def _reply(northbound: Store, southbound: Store, remotes: Sequence[str], request: str, copy: Callable[[], Preview] | None) -> str:
     asked, words, options, interfaces, *sessions = json.loads(request)
     if asked != list(remotes) or not all(store.connected and store.synced for store in (northbound, southbound)):
         return ""
@@ -38,7 +59,7 @@ def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request:
         south = with_sessions(south, row)
     network = ReadNetwork(north, south, indexes=indexes)
     try:
-        result = None if network.newer_release else about_pair(network, words, options, interfaces, None)
+        result = None if network.newer_release else about_pair(network, words, options, interfaces, copy)
     except Unclear:
         return ""
     finally:

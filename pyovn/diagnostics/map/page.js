@@ -345,10 +345,17 @@ async function ask(question) {
   const url = location.search;
   answer.className = "";
   answer.replaceChildren(element("p", "asking…"));
-  const reply = await fetchAnswer(question).catch(() => ({ refused: "The server does not answer." }));
+  const reply = await fetchAnswer({ ...question, preview: "no" }).catch(() => ({ refused: "The server does not answer." }));
   if (!reply || url !== location.search) return false;
-  showAnswer(reply);
+  showAnswer(reply.testable ? { ...reply, effect: "being tested…" } : reply);
+  if (reply.testable) testFix(question, reply);
   return true;
+}
+
+// Replaces the answer on the page by one with the effect of its fix.
+async function testFix(question, untested) {
+  const shown = way, reply = await fetchAnswer(question).catch(() => untested);
+  if (reply && way === shown) showAnswer(reply.refused ? untested : reply);
 }
 
 function showAnswer(reply) {

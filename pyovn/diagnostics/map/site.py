@@ -38,8 +38,12 @@ class Seen(Protocol):
 class Site(Server):
     """The HTTP server of `pyovn map`: serves the page's files, the `View`, reachability answers and metrics."""
 
-    def __init__(self, view: Seen, ask: Ask, metrics: Callable[[], str], names: Collection[str] = ()) -> None:
+    def __init__(
+        self, view: Seen, ask: Ask, metrics: Callable[[], str], names: Collection[str] = (), ask_briefly: Ask | None = None
+    ) -> None:
+        """`ask_briefly` answers without testing the fix."""
         super().__init__(names)
+        self._ask_briefly = ask_briefly or ask
         self._view = view
         self._ask = ask
         self._metrics = metrics
@@ -90,6 +94,7 @@ class Site(Server):
             self._send(port, Response(refusal("Choose a source and a destination."), JSON))
             return
         respond = self._defer(port)
-        if not self._ask(asked[0], asked[1], asked[2] or "icmp", lambda answer: respond(Response(answer, JSON))):
+        ask = self._ask_briefly if request.query.get("preview") == "no" else self._ask
+        if not ask(asked[0], asked[1], asked[2] or "icmp", lambda answer: respond(Response(answer, JSON))):
             self._streams[port].is_waiting = False
             self._send(port, Response(refusal("Too many requests are waiting. Try again in a moment."), JSON, 503))

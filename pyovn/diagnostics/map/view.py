@@ -11,6 +11,7 @@ from pyovn.diagnostics.explain.result import Answer, Hop
 from pyovn.diagnostics.map.content import content
 from pyovn.diagnostics.map.parts import Parts
 from pyovn.diagnostics.map.search import Index
+from pyovn.diagnostics.network.words import is_complete
 from pyovn.diagnostics.picture.network import picture
 from pyovn.diagnostics.picture.picture import Picture
 from pyovn.northd.problems.finder import Finder
@@ -85,7 +86,7 @@ class View:
             "row": f"{result.row.table} {result.row.name}, column {result.row.column}" if result.row else "",
             "remedy": result.remedy, "depends": result.depends, "notes": (*result.advice, *result.notes), "certain": result.certain,
             "stop": "".join(last[-1:]), "uuid": result.row.uuid if result.row else "", "owner": result.owner, "effect": result.effect,
-            "opens": result.opens, "closes": result.closes,
+            "opens": result.opens, "closes": result.closes, "testable": is_complete(result.remedy) and not result.effect,
         }).encode()  # fmt: skip
 
     def _places(self, way: Sequence[Hop]) -> list[str]:

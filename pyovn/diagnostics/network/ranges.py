@@ -9,7 +9,7 @@ from functools import lru_cache
 from pyovn.logical.sets import Range, merge
 
 SHORT = 700
-"""The result of a set operation is cached if the two sets together have fewer range bounds than this.
+"""Many results of set operations are cached if the two sets together have fewer range bounds than this, and else only a few.
 The set of unicast MAC addresses has 256.
 """
 MAX_SCATTER = 12
@@ -46,10 +46,10 @@ class RangeSet(tuple[int, ...]):
     def __and__(self, other: RangeSet) -> RangeSet:
         if self is other:
             return self
-        return (_kept_common if len(self) + len(other) < SHORT else _common)(self, other)
+        return (_kept_common if len(self) + len(other) < SHORT else _last_common)(self, other)
 
     def __xor__(self, other: RangeSet) -> RangeSet:
-        return (_kept_either if len(self) + len(other) < SHORT else _either)(self, other)
+        return (_kept_either if len(self) + len(other) < SHORT else _last_either)(self, other)
 
     def __or__(self, other: RangeSet) -> RangeSet:
         return self ^ (other - self)
@@ -72,6 +72,7 @@ def _either(one: RangeSet, other: RangeSet) -> RangeSet:
 
 
 _kept_common, _kept_either = lru_cache(maxsize=1 << 12)(_common), lru_cache(maxsize=1 << 12)(_either)
+_last_common, _last_either = lru_cache(maxsize=128)(_common), lru_cache(maxsize=128)(_either)
 NOTHING = RangeSet()
 
 

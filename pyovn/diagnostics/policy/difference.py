@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple, TypeAlias
 
 from pyovn.core.value import Value
@@ -17,14 +17,15 @@ from pyovn.diagnostics.explain.survey import Landing, Reachability, SurveyTerms
 from pyovn.diagnostics.network.addresses import PROTOCOLS
 from pyovn.diagnostics.network.links import links
 from pyovn.diagnostics.network.ranges import Undecidable
-from pyovn.diagnostics.network.view import PHYSICAL, TRANSLATED, ReadNetwork
+from pyovn.diagnostics.network.view import PHYSICAL, SOUTHBOUND, TRANSLATED, ReadNetwork
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.policy.exposure import Arrival, ExposureTerms, arrivals
+from pyovn.diagnostics.policy.scope import ALL_PAIRS, Scope
 from pyovn.diagnostics.policy.unusual import only_in
 from pyovn.diagnostics.policy.witness import Exposed
 from pyovn.diagnostics.reach import forging
 from pyovn.diagnostics.reach.conjuncts import conjuncts
-from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, Box, subtract, subtract_similar, tidy
+from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, divide, spread, subtract, subtract_similar, tidy
 from pyovn.diagnostics.reach.traffic import ALL, with_ports
 from pyovn.ovsdb.change import Change
 from pyovn.schemas import sb
@@ -100,8 +101,12 @@ class Comparison:
         self._named = {plain_address(word) for side in flows for flow in side for word in _ADDRESS.findall(flow.match)}
         """The addresses that appear in changed flows and address sets."""
         self._is_anywhere = False
+        self._with_other_rows: set[str] = set()
+        """The datapaths of which something else than flows has changed."""
         for change in changes:
             self._note(change)
+        self._touched |= self._with_other_rows
+        self._flows = flows
         self._traffic = _affected_traffic(changes, flows) if not self._is_anywhere and len({*map(_virtual_ends, networks)}) == 1 else ALL
         self._parts: list[tuple[bool, Reachability, Reachability]] = []
         self._arrivals: list[list[Arrival]] = [[], []]
@@ -111,9 +116,9 @@ class Comparison:
     def _note(self, change: Change) -> None:
         for row in (change.old, change.new):
             if isinstance(row, sb.PortBinding | sb.MulticastGroup | sb.MACBinding | sb.StaticMACBinding):
-                self._touched.add(row.datapath)
+                (self._with_other_rows if _is_visible(change) else self._touched).add(row.datapath)
             elif isinstance(row, sb.PortGroup):
-                self._touched |= {each.uuid for each in self._networks[1].switches() if row.name.startswith(f"{each.key}_")}
+                self._with_other_rows |= {each.uuid for each in self._networks[1].switches() if row.name.startswith(f"{each.key}_")}
             elif isinstance(row, sb.LogicalFlow) and TRANSLATED in row.tags:
                 # Compare the whole network: this flow matches L4 ports from conntrack, so an unchanged match can select other packets
                 # after this change.
@@ -126,15 +131,19 @@ class Comparison:
         """Compare the traffic between pairs of endpoints until `max_steps` is used up: first ordinary traffic, and then, with
         `unusual`, spoofed packets.
         """
-        tasks, pairs, followed = list(self._tasks()) if self._touched or self._is_anywhere else [], 0, 0
+        if not self._touched and not self._is_anywhere:
+            return
+        groups = self._groups()
+        scope = self._scope(groups)
+        pairs = followed = 0
         # Without pings, each pair takes less than half the steps, so half of them cover as many pairs.
         reserve = max_steps // 2 if max_steps and self._traffic != ALL else 0
-        for senders, targets in tasks:
+        for senders, targets in self._tasks(groups, scope):
             count = max(len(some) * len(others) - len(some & others) for some, others in zip(senders, targets))
             pairs += count
             if count and self._steps_left(max_steps) > reserve:
                 followed += count
-                for ipv6 in (False, True):
+                for ipv6 in filter(scope.sources.get, (False, True)):
                     terms = SurveyTerms(self._traffic, on_hosts=False, families=(ipv6,))
                     before, after = (Reachability(*side, terms) for side in zip(self._networks, senders, targets))
                     self._parts.append((ipv6, before, after))
@@ -143,7 +152,7 @@ class Comparison:
         if followed != pairs or not unusual:
             return
         try:
-            self._arrivals = [self._arriving(at, tasks, self._steps_left(max_steps)) for at in range(2)]
+            self._arrivals = [self._arriving(at, groups[at], scope, self._steps_left(max_steps)) for at in range(2)]
         except Undecidable as error:
             reason = str(error) if self._steps_left(max_steps) > 0 else "there are too many"
             self.left_out.append(f"unusual packets were not checked: {reason}")
@@ -151,27 +160,61 @@ class Comparison:
     def _steps_left(self, max_steps: int | None) -> int:
         return forging.MAX_STEPS if max_steps is None else max_steps - sum(network.steps for network in self._networks)
 
-    def _arriving(self, side: int, tasks: list[Task], max_steps: int) -> list[Arrival]:
-        """All packets, including spoofed ones, that the senders in `tasks` can deliver to the targets in `tasks`. `side` is 0 for
-        before the change and 1 for after.
-        """
-        both = [frozenset().union(*(task[at][side] for task in tasks)) for at in range(2)]
-        senders, targets = (frozenset(end for end in ends if end.port) | (BEYOND if INTERNET in ends else frozenset()) for ends in both)
-        # A path through an external router consists of a path to the outside and one from there. If both are compared, skip the whole.
-        terms = ExposureTerms(self._traffic, max_steps=max_steps, through_external_routers=not senders & targets >= BEYOND)
-        return list(arrivals(self._networks[side], senders, targets, terms)) if all(both) else []
+    def _groups(self) -> list[EndGroup]:
+        """The VMs from which packets can reach a changed datapath, and the internet, before and after the change."""
+        linked = self._linked()
+        return [
+            {switch: ends for switch, ends in everybody(each).items() if self._is_anywhere or switch in linked} for each in self._networks
+        ]
 
-    def _tasks(self) -> Iterator[Task]:
-        """The pairs of endpoints that the change may affect, in batches, in the order of their likely importance.
+    def _scope(self, groups: list[EndGroup]) -> Scope:
+        """The pairs whose packets can match a changed row."""
+        ends = [(*_virtual_ends(network), *self._servers, *ends_in(group)) for network, group in zip(self._networks, groups)]
+        scope = Scope(self._networks, [{end.key: end for end in sorted(some, key=lambda end: end.key)} for some in ends])
+        if self._is_anywhere:
+            scope.add(ALL_PAIRS)
+            return scope
+        for datapath in self._with_other_rows:
+            scope.add_datapath(datapath)
+        for is_gained, side in enumerate(self._flows):
+            for flow, datapaths in side.items():
+                for datapath in datapaths:
+                    if "put_dhcp" in flow.actions or "put_nd_ra_opts" in flow.actions:
+                        # The replies have the routes of VMs, and so affect packets that do not match the flow.
+                        scope.add_datapath(datapath)
+                    elif ALL_PAIRS[0] not in scope.forged:
+                        scope.add_flow(bool(is_gained), datapath, flow.match)
+        for datapath in self._touched:
+            if any(network.datapath(datapath).is_router for network in self._networks):
+                scope.add_outside(datapath)
+        return scope
+
+    def _arriving(self, side: int, group: EndGroup, scope: Scope, max_steps: int) -> list[Arrival]:
+        """All packets, including spoofed ones, that the senders in the scope can deliver to its targets. `side` is 0 for before the
+        change and 1 for after.
+        """
+        # A path through an external router consists of a path to the outside and one from there. Both are compared, so skip the whole.
+        terms = ExposureTerms(self._traffic, through_external_routers=False, sources=(scope.sources[False], scope.sources[True]))
+        network, found = self._networks[side], list[Arrival]()
+        limit, ends = network.steps + max_steps, ends_in(group)
+        inward, outward = (_batches(some) for some in divide(scope.forged, TARGET, ~scope.internet))
+        to_outside = terms._replace(destinations=(scope.outward[False], scope.outward[True]))
+        # No packet counts that goes from the outside to the outside.
+        batches = [(box, terms) for box in inward] + [(box, to_outside) for box in divide(outward, SENDER, ~scope.internet)[0]]
+        for box, own in batches:
+            senders, targets = (some | BEYOND if INTERNET in some else some for some in (scope.among(ends, each) for each in box))
+            if senders and targets:
+                bystanders = scope.bystanders(senders | targets) if box[SENDER] > 0 else frozenset[str]()
+                found += arrivals(network, senders, targets, own._replace(max_steps=limit - network.steps, bystanders=bystanders))
+        return found
+
+    def _tasks(self, groups: list[EndGroup], scope: Scope) -> Iterator[Task]:
+        """The pairs of endpoints in the scope, in batches, in the order of their likely importance.
 
         A switch is *near* if its flows have changed, or if a changed flow or address set names one of its addresses. The order is: near to
         near, far to near, near to far, then all to VIPs and NAT addresses. Far to far comes last, and is skipped if the change is confined
         to switches that carry no transit traffic. A caller that runs out of steps thus misses the least likely pairs.
         """
-        linked = self._linked()
-        groups = [
-            {switch: ends for switch, ends in everybody(each).items() if self._is_anywhere or switch in linked} for each in self._networks
-        ]
         named = {
             switch for group in groups for switch, ends in group.items() if any(self._named.intersection(end.addresses) for end in ends)
         }
@@ -185,9 +228,10 @@ class Comparison:
         addresses = _portions(others, sorted(others[0] | others[1]))
         order = [(True, close), (False, close), (True, far), (True, addresses), (False, addresses)]
         for is_near, portions in order if self._is_confined() else (*order, (False, far)):
+            elements = [scope.elements(before | after) for before, after in portions]
             for switch in ordered:
                 if (switch in near) == is_near:
-                    yield from (([group.get(switch, frozenset()) for group in groups], targets) for targets in portions)
+                    yield from _within(scope, [group.get(switch, frozenset()) for group in groups], zip(portions, elements))
 
     def _linked(self) -> set[str]:
         """The datapaths from which packets can reach the changed ones."""
@@ -239,6 +283,34 @@ class Comparison:
             for ipv6 in (False, True):
                 exposed = Exposed(network, [each for each in found if each.packets.ipv6 == ipv6])
                 yield from (TrafficChange(kind, ipv6, line) for line in lines(network, [exposed], lambda part: part.boxes))
+
+
+def _is_visible(change: Change) -> bool:
+    """Whether a change of a southbound row concerns a column that the analysis reads."""
+    columns = SOUTHBOUND[change.table].split()
+    return change.old is None or change.new is None or any(getattr(change.old, each) != getattr(change.new, each) for each in columns)
+
+
+def _within(scope: Scope, senders: list[EndSet], portions: Iterable[tuple[list[EndSet], int]]) -> Iterator[Task]:
+    """The batches for the senders of one switch, without the endpoints that are in no pair of the scope."""
+    own = scope.elements(senders[0] | senders[1])
+    boxes = [box for box in scope.ordinary if box[SENDER] & own]
+    for targets, elements in portions:
+        if near := [box for box in boxes if box[TARGET] & elements]:
+            some, others = spread(near, SENDER), spread(near, TARGET)
+            # Leave out the only sender as its own target. The internet would try every router to reach itself.
+            others &= ~own if own.bit_count() == 1 else -1
+            yield [scope.among(each, some) for each in senders], [scope.among(each, others) for each in targets]
+
+
+def _batches(pairs: list[Box]) -> list[Box]:
+    """Boxes that cover the pairs, and of which no two have the same target."""
+    batches: list[Box] = []
+    for senders, targets in pairs:
+        shared = [(some | senders, others & targets) for some, others in batches]
+        rest = [(some, others & ~targets) for some, others in batches]
+        batches = tidy([box for box in (*shared, *rest, (senders, targets & ~spread(batches, TARGET))) if box[TARGET]])
+    return batches
 
 
 @remembered

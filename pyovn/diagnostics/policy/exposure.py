@@ -25,7 +25,7 @@ from pyovn.diagnostics.outside.routers import routed_to
 from pyovn.diagnostics.policy.watched import addresses_of, children, is_whole, ports_of, span_of, watch_of
 from pyovn.diagnostics.reach import headers
 from pyovn.diagnostics.reach.forging import MAX_STEPS, Attack, Spoofer, Watch, routes_toward
-from pyovn.diagnostics.reach.headers import ANY_MAC, IP_DST, UNICAST
+from pyovn.diagnostics.reach.headers import ANY_MAC, IP_DST, IP_SRC, UNICAST
 from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import PartyMember
@@ -51,6 +51,11 @@ class ExposureTerms(NamedTuple):
     max_steps: int = MAX_STEPS
     through_external_routers: bool = True
     """Whether to follow the packets that an external router may send back in."""
+    sources: tuple[RangeSet, RangeSet] = (ANY_ADDRESS[False], ANY_ADDRESS[True])
+    """The IPv4 and IPv6 source addresses to try for the senders that can choose them. A family without any is left out."""
+    destinations: tuple[RangeSet, RangeSet] = (ANY_ADDRESS[False], ANY_ADDRESS[True])
+    bystanders: frozenset[str] = frozenset()
+    """See `Watch`."""
 
 
 class Arrival(NamedTuple):
@@ -73,7 +78,7 @@ class _Plan(NamedTuple):
 def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms) -> Iterator[Arrival]:
     """All packets of `terms.traffic` from the senders that arrive, or may arrive, at the targets. Raises `Undecidable`."""
     for ipv6 in (False, True):
-        attack = _attack(network, senders, targets, terms, ipv6)
+        attack = _attack(network, senders, targets, terms, ipv6) if terms.sources[ipv6] else None
         if attack is None:
             continue
         ends, unread = _plan(network, senders, targets, terms, ipv6).senders, _not_understood(attack)
@@ -117,8 +122,9 @@ def _attack(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expos
     spoofers = _plan(network, senders, targets, terms, ipv6).spoofers
     # Send to all L4 ports, because a load balancer may translate another port to one that the expectation names.
     packets = divide(headers.all_packets(ipv6=ipv6), PROTOCOL, sum(protocols_of(box, ipv6=ipv6) for box in _by_protocol(terms.traffic)))[0]
+    packets = headers.restricted(packets, {IP_SRC: terms.sources[ipv6], IP_DST: terms.destinations[ipv6]})
     packets = headers.well_behaved(packets, ipv6=ipv6) if terms.well_behaved else packets
-    watch = watch_of(network, targets, ipv6)._replace(through_external_routers=terms.through_external_routers)
+    watch = watch_of(network, targets, ipv6)._replace(through_external_routers=terms.through_external_routers, bystanders=terms.bystanders)
     return Attack(network, spoofers, watch, packets, max_steps=terms.max_steps) if spoofers else None
 
 
@@ -196,7 +202,7 @@ def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms)
     for port in ports if terms.well_behaved else [*ports, *(child for each in ports for child in children(network).get(each.name, ()))]:
         named = (parse_address(text, mac_in((*port.addresses, *port.security))) for text in end.addresses)
         own = next((each for each in named if each and each.ipv6 == ipv6), PortAddress(1, ipv6, -1, mac_in(port.addresses)))
-        secured = None if is_named or port.datapath in watch.near else _secured(port, ipv6=ipv6)
+        secured = None if is_named or port.datapath in watch.near else secured_addresses(port, ipv6=ipv6)
         entry = sending_port(network, port)
         if secured is not None and not terms.well_behaved:
             yield from (Spoofer(PartyMember(entry, each), None, ANY_MAC, anywhere) for each in secured)
@@ -208,7 +214,7 @@ def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms)
             yield from (Spoofer(PartyMember(entry, each), None, UNICAST, anywhere - MULTICAST[ipv6]) for each in usable.values())
 
 
-def _secured(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | None:
+def secured_addresses(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | None:
     """All source addresses that port security allows toward a router. None unless `port_security` lists each address individually."""
     listed = allowed_by(port.security)
     is_exact = all(each.ip & ~each.mask or each.mask & 1 for each in listed)

@@ -114,10 +114,10 @@ def watch_of(network: ReadNetwork, targets: EndSet, ipv6: bool) -> Watch:
     named = [span_of(end, ipv6=ipv6) for end in targets]
     addresses = union([*named, *(own for own in owned.values() if own != ANY_ADDRESS[ipv6])])
     resolved = union([addresses, *owned.values(), *_by_mac(network, machines, ipv6=ipv6)])
-    is_transit = _diverts(network) or bool(_next_hops(network, ipv6) & resolved) or any("unknown" in port.addresses for port in machines)
+    is_transit = diverts(network) or bool(next_hops(network, ipv6) & resolved) or any("unknown" in port.addresses for port in machines)
     near = _near(network, ports.values())
     homes = near if all(end.port for end in targets) else None
-    destinations = ANY_ADDRESS[ipv6] if is_transit else _leading_to(network, resolved, homes, ipv6=ipv6) | MULTICAST[ipv6]
+    destinations = ANY_ADDRESS[ipv6] if is_transit else leading_to(network, resolved, homes, ipv6=ipv6) | MULTICAST[ipv6]
     virtual = {*balanced(network), *external_addresses(network)}
     portless = {address for end in targets if end.port is None for address in end.addresses}
     translated = _parsed(portless & virtual, ipv6=ipv6)
@@ -142,7 +142,7 @@ def _by_mac(network: ReadNetwork, machines: list[LogicalPort], *, ipv6: bool) ->
 
 
 @remembered
-def _next_hops(network: ReadNetwork, ipv6: bool) -> RangeSet:
+def next_hops(network: ReadNetwork, ipv6: bool) -> RangeSet:
     """The next hops of all routes, policies and DHCP relays. Any address, if some route has a next hop of the other family."""
     northbound = network.northbound
     rows: list[nb.LogicalRouterStaticRoute | sb.LearnedRoute] = [
@@ -156,7 +156,7 @@ def _next_hops(network: ReadNetwork, ipv6: bool) -> RangeSet:
     return _parsed([*hops, *(server for row in northbound.where(nb.DHCPRelay) for server in present(row.servers))], ipv6=ipv6)
 
 
-def _diverts(network: ReadNetwork) -> bool:
+def diverts(network: ReadNetwork) -> bool:
     """Whether the network has features that divert packets in ways that this module does not analyze."""
     northbound = network.northbound
     return bool(_has_port_mirrors(network) or northbound.where(nb.ForwardingGroup) or northbound.where(nb.NetworkFunction))
@@ -181,7 +181,7 @@ def _translations(network: ReadNetwork, ipv6: bool) -> list[tuple[int, int]]:
     return [(outer.ip, inner.ip) for outer, inner in pairs if outer and inner and outer.ipv6 == ipv6]
 
 
-def _leading_to(network: ReadNetwork, addresses: RangeSet, homes: frozenset[str] | None, *, ipv6: bool) -> RangeSet:
+def leading_to(network: ReadNetwork, addresses: RangeSet, homes: frozenset[str] | None, *, ipv6: bool) -> RangeSet:
     """These addresses, and all that are translated to them in any number of steps. If the receivers are on the switches in `homes`,
     the translations of other tenants to the same private addresses are left out.
     """

@@ -89,6 +89,8 @@ class Watch(NamedTuple):
     """Whether to follow the packets that an external router may send back in."""
     next_hops: Collection[str] = ()
     """The watched ports to which static routes send further prefixes."""
+    bystanders: Collection[str] = ()
+    """The routers into which packets are not followed."""
 
 
 class ForgedWalk(SetWalk):
@@ -130,6 +132,8 @@ class ForgedWalk(SetWalk):
         """Of the packets that enter an egress pipeline, return those whose delivery matters for the `Watch`."""
         outport, watch = packets.fields[OUTPORT], self._watch
         port = self.network.port_at(outport)
+        if watch.bystanders and port and (peer := self.network.peer(port)) and peer.datapath in watch.bystanders:
+            return []
         if port is None or port.kind not in MACHINES or port.name in watch.ports:
             return packets.boxes if port else []
         is_diverted = not is_chosen(packets.fields[slot.ETH_DST]) or port.name in watch.relays

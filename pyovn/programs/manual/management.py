@@ -79,6 +79,7 @@ _NORTHD = {
     "parallel-build/get-n-threads": "Print 1, because the daemon compiles in one thread.",
     "pyovn/why REQUEST": "Used by `pyovn why`. The format of the request is internal.",
     "pyovn/preview REQUEST": "Used by `pyovn preview`. The format of the request is internal.",
+    "pyovn/test-fix REQUEST": "Used by `pyovn why`. The format of the request is internal.",
 }
 
 _CONTROLLER = {

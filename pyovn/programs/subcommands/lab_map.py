@@ -30,7 +30,8 @@ class LabMap:
         self._cloud = cloud
         self._view, self._loop = View(*self._copies(), is_live=True), Loop()
         network = Network(self._loop, ovs_paths(os.environ).rundir)
-        service = Service(network, Site(self._view, Questions(self._loop, self._view, (), {}).ask, self._metrics))
+        questions = Questions(self._loop, self._view, (), {})
+        service = Service(network, Site(self._view, questions.ask, self._metrics, (), questions.ask_briefly))
         self._listener = listen_on(network, f"ptcp:0:{LOOPBACK}", service.accept)
         self.address = f"http://{LOOPBACK}:{self._listener.port}/"
         self._loop.add(service)

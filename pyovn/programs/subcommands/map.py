@@ -88,18 +88,22 @@ class Questions:
         self._latest: tuple[list[Change], Preview] | None = None
         """A cache: the northbound rows at the time of the latest question, and the `Preview` (logical flows) computed from them."""
 
-    def ask(self, source: str, destination: str, traffic: str, then: Then) -> bool:
+    def ask(self, source: str, destination: str, traffic: str, then: Then, *, tests_fix: bool = True) -> bool:
         if self._waiting >= MAX_QUESTIONS:
             return False
         self._waiting += 1
         # Give the worker thread a copy of the rows, because the event loop keeps changing the replica.
         rows = rows_of(nb, self._view.northbound)
-        self._threads.submit(self._work, [source, destination, traffic], rows, then)
+        self._threads.submit(self._work, [source, destination, traffic], rows, then, tests_fix)
         return True
 
-    def _work(self, words: Sequence[str], rows: list[Change], then: Then) -> None:
+    def ask_briefly(self, source: str, destination: str, traffic: str, then: Then) -> bool:
+        """Like `ask`, without the test of the fix. The page shows this answer while it waits for the other."""
+        return self.ask(source, destination, traffic, then, tests_fix=False)
+
+    def _work(self, words: Sequence[str], rows: list[Change], then: Then, tests_fix: bool) -> None:
         try:
-            answer = self._view.answer(self._answer(words, rows))
+            answer = self._view.answer(self._answer(words, rows, tests_fix=tests_fix))
         except (CommandError, CopyError, Unclear) as error:
             answer = refusal(str(error))
         except Unreachable as error:
@@ -112,7 +116,7 @@ class Questions:
         finally:
             self._loop.post(partial(self._finish, then, answer))
 
-    def _answer(self, words: Sequence[str], rows: list[Change]) -> Answer:
+    def _answer(self, words: Sequence[str], rows: list[Change], *, tests_fix: bool) -> Answer:
         """Answer as `pyovn why` does. It opens its own connections to the servers, because the map's replicas have no logical flows."""
         with ExitStack() as clients:
             has_hosts, fetches = self._view.southbound is not None, list[Fetch]()
@@ -122,7 +126,7 @@ class Questions:
                 fetches.append(fetch_through(client, module.SCHEMA) if client else fetch_in(store))
             northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
             result = answer(northbound, southbound, *words, on_hosts=has_hosts)
-            if not is_complete(result.remedy) or not _is_small(ReadNetwork(northbound, southbound)):
+            if not is_complete(result.remedy) or not tests_fix:
                 return readable_answer(ReadNetwork(northbound, southbound), result)
             # `client` and `store` are those of the southbound database, which has the hosts' state.
             hosts = without_flows(client or ReadOnlyClient(copy_of(sb, store).database, where), sb) if has_hosts else []
@@ -139,12 +143,6 @@ class Questions:
     def _finish(self, then: Then, found: bytes) -> None:
         self._waiting -= 1
         then(found)
-
-
-def _is_small(network: ReadNetwork) -> bool:
-    """Whether the test of a fix is quick. The page shows no verdict before it ends."""
-    limits = {sb.DatapathBinding: 40, sb.PortBinding: 200}
-    return all(len(network.southbound.where(table, columns="")) <= limit for table, limit in limits.items())
 
 
 def main(words: Sequence[str]) -> int:
@@ -177,7 +175,7 @@ def _serve(options: Options) -> int:
     databases = dict(zip((nb.SCHEMA, sb.SCHEMA), stores)) | {vswitch.SCHEMA: host}
     tls = {name: options.last(name, "") for name in ("private-key", "certificate", "ca-cert") if name in options}
     questions = Questions(loop, view, (northbound, southbound), tls)
-    site = Site(view, questions.ask, lambda: metrics(databases, view.seen()), options.all("name"))
+    site = Site(view, questions.ask, lambda: metrics(databases, view.seen()), options.all("name"), questions.ask_briefly)
     service = Service(network, site)
     address = options.last("listen", LOOPBACK)
     listener = listen_on(network, f"ptcp:{options.last('port', PORT)}:{f'[{address}]' if ':' in address else address}", service.accept)

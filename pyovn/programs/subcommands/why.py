@@ -66,6 +66,9 @@ class ThisHost(HostAccess):
     def ask_compiler(self, request: str) -> str | None:
         return compiler.ask("pyovn/why", request)
 
+    def have_fix_tested(self, request: str) -> str | None:
+        return compiler.ask("pyovn/test-fix", request, is_long=True)
+
 
 def main(words: list[str]) -> int:
     """Run `pyovn why`; returns the exit status."""

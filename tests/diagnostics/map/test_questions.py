@@ -44,6 +44,9 @@ def test_fix_is_tested_with_the_state_of_the_hosts(monkeypatch):
     monkeypatch.setattr(program, "connect", lambda target: server.connect("map"))
     monkeypatch.setattr(program, "ThreadPoolExecutor", lambda count: SimpleNamespace(submit=lambda work, *arguments: work(*arguments)))
     questions = program.Questions(SimpleNamespace(post=lambda call: call()), View(*stores), ("unix:nb", "unix:sb"), {})
+    questions.ask_briefly("vm1", "vm2", "icmp", answers.put)
+    brief = json.loads(answers.get(timeout=60))
+    assert (brief["reached"], brief["effect"], brief["testable"]) == (False, "", True)
     questions.ask("vm1", "vm2", "icmp", answers.put)
     assert b"the traffic passes in a test copy" in answers.get(timeout=60)
 

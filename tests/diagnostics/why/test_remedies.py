@@ -40,12 +40,12 @@ def test_suggested_fix_allows_only_the_requested_l4_port_between_the_two_vms(net
     assert found["effect"].startswith("the traffic passes in a test copy of the network") and not connects(net, "vm1", "10.0.2.2")
     type_in(net, "\n".join(f"node1# {command}" for command in found["remedy"]))
     assert connects(net, "vm1", "10.0.2.2") and not connects(net, "vm3", "10.0.2.2") and not connects(net, "vm2", "10.0.1.2")
-    assert all("for some packets" in line for line in found["opens"]) and found["closes"] == []
+    assert all("if they forge" in line or "for unusual packets" in line for line in found["opens"]) and found["closes"] == []
 
 
 def test_fix_lists_the_traffic_that_it_opens_to_spoofing_senders(net):
     type_in(net, "acl-add db to-lport 5 ip drop")
-    assert any("vm3" in line and "from 10.0.1.2" in line for line in asked(net, "vm1 vm2 tcp/80")["opens"])
+    assert any("vm3" in line and "forge a source address such as 10.0.1.2; port" in line for line in asked(net, "vm1 vm2 tcp/80")["opens"])
 
 
 def test_fix_for_an_external_sender_publishes_only_the_requested_l4_port(net):

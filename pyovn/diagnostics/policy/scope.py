@@ -1,0 +1,439 @@
+"""Finds the pairs of endpoints whose packets can match a changed flow, without following any packet.
+
+Each condition of a flow limits the two ends of a matching packet: its ports, its addresses, and the tenant that has the flow. A tenant is
+a set of datapaths that are linked without a provider switch. Every limit may admit too many pairs, but never too few.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from functools import cached_property
+from ipaddress import ip_network
+from typing import TypeAlias
+
+from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.endpoints.groups import EndSet
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End
+from pyovn.diagnostics.network.addresses import mac_in, parse_address
+from pyovn.diagnostics.network.balancers import vips_of, without_port
+from pyovn.diagnostics.network.links import distances, links
+from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, subnets, union
+from pyovn.diagnostics.network.ranges import NOTHING, RangeSet, exactly
+from pyovn.diagnostics.network.view import ReadNetwork, datapath_of
+from pyovn.diagnostics.outside.gateway_bridge import node_of
+from pyovn.diagnostics.outside.segments import physical_ports
+from pyovn.diagnostics.policy.exposure import secured_addresses
+from pyovn.diagnostics.policy.watched import addresses_of, children, diverts, leading_to, next_hops, span_of, watch_of
+from pyovn.diagnostics.reach.conjuncts import conjuncts
+from pyovn.diagnostics.reach.space import TARGET, Box, members, spread, tidy
+from pyovn.schemas import nb, sb
+from pyovn.schemas.nb_settings import LoadBalancerOptions, RouterOptions, SwitchPortOptions
+
+Pairs: TypeAlias = list[Box]
+"""Boxes with two dimensions: the endpoint from which a packet comes, and the one to which it goes."""
+Headers: TypeAlias = tuple[RangeSet, RangeSet]
+"""The source and the destination addresses of packets."""
+_ANY_HEADERS = {ipv6: (addresses, addresses) for ipv6, addresses in ANY_ADDRESS.items()}
+EVERYBODY = -1
+ALL_PAIRS: Pairs = [(EVERYBODY, EVERYBODY)]
+MAX_TENANTS = 32
+"""A change of more tenants than this is not worth limiting."""
+
+_PORT = re.compile(r'(in|out)port == (?:"([^"\\]+)"|@([\w.]+))')
+_ADDRESSES = re.compile(r"(ip[46]\.src|ip[46]\.dst|arp\.tpa|nd\.target) == \{?([$\w.:/, ]+)\}?")
+_TRANSPORT, _IPV4, _IPV6 = (re.compile(rf"({names})(\.\w+ *[=<>]=? *[$\w.:/, {{}}]+)?") for names in ("tcp|udp|sctp", "ip4|icmp4", "ip6"))
+"""These match the conditions that only packets of some protocols meet."""
+_WITHOUT_OWNER = {
+    False: MULTICAST[False] | exactly([0]),
+    True: MULTICAST[True] | subnets(map(parse_address, ("::", "fe80::/10")), ipv6=True),
+}
+"""The addresses that any machine may use."""
+
+
+def both_ways(pairs: Pairs) -> Pairs:
+    return [*pairs, *((second, first) for first, second in pairs)]
+
+
+def _common(some: Pairs, others: Pairs) -> Pairs:
+    found = {(first & start, second & end) for first, second in some for start, end in others}
+    return [box for box in found if all(box)]
+
+
+def _parsed(texts: Iterable[str], ipv6: bool) -> RangeSet:
+    """The addresses in some texts, without their prefixes."""
+    return subnets((parse_address(word.partition("/")[0]) for text in texts for word in text.split()), ipv6=ipv6)
+
+
+def _is_plain(end: End) -> bool:
+    """Whether an endpoint is a VM at its own port, unlike a virtual port."""
+    return end.port is not None and end.port.kind == "" and end.port.name == end.key
+
+
+class Scope:
+    """Collects the pairs that a change can affect. `ends` has the endpoints of the network before and after it, keyed by their names."""
+
+    def __init__(self, networks: tuple[ReadNetwork, ReadNetwork], ends: list[dict[str, End]]) -> None:
+        self._numbers = {key: number for number, key in enumerate(ends[0] | ends[1])}
+        self._sides = [_Side(network, own, self._numbers) for network, own in zip(networks, ends)]
+        self.ordinary: Pairs = []
+        """The senders and targets whose requests or replies may be affected."""
+        self.forged: Pairs = []
+        """The same for the requests of senders that choose their headers freely."""
+        self.sources = {False: NOTHING, True: NOTHING}
+        """The source addresses with which forged requests must be sent, for IPv4 and IPv6. A family without any is not affected."""
+        self.outward = {False: NOTHING, True: NOTHING}
+        """The destination addresses with which forged requests for the outside must be sent."""
+        self.internet = 1 << self._numbers[INTERNET.key]
+        described = [{key: (end.addresses, end.port and end.port.name) for key, end in own.items()} for own in ends]
+        if changed := sum(1 << number for key, number in self._numbers.items() if described[0].get(key) != described[1].get(key)):
+            self.add(both_ways([(changed, EVERYBODY)]))
+
+    def elements(self, ends: EndSet | set[End]) -> int:
+        return sum({1 << self._numbers[end.key] for end in ends})
+
+    def among(self, ends: EndSet | set[End], elements: int) -> EndSet:
+        return frozenset(end for end in ends if elements >> self._numbers[end.key] & 1)
+
+    def add(self, pairs: Pairs, forged: Pairs | None = None, headers: Mapping[bool, Headers] = _ANY_HEADERS) -> None:
+        """Add the ends of packets, which may be requests or replies. `headers` has their families, with the addresses as sent."""
+        forged = pairs if forged is None else forged
+        self.ordinary = tidy(list({*self.ordinary, *both_ways(pairs)}))
+        self.forged = tidy(list({*self.forged, *forged}))
+        for ipv6, (sources, destinations) in headers.items():
+            self.sources[ipv6] |= sources
+            if spread(forged, TARGET) & self.internet:
+                self.outward[ipv6] |= destinations
+
+    def add_datapath(self, datapath: str) -> None:
+        """Add all pairs whose packets can pass a switch or router."""
+        for side in self._sides:
+            self.add(both_ways(side.through(datapath)))
+
+    def add_outside(self, datapath: str) -> None:
+        """Add the pairs of a router's tenant and the outside, because the assumed routes of physical routers depend on its rows."""
+        for side in self._sides:
+            inward = [(side.outside, side.members(datapath))]
+            self.add(inward, inward, {ipv6: (addresses, NOTHING) for ipv6, addresses in ANY_ADDRESS.items()})
+
+    def bystanders(self, ends: EndSet) -> frozenset[str]:
+        """The routers that need not get the forged packets between some endpoints."""
+        return self._sides[0].bystanders(ends) & self._sides[1].bystanders(ends)
+
+    def add_flow(self, is_gained: bool, datapath: str, match: str) -> None:
+        """Add the pairs whose packets can match a flow."""
+        side = self._sides[is_gained]
+        ordinary, forged = side.matching(datapath, match, is_forged=False), side.matching(datapath, match, is_forged=True)
+        parts = conjuncts(match)
+        if not ordinary and not forged:
+            return
+        if any(map(_IPV4.fullmatch, parts)):
+            self.add(ordinary, forged, {False: side.headers(parts, ipv6=False)})
+        elif any(map(_TRANSPORT.fullmatch, parts)):
+            families = (True,) if any(map(_IPV6.fullmatch, parts)) else (False, True)
+            self.add(ordinary, forged, {ipv6: side.headers(parts, ipv6=ipv6) for ipv6 in families})
+        else:
+            # The flow may match ARP or ND. Their answers travel towards the sender, and a next hop may be of the other family.
+            self.add(ordinary, both_ways(forged))
+
+
+class _Side:
+    """The network on one side of a change."""
+
+    def __init__(self, network: ReadNetwork, ends: dict[str, End], numbers: dict[str, int]) -> None:
+        self._network = network
+        self._ends = {1 << numbers[key]: end for key, end in ends.items()}
+        self._with_address: dict[tuple[RangeSet, bool], int] = {}
+        self._tenants: dict[str, frozenset[str]] = {}
+        self._members: dict[frozenset[str], int] = {}
+        self._spans: dict[bool, dict[int, RangeSet]] = {}
+        self._rewritten: dict[bool, dict[str, RangeSet]] = {}
+        portless = {bit: end for bit, end in self._ends.items() if end.port is None}
+        self._portless = {ipv6: {bit: _parsed(end.addresses, ipv6) for bit, end in portless.items()} for ipv6 in (False, True)}
+        self._internet = 1 << numbers[INTERNET.key]
+        self._on_switch: dict[str, int] = {}
+        for bit, end in self._ends.items():
+            if end.port:
+                self._on_switch[end.port.datapath] = self._on_switch.get(end.port.datapath, 0) | bit
+
+    def matching(self, datapath: str, match: str, *, is_forged: bool) -> Pairs:
+        """The ends of the packets that can match a flow."""
+        if diverts(self._network):
+            return ALL_PAIRS
+        parts, is_router = conjuncts(match), self._network.datapath(datapath).is_router
+        has_transport, pairs = any(map(_TRANSPORT.fullmatch, parts)), ALL_PAIRS
+        for port in filter(None, map(_PORT.fullmatch, parts)):
+            ends = EVERYBODY if is_router else self._at_ports(datapath, port[2], port[3])
+            pairs = _common(pairs, [(ends, EVERYBODY) if port[1] == "in" else (EVERYBODY, ends)])
+        if not pairs:
+            return []
+        if pairs == ALL_PAIRS:
+            pairs = self.through(datapath)
+        for part in parts:
+            if (found := _ADDRESSES.fullmatch(part)) and found[1] in ("arp.tpa", "nd.target"):
+                pairs = _common(pairs, self._resolving(found[2], found[1] == "nd.target"))
+            # On a switch, a flow for IPv6 addresses may also match ND, and a forged frame can reach a port with any destination.
+            elif found and (is_router or has_transport or found[1][2] == "4") and (is_router or not is_forged or found[1][4:] == "src"):
+                pairs = _common(pairs, self._with_addresses(found[1], found[2], is_forged=is_forged))
+        return pairs
+
+    # Ports
+
+    def _at_ports(self, switch: str, name: str | None, group: str | None) -> int:
+        """The endpoints that send or receive by a port of a switch, or by the members of a port group."""
+        network = self._network
+        rows = network.southbound.where(sb.PortGroup, "name", f"{network.datapath(switch).key}_{group}") if group else []
+        names = {name} if name else {member for row in rows for member in row.ports}
+        ports = list(map(network.port, names))
+        if any(port is None or port.kind for port in ports):
+            return EVERYBODY
+        if not any(port and port.datapath == switch for port in ports):
+            return 0
+        beside = {bit: self._ends[bit] for bit in (1 << number for number in members(self._on_switch.get(switch, 0)))}
+        found = sum(bit for bit, end in beside.items() if end.key in names or not _is_plain(end))
+        for parent, some in children(network).items():
+            if any(child.name in names for child in some):
+                found |= sum(bit for bit, end in self._ends.items() if end.key == parent)
+        for ipv6 in (False, True):
+            destinations = watch_of(network, frozenset(end for end in beside.values() if end.key in names), ipv6).destinations
+            if destinations == ANY_ADDRESS[ipv6]:
+                return EVERYBODY
+            found |= sum(bit for bit, span in self._portless[ipv6].items() if span & destinations)
+        return found
+
+    # Addresses
+
+    def _addresses(self, text: str, ipv6: bool) -> RangeSet | None:
+        """The addresses of a constant in a match. None if it is not understood, or includes addresses that anyone may use."""
+        words: list[str] = []
+        for word in text.replace(",", " ").split():
+            row = self._network.southbound.named(sb.AddressSet, word[1:]) if word.startswith("$") else None
+            words += row.addresses if row else [word]
+        with suppress(ValueError):
+            prefixes = [ip_network(word) for word in words]
+            found = RangeSet.of((int(each[0]), int(each[-1])) for each in prefixes)
+            if all((each.version == 6) == ipv6 for each in prefixes) and not found & _WITHOUT_OWNER[ipv6]:
+                return found
+        return None
+
+    def _with_addresses(self, field: str, text: str, *, is_forged: bool) -> Pairs:
+        ipv6 = field[2] == "6"
+        if (addresses := self._addresses(text, ipv6)) is None:
+            return ALL_PAIRS
+        ends = self._having(leading_to(self._network, addresses, None, ipv6=ipv6), ipv6) | self._nodes
+        pairs = [(EVERYBODY, ends)] if field.endswith("dst") else [(ends | (self._forgers if is_forged else 0), EVERYBODY)]
+        if is_forged and field.endswith("dst"):
+            # A forged packet counts for the port that gets it, which may be a next hop or a backend.
+            pairs = [(EVERYBODY, ends | self._having(next_hops(self._network, ipv6), ipv6) | self._with_unknown_addresses)]
+        for datapath, own in self._rewrites(ipv6).items():
+            if own & addresses:
+                pairs += both_ways(self.through(datapath))
+        return pairs
+
+    def headers(self, parts: list[str], *, ipv6: bool) -> Headers:
+        """The addresses with which the requests that meet some conditions have been sent."""
+        sources, destinations = _ANY_HEADERS[ipv6]
+        for found in filter(None, map(_ADDRESSES.fullmatch, parts)):
+            addresses = self._addresses(found[2], ipv6) if found[1].startswith("ip6" if ipv6 else "ip4") else None
+            if addresses and found[1].endswith("dst"):
+                destinations = leading_to(self._network, addresses, None, ipv6=ipv6)
+            elif addresses and not any(addresses & own for own in self._rewrites(ipv6).values()):
+                sources = addresses
+        return sources, destinations
+
+    def _resolving(self, text: str, ipv6: bool) -> Pairs:
+        """The ends of the packets for which a machine or router may ask for a VIP or NAT address."""
+        addresses = self._addresses(text, ipv6)
+        owners = [datapath for datapath, own in self._rewrites(ipv6).items() if addresses and own & addresses]
+        if addresses is None or addresses - union(self._rewrites(ipv6).values()) or addresses & next_hops(self._network, ipv6):
+            return ALL_PAIRS
+        ends = self._having(leading_to(self._network, addresses, None, ipv6=ipv6), ipv6)
+        return both_ways([(EVERYBODY, ends), *(box for datapath in owners for box in self.through(datapath))])
+
+    def _having(self, addresses: RangeSet, ipv6: bool) -> int:
+        """The endpoints that have one of these addresses. The internet stands for all that are not in the databases."""
+        if (addresses, ipv6) not in self._with_address:
+            spans = {bit: span for bit, span in self._spans_of(ipv6).items() if span & addresses}
+            known = union([*(span for span in spans.values() if span != ANY_ADDRESS[ipv6]), *self._rewrites(ipv6).values()])
+            is_unknown = addresses - known or addresses & _parsed(INTERNET.addresses, ipv6)
+            self._with_address[addresses, ipv6] = sum(spans) | (self._internet if is_unknown else 0)
+        return self._with_address[addresses, ipv6]
+
+    def _spans_of(self, ipv6: bool) -> dict[int, RangeSet]:
+        """The addresses of each endpoint but the internet."""
+        if ipv6 not in self._spans:
+            spans = self._spans[ipv6] = {}
+            for bit, end in self._ends.items():
+                span = addresses_of(self._network, end.port, ipv6=ipv6) if end.port else NOTHING
+                if end.port is None or end.port.name != end.key:
+                    span |= span_of(end, ipv6=ipv6)
+                if span and bit != self._internet:
+                    spans[bit] = span
+        return self._spans[ipv6]
+
+    @cached_property
+    def _forgers(self) -> int:
+        """The endpoints whose source addresses are not limited by port security."""
+        parents = children(self._network)
+        found = self._internet
+        for bit, end in self._ends.items():
+            if end.port and (not _is_plain(end) or end.key in parents or secured_addresses(end.port, ipv6=False) is None):
+                found |= bit
+        return found
+
+    @cached_property
+    def _nodes(self) -> int:
+        """The management ports of Kubernetes nodes, which also send with other addresses, and by their provider switch."""
+        return sum(bit for bit, end in self._ends.items() if node_of(self._network, end.key))
+
+    @cached_property
+    def _with_unknown_addresses(self) -> int:
+        return self._internet | sum(bit for bit, end in self._ends.items() if end.port and "unknown" in end.port.addresses)
+
+    @cached_property
+    def _rows(self) -> dict[str, nb.LogicalRouter | nb.LogicalSwitch]:
+        """The northbound row of each datapath."""
+        northbound = self._network.northbound
+        rows: dict[str, nb.LogicalRouter | nb.LogicalSwitch] = {row.uuid: row for row in northbound.where(nb.LogicalRouter)}
+        rows |= {row.uuid: row for row in northbound.where(nb.LogicalSwitch, columns="load_balancer load_balancer_group")}
+        datapaths = map(datapath_of, self._network.southbound.where(sb.DatapathBinding))
+        return {each.uuid: rows[each.northbound] for each in datapaths if each.northbound in rows}
+
+    def _balancers(self, datapath: str) -> list[nb.LoadBalancer]:
+        northbound, row = self._network.northbound, self._rows[datapath]
+        groups = northbound.among(nb.LoadBalancerGroup, "_uuid", row.load_balancer_group)
+        return northbound.among(nb.LoadBalancer, "_uuid", [*row.load_balancer, *(each for group in groups for each in group.load_balancer)])
+
+    def _rewrites(self, ipv6: bool) -> dict[str, RangeSet]:
+        """The addresses that each datapath writes into packets in place of a VM's address."""
+        if ipv6 not in self._rewritten:
+            found = self._rewritten[ipv6] = {}
+            for datapath, row in self._rows.items():
+                texts: list[str] = []
+                for balancer in self._balancers(datapath):
+                    texts += (without_port(vip) for vip, _ in vips_of(self._network, balancer))
+                    texts.append(LoadBalancerOptions.hairpin_snat_ip(balancer.options))
+                if isinstance(row, nb.LogicalRouter):
+                    texts += (rule.external_ip for rule in self._network.northbound.among(nb.NAT, "_uuid", row.nat))
+                    texts += RouterOptions.dnat_force_snat_ip(row.options), RouterOptions.lb_force_snat_ip(row.options)
+                    if "router_ip" in texts:
+                        texts += (text for port in self._router_ports(row) for text in port.networks)
+                if own := _parsed(texts, ipv6):
+                    found[datapath] = own
+        return self._rewritten[ipv6]
+
+    def _router_ports(self, router: nb.LogicalRouter) -> list[nb.LogicalRouterPort]:
+        return self._network.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)
+
+    # Tenants
+
+    @cached_property
+    def providers(self) -> set[str]:
+        """The switches that have a physical network, and those that are linked to them without a router."""
+        switches = list(physical_ports(self._network))
+        for switch in switches:
+            linked = links(self._network).get(switch, ())
+            switches += (other for other in linked if other not in switches and not self._network.datapath(other).is_router)
+        return set(switches)
+
+    @cached_property
+    def outside(self) -> int:
+        """The endpoints that can send to every router of a provider switch."""
+        return self._internet | self._nodes | sum(self._on_switch.get(switch, 0) for switch in self.providers)
+
+    def through(self, datapath: str) -> Pairs:
+        """The ends of the packets that can pass a datapath. Packets of other tenants come only if they have one of its addresses."""
+        own = self.members(datapath)
+        return ALL_PAIRS if own == EVERYBODY else [(own | self.outside, EVERYBODY), (EVERYBODY, own)]
+
+    def members(self, datapath: str) -> int:
+        """The VMs of a datapath's tenant, its VIPs and NAT addresses, and the endpoints that are translated to or from these."""
+        if datapath in self.providers or datapath not in self._rows or not self._has_plain_routing:
+            return EVERYBODY
+        if len(self._members) > MAX_TENANTS:
+            return EVERYBODY
+        tenant = self._tenant(datapath)
+        if tenant not in self._members:
+            found = sum(self._on_switch.get(each, 0) for each in tenant)
+            for ipv6 in (False, True):
+                own = [span for bit, span in self._spans_of(ipv6).items() if bit & found and span != ANY_ADDRESS[ipv6]]
+                own += self._addresses_of_routers(tenant, ipv6) & union(self._rewrites(ipv6).values()), self._backends(tenant, ipv6)
+                own += (self._rewrites(ipv6).get(each, NOTHING) for each in tenant)
+                found |= self._having(leading_to(self._network, union(own), None, ipv6=ipv6), ipv6)
+            self._members[tenant] = found
+        return self._members[tenant]
+
+    def bystanders(self, ends: EndSet) -> frozenset[str]:
+        """The routers of the tenants that have none of the endpoints and no part in the change, and translate only to their own subnets.
+        The only packets that they would send on are those from outside, whose sender could as well send them directly.
+        """
+        switches = {end.port.datapath for end in ends if end.port}
+        if switches & self.providers or len(switches) + len(self._members) > MAX_TENANTS or not self._has_plain_routing:
+            return frozenset()
+        involved = set[str]().union(*self._members, *map(self._tenant, switches))
+        return frozenset(router for router in self._hops.keys() - involved if self._is_dead_end(router))
+
+    def _is_dead_end(self, router: str) -> bool:
+        """Whether a router has no load balancer, no other router behind it, and no NAT rule that leads out of its own switches."""
+        row, linked = self._rows[router], links(self._network)
+        inner = linked.get(router, set()) - self.providers
+        if (
+            row.load_balancer
+            or row.load_balancer_group
+            or any(len(linked[each]) > 1 or each not in self._rows or self._balancers(each) for each in inner)
+        ):
+            return False
+        vms = [self._ends[1 << number] for each in inner for number in members(self._on_switch.get(each, 0))]
+        own = {address for end in vms for address in end.addresses}
+        rules = self._network.northbound.among(nb.NAT, "_uuid", self._routers([router])[0].nat)
+        return all(rule.type == "snat" or rule.logical_ip in own for rule in rules)
+
+    @cached_property
+    def _has_plain_routing(self) -> bool:
+        """Whether a router gets the packets of another tenant only for its own addresses, or by a static route or policy."""
+        network = self._network
+        links_ = network.northbound.where(nb.LogicalSwitchPort, "type", "router", columns="options")
+        has_proxy = any(SwitchPortOptions.arp_proxy in row.options for row in links_)
+        return not (has_proxy or network.outside.router or network.southbound.where(sb.LearnedRoute))
+
+    def _tenant(self, datapath: str) -> frozenset[str]:
+        """The datapaths of a tenant, with those of all tenants that have a route to it."""
+        if datapath not in self._tenants:
+            tenant, entering = set[str](), {datapath}
+            while entering:
+                tenant.update(*(distances(self._network, each, self.providers) for each in entering))
+                own = [self._addresses_of_routers(tenant, ipv6) for ipv6 in (False, True)]
+                entering = {router for router, hops in self._hops.items() if hops[0] & own[0] or hops[1] & own[1]} - tenant
+            self._tenants[datapath] = frozenset(tenant)
+        return self._tenants[datapath]
+
+    def _routers(self, datapaths: Iterable[str]) -> list[nb.LogicalRouter]:
+        return [row for row in map(self._rows.get, datapaths) if isinstance(row, nb.LogicalRouter)]
+
+    def _addresses_of_routers(self, tenant: set[str] | frozenset[str], ipv6: bool) -> RangeSet:
+        """The addresses that resolve to the routers of a tenant."""
+        ports = [port for router in self._routers(tenant) for port in self._router_ports(router)]
+        macs, texts = {mac_in((port.mac,)) for port in ports}, [text for port in ports for text in port.networks]
+        texts += (row.ip for row in self._network.southbound.where(sb.MACBinding) if mac_in((row.mac,)) in macs)
+        texts += (row.ip for row in self._network.southbound.where(sb.StaticMACBinding) if mac_in((row.mac,)) in macs)
+        return union([_parsed(texts, ipv6), *(self._rewrites(ipv6).get(each, NOTHING) for each in tenant)])
+
+    def _backends(self, tenant: frozenset[str], ipv6: bool) -> RangeSet:
+        """The addresses to which a tenant translates destinations."""
+        balancers = (row for each in tenant & self._rows.keys() for row in self._balancers(each))
+        texts = [without_port(each) for row in balancers for _, backends in vips_of(self._network, row) for each in backends.split(",")]
+        rules = self._network.northbound.among(nb.NAT, "_uuid", [uuid for router in self._routers(tenant) for uuid in router.nat])
+        return _parsed([*texts, *(rule.logical_ip for rule in rules if rule.type != "snat")], ipv6)
+
+    @cached_property
+    def _hops(self) -> dict[str, list[RangeSet]]:
+        """The IPv4 and IPv6 next hops of each router."""
+        northbound, found = self._network.northbound, {}
+        for datapath, row in self._rows.items():
+            if isinstance(row, nb.LogicalRouter):
+                texts = [route.nexthop for route in northbound.among(nb.LogicalRouterStaticRoute, "_uuid", row.static_routes)]
+                for policy in northbound.among(nb.LogicalRouterPolicy, "_uuid", row.policies):
+                    texts += (*present(policy.nexthop), *policy.nexthops)
+                found[datapath] = [_parsed(texts, ipv6) for ipv6 in (False, True)]
+        return found

@@ -1,0 +1,146 @@
+"""A preview compares only the pairs whose packets can match a changed row. Its result must equal that for all pairs.
+
+PYOVN_SCOPE_SEEDS=FIRST:END selects the random clouds.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+from io import StringIO
+from itertools import product
+from random import Random
+
+import pytest
+
+from pyovn.cli import nbctl
+from pyovn.cli.copies import scratch
+from pyovn.cli.why.remedy import PreviewClient
+from pyovn.diagnostics.policy.consequences import consequences
+from pyovn.diagnostics.policy.difference import Comparison
+from pyovn.diagnostics.policy.preview import Preview
+from pyovn.diagnostics.policy.scope import ALL_PAIRS, Scope
+from pyovn.schemas import nb, sb
+from tests.diagnostics.clouds.test_kinds_of_rows import Northbound
+from tests.diagnostics.reach.clouds import plan_cloud
+
+FIRST, _, END = os.environ.get("PYOVN_SCOPE_SEEDS", "0:1").partition(":")
+CHANGES = 3
+
+
+def changed(northbound, command):
+    """A preview of a command; None if it is refused."""
+    preview, output = Preview(northbound.database(nb, ""), scratch(sb)), StringIO()
+    return None if nbctl.run(shlex.split(command), {}, out=output, err=output, connect=lambda _: PreviewClient(preview)) else preview
+
+
+def pairs_in(preview):
+    """Each changed pair with its traffic. The grouping into lines depends on the order of the work."""
+    found = consequences(preview, None, None)
+    assert not found.left_out
+    pairs = set()
+    for each in (*found.reachability, *found.behind):
+        for sender, target in product(each.line.senders, each.line.targets):
+            if sender != target:
+                pairs.add((each.change, each.ipv6, each.receiver, sender, target, each.line.traffic))
+    return pairs
+
+
+def assert_same_as_for_all_pairs(preview, command):
+    def all_pairs(self, groups):
+        scope = scope_of(self, groups)
+        scope.add(ALL_PAIRS)
+        return scope
+
+    scope_of, found = Comparison._scope, pairs_in(preview)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Comparison, "_scope", all_pairs)
+        assert found == pairs_in(preview), command
+    return found
+
+
+def random_change(northbound, random):
+    """A change of the kinds that fixes make, with the ports and addresses of the network."""
+
+    def rows(table):
+        return sorted(northbound.store.rows(table).values(), key=lambda row: row.uuid)
+
+    ports = [row for row in rows(nb.LogicalSwitchPort) if row.type == "" and len(" ".join(row.addresses).split()) > 1]
+    port, rules = random.choice(ports), rows(nb.NAT)
+    switch, router = next(row for row in rows(nb.LogicalSwitch) if port.uuid in row.ports), random.choice(rows(nb.LogicalRouter))
+    own = [word for row in ports for word in row.addresses[0].split()[1:]]
+    virtual = [row.external_ip for row in rules] + [vip.rpartition(":")[0].strip("[]") for row in rows(nb.LoadBalancer) for vip in row.vips]
+    address = random.choice([each for each in (*own, *virtual, "1.1.1.1") if "." in each or each.count(":") > 1])
+    family = "ip6" if ":" in address else "ip4"
+    hops = [text.partition("/")[0] for row in rows(nb.LogicalRouterPort) for text in row.networks if (":" in text) == (":" in address)]
+    prefix = address if family == "ip6" or random.random() < 0.6 else f"{address.rpartition('.')[0]}.0/24"
+    direction, field = random.choice((("to-lport", "outport"), ("from-lport", "inport")))
+    traffic = random.choice(("tcp.dst == 80", "udp", f"icmp{family[2]}", family))
+    condition = f"{family}.{random.choice(('src', 'dst'))} == {prefix} && {traffic}"
+    action = random.choice(("drop", "allow-related", "allow-related"))
+    changes = [
+        f"""acl-add {switch.uuid} {direction} 3000 '{field} == "{port.name}" && {condition}' {action}""",
+        f"acl-add {switch.uuid} {direction} 3000 '{condition}' {action}",
+        f"lr-policy-add {router.uuid} 3000 '{condition}' {random.choice(('drop', 'allow'))}",
+        f"lr-route-add {router.uuid} {prefix} {random.choice([*hops, 'discard'])}",
+        f"lr-nat-add {router.uuid} dnat_and_snat {random.choice(virtual or own).rpartition('.')[0]}.222 {port.addresses[0].split()[1]}",
+        f"lsp-set-port-security {port.name}",
+    ]
+    for group in rows(nb.PortGroup)[:3]:
+        changes.append(f"acl-add {group.name} {direction} 3000 '{field} == @{group.name} && {condition}' {action}")
+    for table, column in ((nb.NAT, "nat"), (nb.LogicalRouterStaticRoute, "static_routes")):
+        if held := [row.uuid for row in rows(table) if row.uuid in getattr(router, column)]:
+            changes.append(f"remove Logical_Router {router.uuid} {column} {random.choice(held)}")
+    return random.choice(changes)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(int(FIRST), int(END)))
+@pytest.mark.parametrize("kind", ["random cloud", "tenants"])
+def test_random_change_has_the_same_effects_as_among_all_pairs(kind, seed, record_property):
+    northbound, random, counts = tenants(3) if kind == "tenants" else Northbound(" -- ".join(plan_cloud(seed).commands)), Random(seed), []
+    while len(counts) < CHANGES:
+        command = random_change(northbound, random)
+        if preview := changed(northbound, command):
+            counts.append(len(assert_same_as_for_all_pairs(preview, command)))
+    record_property("changed pairs", counts)
+
+
+def tenants(count):
+    """Tenants with a router, two VMs and a floating IP, on one provider network. Only a VM's own tenant may reach it."""
+    northbound = Northbound("ls-add public -- lsp-add-localnet-port public uplink physnet")
+    for at in range(1, count + 1):
+        northbound.add(
+            f"lr-add r{at} -- ls-add s{at} -- lrp-add r{at} in{at} 02:00:00:01:{at:02x}:01 10.0.{at}.1/24",
+            f"lsp-add-router-port s{at} s{at}-r in{at} -- lrp-add r{at} gw{at} 02:00:00:02:{at:02x}:01 172.16.{at}.1/16",
+            f"lsp-add-router-port public public-r{at} gw{at} -- lrp-set-gateway-chassis gw{at} h1",
+            f"lr-route-add r{at} 0.0.0.0/0 172.16.0.1",
+            f"lr-nat-add r{at} snat 172.16.{at}.1 10.0.{at}.0/24 -- lr-nat-add r{at} dnat_and_snat 172.16.{at}.2 10.0.{at}.2",
+            f"acl-add s{at} to-lport 1 ip drop -- acl-add s{at} from-lport 1 ip allow-related",
+            f"acl-add s{at} to-lport 2 'ip4.src == 10.0.{at}.0/24' allow-related",
+        )
+        for vm in (2, 3):
+            name, address = f"vm{at}-{vm}", f"'02:00:00:03:{at:02x}:0{vm} 10.0.{at}.{vm}'"
+            northbound.add(f"lsp-add s{at} {name} -- lsp-set-addresses {name} {address} -- lsp-set-port-security {name} {address}")
+    return northbound
+
+
+ROUTE_AND_ACL = """lr-route-add r1 10.0.2.0/24 172.16.2.1
+-- acl-add s2 to-lport 3 'outport == "vm2-3" && ip4.src == 172.16.1.1 && icmp4' allow-related"""
+
+
+@pytest.mark.long
+def test_fix_between_two_tenants_opens_the_same_as_among_all_pairs():
+    found = assert_same_as_for_all_pairs(changed(tenants(3), ROUTE_AND_ACL), ROUTE_AND_ACL)
+    assert ("gained", False, "", "vm1-3", "vm2-3", "icmp") in found
+
+
+def test_pairs_to_compare_do_not_grow_with_the_other_tenants(monkeypatch):
+    scopes, sizes, create = [], [], Scope.__init__
+    monkeypatch.setattr(Scope, "__init__", lambda self, *arguments: scopes.append(self) or create(self, *arguments))
+    for count in (3, 6):
+        consequences(changed(tenants(count), ROUTE_AND_ACL), None, 1)
+        boxes = (*scopes[-1].ordinary, *scopes[-1].forged)
+        assert all(elements > 0 for box in boxes for elements in box)
+        sizes.append(max(elements.bit_count() for box in boxes for elements in box))
+    assert sizes[0] == sizes[1]
