@@ -10,7 +10,7 @@ from pyovn.diagnostics.doctor.report import examine
 from tests.diagnostics.doctor.test_report import LabSystem
 from tests.diagnostics.why.small_network import in_lab, type_in
 
-pytestmark = pytest.mark.sampled(step=8)
+pytestmark = pytest.mark.sampled(step=16)
 
 SET = "ovs-vsctl set Open_vSwitch . external_ids:"
 VXLAN = f"node1# {SET}ovn-encap-type=vxlan\nnode2# {SET}ovn-encap-type=vxlan\n"

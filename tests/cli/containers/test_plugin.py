@@ -11,7 +11,7 @@ from pyovn.cli.containers import plugin
 from pyovn.cli.containers.request import Attachment
 from tests.cli.containers.hosts import NETWORK, Faulty, Killed, addresses, cni, network, reaches, remains, remote, vanish
 
-pytestmark = pytest.mark.sampled(step=2)
+pytestmark = pytest.mark.sampled
 
 
 def test_added_containers_can_ping_over_ipv4_and_ipv6_at_once_and_del_removes_everything(host):

@@ -10,7 +10,7 @@ import pytest
 from tests.vswitch.host.test_dummy import Host
 from tests.waiting import PATIENCE_S
 
-pytestmark = pytest.mark.sampled(step=2)
+pytestmark = pytest.mark.sampled
 
 
 def session(host):
