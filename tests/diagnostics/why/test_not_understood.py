@@ -91,7 +91,9 @@ def test_damaged_flow_or_unknown_option_on_the_path_gives_the_true_verdict_or_un
         for table in tables[:1]:
             with_option = changed(north, table.datapath.northbound, lambda row: replace(row, other_config={"future": "1"}))
             found = verdicts(ReadNetwork(of_newer_release(with_option), south), *question)
-            assert all(new in (old, None) for old, new in zip(truth, found)) and found[3] != "ok", (question, truth, found)
+            assert all(new in (old, None) for old, new in zip(truth, found)), (question, truth, found)
+            # The internet's packets for a private address never get to the switch.
+            assert found[3] != "ok" or question[0] == "internet", question
     assert doubted
 
 
