@@ -12,6 +12,8 @@ SHORT = 700
 """Many results of set operations are cached if the two sets together have fewer range bounds than this, and else only a few.
 The set of unicast MAC addresses has 256.
 """
+FEW = 32
+"""Combining a long set with one that has fewer bounds than this costs less than a look-up in a cache."""
 MAX_SCATTER = 12
 """The maximum number of wildcard bits above a mask's lowest set bit. Each doubles the number of ranges."""
 
@@ -46,10 +48,15 @@ class RangeSet(tuple[int, ...]):
     def __and__(self, other: RangeSet) -> RangeSet:
         if self is other:
             return self
-        return (_kept_common if len(self) + len(other) < SHORT else _last_common)(self, other)
+        if len(self) + len(other) < SHORT:
+            return _kept_common(self, other)
+        return _common(self, other) if min(len(self), len(other)) < FEW else _last_common(self, other)
 
     def __xor__(self, other: RangeSet) -> RangeSet:
-        return (_kept_either if len(self) + len(other) < SHORT else _last_either)(self, other)
+        if len(self) + len(other) < SHORT:
+            return _kept_either(self, other)
+        short, long = (self, other) if len(self) < len(other) else (other, self)
+        return _toggled(long, short) if len(short) < FEW else _last_either(self, other)
 
     def __or__(self, other: RangeSet) -> RangeSet:
         return self ^ (other - self)
@@ -69,6 +76,18 @@ def _common(one: RangeSet, other: RangeSet) -> RangeSet:
 
 def _either(one: RangeSet, other: RangeSet) -> RangeSet:
     return RangeSet(sorted(set(one).symmetric_difference(other)))
+
+
+def _toggled(long: RangeSet, short: RangeSet) -> RangeSet:
+    """Like `_either`, without sorting the long set again."""
+    bounds = list(long)
+    for bound in short:
+        at = bisect_left(bounds, bound)
+        if bounds[at : at + 1] == [bound]:
+            del bounds[at]
+        else:
+            bounds.insert(at, bound)
+    return RangeSet(bounds)
 
 
 _kept_common, _kept_either = lru_cache(maxsize=1 << 12)(_common), lru_cache(maxsize=1 << 12)(_either)

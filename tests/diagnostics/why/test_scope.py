@@ -9,6 +9,7 @@ import os
 import shlex
 from io import StringIO
 from itertools import product
+from operator import and_, or_, sub, xor
 from random import Random
 
 import pytest
@@ -16,6 +17,7 @@ import pytest
 from pyovn.cli import nbctl
 from pyovn.cli.copies import scratch
 from pyovn.cli.why.remedy import PreviewClient
+from pyovn.diagnostics.network.ranges import exactly
 from pyovn.diagnostics.policy.consequences import consequences
 from pyovn.diagnostics.policy.difference import Comparison
 from pyovn.diagnostics.policy.preview import Preview
@@ -144,3 +146,12 @@ def test_pairs_to_compare_do_not_grow_with_the_other_tenants(monkeypatch):
         assert all(elements > 0 for box in boxes for elements in box)
         sizes.append(max(elements.bit_count() for box in boxes for elements in box))
     assert sizes[0] == sizes[1]
+
+
+@pytest.mark.parametrize("count", [0, 3, 100])
+def test_long_sets_of_addresses_combine_like_sets_of_numbers(count):
+    random = Random(count)
+    many, some = set(random.sample(range(3000), 1000)), set(random.sample(range(3000), count))
+    for operation in (and_, xor, or_, sub):
+        assert operation(exactly(many), exactly(some)) == exactly(operation(many, some))
+        assert operation(exactly(some), exactly(many)) == exactly(operation(some, many))
