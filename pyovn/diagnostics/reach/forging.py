@@ -309,12 +309,16 @@ class Attack:
                 yield sent
 
     def _bystanders(self, switch: str) -> RangeSet:
-        """The MAC addresses of the VMs on a logical switch that are not watched ports. Frames for them need not be followed."""
+        """The MAC addresses of a switch whose frames need not be followed: those of unwatched VMs, and of `Watch.bystanders`."""
         ports = [] if self.watch.translated or self.watch.relays else self.network.ports(switch)
         idle, others = (
             {mac_in(port.addresses) for port in ports if (port.kind == "" and port.name not in self.watch.ports) == is_idle}
             for is_idle in (True, False)
         )
+        if self.watch.bystanders:
+            routers = self.network.routers(switch)
+            ignored = {own.mac for _, own in routers} - {own.mac for port, own in routers if port.datapath not in self.watch.bystanders}
+            idle, others = idle | ignored, others - ignored
         return exactly(idle - others - {UNKNOWN_MAC})
 
     def _returning(self, packets: PacketSet) -> Iterator[PacketSet]:
