@@ -77,10 +77,10 @@ def _later(part: str) -> Predicate:
 
 
 def _cost(part: str) -> int:
-    """The sort key for a match's operands. Registers and logical ports come first: they exclude most packets before an address set must
-    be fetched or packets are split by L4 port.
+    """The sort key for a match's operands. Registers, logical ports and ARP come first: they exclude most packets before an address set
+    must be fetched or packets are split by L4 port.
     """
-    return 0 if part.startswith(("reg", "flags")) else 1 if part.startswith(("inport", "outport")) else 3 if "$" in part else 2
+    return 0 if part.startswith(("reg", "flags")) else 1 if part.startswith(("inport", "outport", "(arp.op")) else 3 if "$" in part else 2
 
 
 def _split_plain(part: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
