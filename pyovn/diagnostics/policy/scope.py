@@ -25,7 +25,7 @@ from pyovn.diagnostics.network.view import ReadNetwork, datapath_of
 from pyovn.diagnostics.outside.gateway_bridge import node_of
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.policy.exposure import secured_addresses
-from pyovn.diagnostics.policy.watched import addresses_of, children, diverts, leading_to, next_hops, span_of, watch_of
+from pyovn.diagnostics.policy.watched import addresses_of, children, diverts, leading_to, next_hops, span_of, translated_from, watch_of
 from pyovn.diagnostics.reach.conjuncts import conjuncts
 from pyovn.diagnostics.reach.space import TARGET, Box, members, spread, tidy
 from pyovn.schemas import nb, sb
@@ -372,7 +372,13 @@ class _Side:
         if switches & self.providers or len(switches) + len(self._members) > MAX_TENANTS or not self._has_plain_routing:
             return frozenset()
         involved = set[str]().union(*self._members, *map(self._tenant, switches))
-        return frozenset(router for router in self._hops.keys() - involved if self._is_dead_end(router))
+        # A router that is a next hop gets packets with any destination, and may send them out.
+        hops = [next_hops(self._network, ipv6) for ipv6 in (False, True)]
+        found = set()
+        for router in filter(self._is_dead_end, self._hops.keys() - involved):
+            if not any(self._addresses_of_routers({router}, ipv6) & hops[ipv6] for ipv6 in (False, True)):
+                found.add(router)
+        return frozenset(found)
 
     def _is_dead_end(self, router: str) -> bool:
         """Whether a router has no load balancer, no other router behind it, and no NAT rule that leads out of its own switches."""
@@ -415,16 +421,24 @@ class _Side:
         """The addresses that resolve to the routers of a tenant."""
         ports = [port for router in self._routers(tenant) for port in self._router_ports(router)]
         macs, texts = {mac_in((port.mac,)) for port in ports}, [text for port in ports for text in port.networks]
-        texts += (row.ip for row in self._network.southbound.where(sb.MACBinding) if mac_in((row.mac,)) in macs)
-        texts += (row.ip for row in self._network.southbound.where(sb.StaticMACBinding) if mac_in((row.mac,)) in macs)
+        texts += (address for mac in macs for address in self._bindings.get(mac, ()))
         return union([_parsed(texts, ipv6), *(self._rewrites(ipv6).get(each, NOTHING) for each in tenant)])
+
+    @cached_property
+    def _bindings(self) -> dict[int, list[str]]:
+        """The IP addresses that routers have bound to each MAC address."""
+        southbound, found = self._network.southbound, dict[int, list[str]]()
+        rows: list[sb.MACBinding | sb.StaticMACBinding] = [*southbound.where(sb.MACBinding), *southbound.where(sb.StaticMACBinding)]
+        for row in rows:
+            found.setdefault(mac_in((row.mac,)), []).append(row.ip)
+        return found
 
     def _backends(self, tenant: frozenset[str], ipv6: bool) -> RangeSet:
         """The addresses to which a tenant translates destinations."""
         balancers = (row for each in tenant & self._rows.keys() for row in self._balancers(each))
         texts = [without_port(each) for row in balancers for _, backends in vips_of(self._network, row) for each in backends.split(",")]
         rules = self._network.northbound.among(nb.NAT, "_uuid", [uuid for router in self._routers(tenant) for uuid in router.nat])
-        return _parsed([*texts, *(rule.logical_ip for rule in rules if rule.type != "snat")], ipv6)
+        return translated_from(self._network, _parsed([*texts, *(rule.logical_ip for rule in rules if rule.type != "snat")], ipv6), ipv6)
 
     @cached_property
     def _hops(self) -> dict[str, list[RangeSet]]:

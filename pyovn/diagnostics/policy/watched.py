@@ -202,8 +202,11 @@ def _ends_elsewhere(network: ReadNetwork, outer: int, inner: int, homes: frozens
 
 @remembered
 def _leading_from(network: ReadNetwork, address: int, ipv6: bool) -> RangeSet:
-    """An address, and all to which it is translated in any number of steps."""
-    addresses = exactly([address])
+    return translated_from(network, exactly([address]), ipv6)
+
+
+def translated_from(network: ReadNetwork, addresses: RangeSet, ipv6: bool) -> RangeSet:
+    """Some addresses, and all to which they are translated in any number of steps."""
     while more := exactly(inner for outer, inner in _translations(network, ipv6) if addresses.has(outer)) - addresses:
         addresses |= more
     return addresses

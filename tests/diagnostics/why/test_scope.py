@@ -137,6 +137,12 @@ def test_fix_between_two_tenants_opens_the_same_as_among_all_pairs():
     assert ("gained", False, "", "vm1-3", "vm2-3", "icmp") in found
 
 
+@pytest.mark.long
+def test_route_to_another_tenant_is_followed_through_its_router():
+    command = "lr-route-add r2 10.0.2.3 172.16.1.1"
+    assert ("gained unusual", False, "", "vm2-2", "physical", "all") in assert_same_as_for_all_pairs(changed(tenants(2), command), command)
+
+
 def test_pairs_to_compare_do_not_grow_with_the_other_tenants(monkeypatch):
     scopes, sizes, create = [], [], Scope.__init__
     monkeypatch.setattr(Scope, "__init__", lambda self, *arguments: scopes.append(self) or create(self, *arguments))
