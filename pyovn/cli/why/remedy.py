@@ -81,6 +81,8 @@ def tried(
         effect += ", assuming that the cloud writes the expected rows"
     if is_enough and after.always is None:
         effect += ", but perhaps not through every backend or route"
+    if is_enough and not after.certain:
+        effect += f", but that is not certain: {after.notes[-1]}"
     if is_enough and OTHER_ZONE in after.sentence:
         effect += OTHER_ZONE
     # The copy has no ovn-controller, so report a fix as not verified if hosts would have to act on it.

@@ -80,11 +80,12 @@ class View:
         """An answer of `pyovn why` with the boxes on its path, as JSON."""
         way = [{"title": hop.name, "kind": hop.kind, "host": hop.host} for hop in result.way]
         last = [] if result.reached else self._places(result.back or result.way)
+        notes = [note for note in (*result.advice, *result.notes, result.unchecked) if note]
         return json.dumps({
             "reached": result.reached, "sentence": result.sentence, "way": way, "places": self._places(result.way),
             "back": self._places(result.back),
             "row": f"{result.row.table} {result.row.name}, column {result.row.column}" if result.row else "",
-            "remedy": result.remedy, "depends": result.depends, "notes": (*result.advice, *result.notes), "certain": result.certain,
+            "remedy": result.remedy, "depends": result.depends, "notes": notes, "certain": result.certain,
             "stop": "".join(last[-1:]), "uuid": result.row.uuid if result.row else "", "owner": result.owner, "effect": result.effect,
             "opens": result.opens, "closes": result.closes, "testable": is_complete(result.remedy) and not result.effect,
         }).encode()  # fmt: skip

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator
 from typing import NamedTuple, TypeAlias
 
 from pyovn.core.value import Value
+from pyovn.diagnostics.checks.not_understood import not_understood
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.endpoints.groups import OUTSIDE, EndGroup, EndSet, ends_in, everybody
@@ -147,6 +148,7 @@ class Comparison:
                     terms = SurveyTerms(self._traffic, on_hosts=False, families=(ipv6,))
                     before, after = (Reachability(*side, terms) for side in zip(self._networks, senders, targets))
                     self._parts.append((ipv6, before, after))
+        self.left_out += self._not_understood()
         if followed != pairs:
             self.left_out.append(f"of {pairs:,} pairs, only the {followed:,} nearest to the change were checked, with ordinary packets")
         if followed != pairs or not unusual:
@@ -156,6 +158,11 @@ class Comparison:
         except Undecidable as error:
             reason = str(error) if self._steps_left(max_steps) > 0 else "there are too many"
             self.left_out.append(f"unusual packets were not checked: {reason}")
+
+    def _not_understood(self) -> list[str]:
+        """The reasons why the fate of some compared packets is not known on either side of the change."""
+        passages = (passage for _, *sides in self._parts for side in sides for passage in side.passages)
+        return list(dict.fromkeys(each.sentence for passage in passages for each in not_understood(passage.context)))
 
     def _steps_left(self, max_steps: int | None) -> int:
         return forging.MAX_STEPS if max_steps is None else max_steps - sum(network.steps for network in self._networks)

@@ -41,6 +41,7 @@ from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.row import Table
 from pyovn.ovsdb.store import Store
 from pyovn.programs.client.ctl import connect
+from pyovn.programs.client.ctl_client import time_of_day
 from pyovn.programs.client.database_copy import CopyError, is_remote, only, read_database
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
@@ -123,7 +124,7 @@ class Questions:
             for where, store, module in zip(self._remotes or ("", ""), self._view.stores, (nb, sb)):
                 target = Target(where, module.SCHEMA, must_be_current=True, tls=self._tls)
                 client = clients.enter_context(closing(connect(target))) if is_remote(where) else None
-                fetches.append(fetch_through(client, module.SCHEMA) if client else fetch_in(store))
+                fetches.append(fetch_through(client, module.SCHEMA, time_of_day) if client else fetch_in(store))
             northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
             result = answer(northbound, southbound, *words, on_hosts=has_hosts)
             if not is_complete(result.remedy) or not tests_fix:

@@ -228,6 +228,12 @@ def test_a_preview_names_the_option_that_it_cannot_examine(files, capsys):
     assert "the effect of options:new is not examined" in capsys.readouterr().out
 
 
+def test_a_preview_is_unknown_if_the_compared_packets_meet_something_unknown(files, capsys):
+    inspected(inspection.preview, [f"--nb={files[0]}", "acl-add", "s", "to-lport", "1", "tcp", "allow"])
+    output = capsys.readouterr().out
+    assert "table Novelty" in output and "no change found" not in output, output
+
+
 def test_a_replica_keeps_a_row_that_its_class_cannot_hold():
     database = northbound()
     copy = Copy(nb.SCHEMA, tables_of(nb), dict.fromkeys(tables_of(nb), EVERYTHING))
