@@ -2,6 +2,7 @@
 
     python bench/why.py [NODES [PODS [SERVICES [POLICIES]]]]
     python bench/why.py --tenants COUNT    # a question with and without the hosts' pipeline, among tenants on one provider network
+    python bench/why.py --history [TRANSACTIONS]    # `pyovn why --history` on a file with 1,000 pods
 
 The database servers and ovn-northd are separate processes. Each figure is the elapsed time of a whole command, including its waits
 for the servers. `CPU` is the CPU time of the command and the daemons together.
@@ -11,6 +12,7 @@ from __future__ import annotations
 
 import json
 import os
+import random
 import re
 import resource
 import statistics
@@ -25,11 +27,16 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from cluster import END, POD, Shape, cluster, mac, pod_ip
+from cluster import ACL, END, POD, POLICY, SET, SWITCH, Shape, cluster, insert, mac, pod, pod_ip, uuid
 from reference import Central, transact
 from startup import find_program
 
-from pyovn.ovsdb.protocol.wire import operation_to_json
+from pyovn.ovsdb.operation import Comment, Mutate, Mutation, by_uuid
+from pyovn.ovsdb.protocol.wire import operation_to_json, transact_json
+from pyovn.ovsdb.row import schema_of
+from pyovn.ovsdb.storage.database_file import create_file, open_file
+from pyovn.runtime.io.storage import disk_world
+from pyovn.schemas import classes_for, nb
 
 OURS = Path(sys.executable).parent
 REPEAT = 9
@@ -174,9 +181,58 @@ def among_tenants(count: int) -> None:
             timed(node, [OURS / "pyovn", "why", "--no-preview", "--pipeline", *question.split()], "request:", 4)
 
 
+def write_log(path: str, shape: Shape, transactions: int, breaking: int) -> None:
+    """Write a file in which pods come and go, as members of their policies, and in which one transaction adds a wrong ACL."""
+    world, dice, pods = disk_world(classes_for), random.Random(0), list[tuple[int, int, int]]()
+    create_file(world, path, schema_of(nb))
+    file = open_file(world, path)
+
+    def commit(operations: list[Any]) -> None:
+        results = transact_json(file.database, scattered([operation_to_json(operation) for operation in operations]))
+        assert not any("error" in result for result in results), results
+
+    commit(list(cluster(shape)))
+    for number in range(transactions - 1):
+        is_added = len(pods) < shape.nodes or (len(pods) < 2 * shape.nodes and dice.random() < 0.5)
+        if is_added:
+            place = dice.randrange(shape.nodes)
+            free = set(range(shape.pods, 250)) - {each for other, each, _ in pods if other == place}
+            pods.append((place, dice.choice(sorted(free)), dice.randrange(shape.policies)))
+        place, each, policy = pods[-1] if is_added else pods.pop(dice.randrange(len(pods)))
+        port, how = (uuid(POD, place, each),), "insert" if is_added else "delete"
+        operations = [
+            *[pod(place, each)] * is_added,
+            Mutate(nb.LogicalSwitch, by_uuid(uuid(SWITCH, place)), [Mutation("ports", how, port)]),
+            Mutate(nb.PortGroup, by_uuid(uuid(POLICY, policy)), [Mutation("ports", how, port)]),
+            Mutate(nb.AddressSet, by_uuid(uuid(SET, policy)), [Mutation("addresses", how, (pod_ip(place, each),))]),
+            Comment(f"transaction {number}"),
+        ]
+        commit(operations)
+        if number == breaking:
+            acl = insert(nb.ACL, uuid(ACL, shape.policies, 0), direction="to-lport", priority=2000, match="tcp", action="drop")
+            commit([acl, Mutate(nb.LogicalSwitch, by_uuid(uuid(SWITCH, 0)), [Mutation("acls", "insert", (acl.uuid,))]), Comment("mistake")])
+    file.close()
+
+
+def history(transactions: int) -> None:
+    shape, breaking = Shape(nodes=25, pods=40, services=50, policies=10), transactions // 7
+    with TemporaryDirectory(prefix="bench") as work:
+        write_log(f"{work}/nb.db", shape, transactions, breaking)
+        command = [OURS / "pyovn", "why", "--history", f"--nb={work}/nb.db", "pod-24-1", "pod-0-2", f"tcp/{open_port(shape, 0, 2)}"]
+        cpu, start = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]), time.perf_counter()
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        spent = time.perf_counter() - start, sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - cpu
+    assert "  mistake\n" in done.stdout and "fix:     pyovn undo" in done.stdout, done
+    print(f"{done.stdout}\n median   first     CPU   first")
+    report([spent], f"pyovn why --history, {transactions:,} transactions")
+
+
 def main() -> None:
     if sys.argv[1:2] == ["--tenants"]:
         among_tenants(int(sys.argv[2]))
+        return
+    if sys.argv[1:2] == ["--history"]:
+        history(int(sys.argv[2]) if sys.argv[2:] else 10_000)
         return
     shape = Shape(*map(int, sys.argv[1:]))
     with running(partial(build, shape=shape)) as node:

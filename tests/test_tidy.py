@@ -32,7 +32,7 @@ LAYERS = (
     ("diagnostics.network", "diagnostics.trace"), ("diagnostics.clouds",), ("diagnostics.endpoints",), ("diagnostics.outside",),
     ("diagnostics.reach",),
     ("diagnostics.twin",), ("diagnostics.checks",), ("diagnostics.explain", "diagnostics.picture"), ("diagnostics.policy",),
-    ("diagnostics.map", "diagnostics.observe", "diagnostics.doctor"),
+    ("diagnostics.map", "diagnostics.observe", "diagnostics.doctor", "diagnostics.history"),
     ("cli", "diagnostics.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"), ("programs",),
     ("forwards", "programs.manual", "pytest_plugin"),
 )  # fmt: skip

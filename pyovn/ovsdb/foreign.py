@@ -6,7 +6,7 @@ goes wherever the rows go.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any
 
@@ -15,6 +15,7 @@ from pyovn.ovsdb.data.plain import plain
 from pyovn.ovsdb.data.types import BaseType, Type
 from pyovn.ovsdb.data.value import Reader, Resolve, reader
 from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.engine.tabledata import TableData
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import NO_UUID, Table, column_type, default_of, defaults_of, make
 from pyovn.ovsdb.store import Store
@@ -99,17 +100,27 @@ def rows_in_json(classes: Classes, tables: Mapping[str, list[Any]]) -> Iterator[
 
 def rows_in_database(classes: Classes, database: Database) -> Iterator[Change]:
     """The rows of a database with any schema, as insertions of rows of these classes and of `Misfit`."""
-    for name, data in database.tables.items():
-        if name not in classes:
-            yield from _of_unknown_table(name, data.rows)
-            continue
-        table, defaults = classes[name], defaults_of(classes[name])
-        different = [column for column, each in data.schema.columns.items() if not holds(table, column, each.type)]
-        alike = [column for column in data.schema.columns if column not in different]
-        for uuid, row in data.rows.items():
-            values, phrases = fitted(table, {column: data.writers[column](getattr(row, column)) for column in different})
-            values |= {column: getattr(row, column) for column in alike}
-            yield from _insertions(table, uuid, defaults | values, phrases, row.version)
+    for data in database.tables.values():
+        fit = row_fitter(classes, data)
+        for row in data.rows.values():
+            yield from fit(row)
+
+
+def row_fitter(classes: Classes, data: TableData) -> Callable[[Table], Iterator[Change]]:
+    """A function that converts a row of a table with any schema to insertions of rows of these classes and of `Misfit`."""
+    name = data.schema.name
+    if name not in classes:
+        return lambda row: _of_unknown_table(name, [row.uuid])
+    table, defaults = classes[name], defaults_of(classes[name])
+    different = [column for column, each in data.schema.columns.items() if not holds(table, column, each.type)]
+    alike = [column for column in data.schema.columns if column not in different]
+
+    def fit(row: Table) -> Iterator[Change]:
+        values, phrases = fitted(table, {column: data.writers[column](getattr(row, column)) for column in different})
+        values |= {column: getattr(row, column) for column in alike}
+        return _insertions(table, row.uuid, defaults | values, phrases, row.version)
+
+    return fit
 
 
 def holds(table: type[Table], column: str, theirs: Type) -> bool:

@@ -46,6 +46,9 @@ OPTIONS
   --preview           test the fix however long that takes, and also with --pipeline
   --no-preview        do not test the fix on a copy of the databases
   --pipeline          also send the packet through a copy of the hosts' ovn-controller and switch
+  --history[=FILE]    find the northbound transaction that broke the connection, in the log
+                      of the database's file (default: that of --nb, or of the local server)
+  --backup=FILE       like --history, and compare with this older backup if the log is too short
   --direct            read the databases instead of asking the local ovn-northd
 {OPTIONS_HELP}
 
@@ -58,7 +61,8 @@ INTERFACE = ("name", "external_ids", "error", "mtu", "options", "status", "bfd_s
 
 def run(argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer, connect: Connect, host: HostAccess | None = None) -> int:
     """The whole command; returns the exit status."""
-    return QuestionRun(env, out, err, connect, host).run("pyovn why", "from= to= packets pipeline direct preview no-preview", argv, _why)
+    options = "from= to= packets pipeline direct preview no-preview history? backup="
+    return QuestionRun(env, out, err, connect, host).run("pyovn why", options, argv, _why)
 
 
 def _why(call: QuestionRun) -> int:
@@ -73,6 +77,8 @@ def _why(call: QuestionRun) -> int:
     if "pipeline" in options and "no-hosts" in options:
         raise CommandError("--pipeline needs the hosts of a southbound database")
     interfaces = [] if "no-hosts" in options else _interfaces(call)
+    if options.keys() & {"history", "backup"}:
+        return _history(call, words, interfaces)
     request = "" if options.keys() & {"direct", "pipeline", "outside"} else _request(call, words, interfaces)
     reply = request and call.host.ask_compiler(request)
     result = value_at(reply)[0] if reply else None
@@ -110,6 +116,17 @@ def _why(call: QuestionRun) -> int:
         result = pair or result or about_groups(network, words, options)
     call.out.write(result[1].removeprefix(verdict))
     return int(result[0])
+
+
+def _history(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> int:
+    reach_packages()
+    from pyovn.cli.why import history
+
+    def add_local_faults(found: Answer) -> Answer:
+        add = _local_faults(call, as_host=bool(interfaces))
+        return add(found) if add else found
+
+    return history.run(call, words, interfaces, add_local_faults)
 
 
 def _request(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> str:

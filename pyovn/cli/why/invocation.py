@@ -26,6 +26,8 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.policy.preview import Preview
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.client.local import Local
+    from pyovn.ovsdb.engine.database import Database
+    from pyovn.ovsdb.storage.log import Contents
 
 YES, NO, WRONG = 0, 1, 2
 """The exit statuses for "yes", for "no", and for an error or an unknown answer."""
@@ -59,6 +61,13 @@ class HostAccess:
     def database(self, schema: ModuleType, name: str) -> Local:
         """The database in a file. Raises `CommandError`."""
         raise CommandError(f"{name}: a remote begins with unix:, tcp: or ssl:")
+
+    def records(self, database: str, name: str) -> tuple[Database, Contents]:
+        """The database of this name in a file, in the file's own schema, and the file's records. Raises `CommandError`."""
+        raise CommandError(f"{name}: this invocation of the command has no access to files")
+
+    def progress(self, text: str) -> None:
+        """Show the state of a long task on a terminal. The empty text erases it."""
 
     def system(self) -> System | None:
         """Access to the local machine for the checks of `pyovn doctor`; None if they cannot run here."""

@@ -39,7 +39,7 @@ def _status(verdict: Verdict) -> int:
     return WRONG if not verdict.certain else YES if verdict.reached else NO
 
 
-def _decision(
+def answer_to(
     network: ReadNetwork,
     words: Sequence[str],
     options: Collection[str],
@@ -94,9 +94,9 @@ def _tested(
         northbound, southbound = preview.fetches
         network = ReadNetwork(northbound, with_sessions(southbound, server), outside=preview.outside)
         if not on_hosts:
-            return _decision(network, words, ["no-hosts"], (), needs_every_path=bool(preview.rows)) or decision
+            return answer_to(network, words, ["no-hosts"], (), needs_every_path=bool(preview.rows)) or decision
         is_thorough = bool(preview.rows) and ("preview" in options or "pipeline" in options)
-        return _decision(network, words, ["pipeline"] if is_thorough else [], interfaces) or decision
+        return answer_to(network, words, ["pipeline"] if is_thorough else [], interfaces) or decision
 
     return tried(decision, preview, ask, on_hosts="no-hosts" not in options, max_steps=None if "preview" in options else MAX_STEPS)
 
@@ -120,7 +120,7 @@ def about_pair(
         return Reply(_status(found.verdict), as_json(found) if "json" in options else as_text(answer_lines(found)))
 
     interfaces = typed_rows(vswitch.Interface, local_rows)
-    decision = _decision(network, words, options, interfaces, may_use_twin=copy is not None)
+    decision = answer_to(network, words, options, interfaces, may_use_twin=copy is not None)
     if decision is None or decision.awaits_twin:
         return None
     untested = reply(decision)

@@ -11,9 +11,11 @@ from pyovn.cli.copies import ReadOnlyClient
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.node_storage import NodeStorage
 from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import schema_of
 from pyovn.ovsdb.storage.database_file import World, converted, load
+from pyovn.ovsdb.storage.log import Contents
 from pyovn.schemas import nb, sb
 
 if TYPE_CHECKING:
@@ -33,14 +35,22 @@ def is_file(remotes: str) -> bool:
 
 def read_database(node: Node, module: ModuleType, path: str) -> Local:
     """The database in a file of the node. Raises `CommandError`."""
-    world = stored(node)
+    found, _ = read_records(node, module.SCHEMA, path)
     try:
-        found, _ = load(world, path)
-        if found.schema.name != module.SCHEMA:
-            raise CommandError(f"{path} is a database {found.schema.name}; {module.SCHEMA} is needed here")
-        return Local(converted(found, schema_of(module), world))
+        return Local(converted(found, schema_of(module), stored(node)))
     except OvsdbError as error:
         raise CommandError(str(error)) from None
+
+
+def read_records(node: Node, name: str, path: str) -> tuple[Database, Contents]:
+    """The database of this name in a file of the node, and the file's records. Raises `CommandError`."""
+    try:
+        found, contents = load(stored(node), path)
+    except OvsdbError as error:
+        raise CommandError(str(error)) from None
+    if found.schema.name != name:
+        raise CommandError(f"{path} is a database {found.schema.name}; {name} is needed here")
+    return found, contents
 
 
 def connect(node: Node, target: Target) -> Client:

@@ -6,10 +6,12 @@ from types import ModuleType
 
 from pyovn.cli.why import ask
 from pyovn.cli.why.invocation import HostAccess
-from pyovn.lab.ovn_tools.database_files import read_database
+from pyovn.lab.ovn_tools.database_files import read_database, read_records
 from pyovn.lab.ovn_tools.doctor import NodeSystem
 from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.storage.log import Contents
 
 
 class NodeAccess(HostAccess):
@@ -23,6 +25,9 @@ class NodeAccess(HostAccess):
 
     def database(self, schema: ModuleType, name: str) -> Local:
         return read_database(self._run.node, schema, name)
+
+    def records(self, database: str, name: str) -> tuple[Database, Contents]:
+        return read_records(self._run.node, database, name)
 
     def now(self) -> float:
         return self.system().now()

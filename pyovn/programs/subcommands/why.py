@@ -8,6 +8,7 @@ import sys
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.why.invocation import HostAccess
+from pyovn.core.printable import printable
 from pyovn.programs.client import blocking, compiler
 from pyovn.programs.client.ctl import connect, read_file
 from pyovn.programs.client.ctl_client import time_of_day
@@ -19,10 +20,14 @@ if TYPE_CHECKING:
 
     from pyovn.diagnostics.doctor.system import System
     from pyovn.ovsdb.client.local import Local
+    from pyovn.ovsdb.engine.database import Database
+    from pyovn.ovsdb.storage.log import Contents
 
 INTERRUPTED = 130
 """The exit status as shells show it for SIGINT."""
 DAEMON_TIMEOUT_S = 5
+MAX_PROGRESS = 79
+"""A longer line might wrap, and could then not be erased."""
 
 
 class ThisHost(HostAccess):
@@ -40,6 +45,18 @@ class ThisHost(HostAccess):
             return read_database(schema, name)
         except CopyError as error:
             raise CommandError(str(error)) from None
+
+    def records(self, database: str, name: str) -> tuple[Database, Contents]:
+        from pyovn.programs.client.database_copy import CopyError, read_records
+
+        try:
+            return read_records(database, name)
+        except CopyError as error:
+            raise CommandError(str(error)) from None
+
+    def progress(self, text: str) -> None:
+        if sys.stderr.isatty():
+            print(f"\r{printable(text)[:MAX_PROGRESS]}\x1b[K", end="", file=sys.stderr, flush=True)
 
     def system(self) -> System:
         from pyovn.cli.packages import reach_packages

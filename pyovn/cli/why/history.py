@@ -1,0 +1,181 @@
+"""`pyovn why --history`: names the northbound transaction that broke a connection."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from itertools import count
+
+from pyovn.cli.client import CommandError, Unreachable
+from pyovn.cli.copies import scratch, without_flows
+from pyovn.cli.why.history_log import Log, find_log
+from pyovn.cli.why.history_text import History, edit_lines, history_lines, transaction_of
+from pyovn.cli.why.history_undo import with_fix
+from pyovn.cli.why.invocation import NO, SOUTHBOUND, WRONG, YES, QuestionRun, is_file
+from pyovn.cli.why.readable import readable_answer
+from pyovn.cli.why.replies import SERVICES, answer_to
+from pyovn.cli.why.text import answer_lines, as_json, as_text, fields_of
+from pyovn.core.listing import counted
+from pyovn.core.value import replace
+from pyovn.diagnostics.database.fetch import Fetch, with_sessions
+from pyovn.diagnostics.database.sessions import Sessions
+from pyovn.diagnostics.endpoints.groups import is_name, single_end
+from pyovn.diagnostics.endpoints.lookup import unknown_name
+from pyovn.diagnostics.explain.answer import is_one_kind, traffic_of
+from pyovn.diagnostics.explain.result import Answer, Verdict
+from pyovn.diagnostics.history.rows import Rows
+from pyovn.diagnostics.history.search import Finding, Search
+from pyovn.diagnostics.history.timeline import state_in
+from pyovn.diagnostics.history.trial import Grade, Outcome, Trial, outcome_of
+from pyovn.diagnostics.network.addresses import parse_address
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.liveness import sessions
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.policy.preview import Preview
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.partial_rows import typed_rows
+from pyovn.schemas import nb, sb, vswitch
+
+ONE_PACKET = "--history needs two single endpoints and one kind of packet"
+PASSES = "the traffic passes now, so no earlier state was searched"
+RECENT = 3
+
+
+class _Inquiry:
+    """One question, in the present network and in its earlier states."""
+
+    def __init__(self, call: QuestionRun, words: Sequence[str], log: Log) -> None:
+        self.call, self.log, self._tests = call, log, count(1)
+        # Without traffic, each answer would also list all traffic that passes.
+        self.words = words if words[2:] or words[1] in SERVICES else [*words, "icmp"]
+        self.backup = state_in(call.host.records(nb.SCHEMA, call.options["backup"])[0]) if "backup" in call.options else None
+
+    def answer(self, network: ReadNetwork, options: Collection[str], interfaces: Sequence[vswitch.Interface] = ()) -> Answer:
+        found = answer_to(network, self.words, options, interfaces)
+        if found is None:
+            unknown = [word for word in self.words[:2] if single_end(network, word) is None and not _is_group(network, word)]
+            raise unknown_name(network, unknown[0]) if unknown else Unclear(ONE_PACKET)
+        return found if "json" in self.call.options else readable_answer(network, found)
+
+    def search(self, southbound: Sequence[Change] = (), server: Sessions | None = None) -> tuple[Search, Trial]:
+        """Begin a search in the logical network, or with the hosts that a southbound database and its server's sessions show."""
+        self.call.host.progress("compiling the present network")
+        present, outside = self.log.timeline.present, self.call.outside()
+
+        def ask(north: Fetch, south: Fetch) -> Answer:
+            network = ReadNetwork(north, south if server is None else with_sessions(south, server), outside=outside)
+            return self.answer(network, ["no-hosts"] if server is None else [])
+
+        def test(rows: Rows) -> Outcome:
+            self.call.host.progress(f"searching {counted(self.log.timeline.end, 'transaction')}: test {next(self._tests)}")
+            return trial.outcome(rows)
+
+        northbound = scratch(nb, (Change(*key, None, row) for key, row in present.items()))
+        trial = Trial(Preview(northbound, scratch(sb, southbound), outside=outside), present, ask)
+        return Search(self.log.timeline, test, self.words[:2]), trial
+
+    def history(self, search: Search, result: str, *notes: str) -> History:
+        log = self.log
+        return History(log.file, log.begins_ms, log.timeline.end, len(search.outcomes), result, notes=(*notes, *log.notes))
+
+    def found(self, search: Search, trial: Trial, finding: Finding, now: Outcome) -> History:
+        later = range(0 if finding.position is None else finding.position + 1, search.timeline.end + 1)
+        untested, notes = sum(position not in search.outcomes for position in later), []
+        if untested:
+            notes.append(f"{untested:,} of the {len(later):,} later states were not tested; the traffic may have passed again for a while")
+        if not all(cause.difference.is_smallest for cause in finding.causes):
+            notes.append("many changes are needed together, so the list may include some that do not matter")
+        if search.wanted < Grade.SOMETIMES:
+            notes.append("no tested state has a yes; this transaction made the answer worse")
+        if finding.causes[0].is_repaired:
+            notes.append("the first cause no longer matters, but the connection has stayed broken")
+        causes = tuple(transaction_of(cause.commit, edit_lines(cause.difference)) for cause in finding.causes)
+        after = search.now if finding.position is None else search.outcomes[finding.position + 1]
+        history = replace(self.history(search, "found", *notes), causes=causes, is_latest=not untested)
+        history = replace(history, before=_headline(finding.before), after=_headline(after) if after.differs(now) else "")
+        self.call.host.progress("testing the fix")
+        return with_fix(history, self.call, self.log, [cause for cause in finding.causes if not cause.is_repaired], search, trial=trial)
+
+    def never_passed(self, search: Search) -> History:
+        states = search.timeline.end + 1
+        scope = "any state of the log" if len(search.outcomes) == states else f"{len(search.outcomes)} of the log's {states:,} states"
+        places = [*[scope] * bool(self.log.file), *["the backup"] * (self.backup is not None)]
+        more = "an older backup may reach further" if self.backup is not None else "to look further back, name a backup by --backup=FILE"
+        return self.history(search, "never passed", f"the answer is no better in {' or '.join(places)}; {more}")
+
+    def on_hosts(self, logical: Search, now: Outcome, server: Sessions) -> History:
+        """The history of traffic whose present answer depends on the hosts."""
+        call = self.call
+        if is_file(call.remote(SOUTHBOUND)):
+            rows = [row for row in call.host.database(sb, call.remote(SOUTHBOUND)).take_changes() if row.table is not sb.LogicalFlow]
+        else:
+            rows = without_flows(call.open(SOUTHBOUND).client, sb)
+        search, trial = self.search(rows, server)
+        if finding := search.find(self.backup):
+            history = self.found(search, trial, finding, now)
+            return replace(history, notes=("earlier states were tested with the hosts as they are now", *history.notes))
+        if logical.now.grade < Grade.UNCONFIRMED:
+            return self.never_passed(search)
+        note = "the northbound database allows the traffic, and no tested state helps with the hosts as they are; look at the hosts"
+        recent = tuple(transaction_of(logical.timeline.commits[position]) for position in logical.suspect_positions(RECENT))
+        notes = [note, *["a host may have reacted to one of the latest transactions near the path"] * bool(recent)]
+        return replace(self.history(search, "not in the log", *notes), suspects=recent)
+
+    def live(self, interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]) -> tuple[Outcome, Sessions] | None:
+        """The present outcome with the hosts, and their sessions; None if the hosts are not examined."""
+        call = self.call
+        if "no-hosts" in call.options:
+            return None
+        try:
+            network = call.network()
+            return outcome_of(lambda: amend(self.answer(network, call.options, interfaces))), sessions(network)
+        except Unreachable as error:
+            self.log = self.log._replace(notes=(*self.log.notes, f"the hosts were not examined, because {error.remote} does not answer"))
+            return None
+        finally:
+            # A server would close an idle connection during a long search.
+            call.close()
+
+
+def _is_group(network: ReadNetwork, word: str) -> bool:
+    return word == "any" or "," in word or ("/" in word and parse_address(word) is not None) or is_name(network, word)
+
+
+def run(call: QuestionRun, words: Sequence[str], interfaces: Sequence[Mapping[str, object]], amend: Callable[[Answer], Answer]) -> int:
+    """Answer the question, and search for the cause unless the answer is *yes*. `amend` adds this machine's faults to an answer."""
+    if not is_one_kind(traffic_of(words[2:] or ["icmp"])) or "packets" in call.options:
+        raise CommandError(ONE_PACKET)
+    try:
+        now, history = _examined(_Inquiry(call, words, find_log(call)), typed_rows(vswitch.Interface, interfaces), amend)
+    finally:
+        call.host.progress("")
+    answer = now.answer or Answer(words[0], words[1], " ".join(words[2:]) or "icmp", now.sentence, verdict=Verdict.NO)
+    if history.causes:
+        answer = replace(answer, remedy=(), advice=())
+    if "json" in call.options:
+        call.out.write(as_json(fields_of(answer) | {"history": history}))
+    else:
+        head = [_headline(now), ""] if history.causes else answer_lines(answer)
+        call.out.write(as_text([*head, *history_lines(history, everything="all" in call.options)]))
+    return WRONG if not answer.certain else YES if answer.reached else NO
+
+
+def _examined(inquiry: _Inquiry, interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]) -> tuple[Outcome, History]:
+    """The present outcome, and its history. The logical network is searched first, because the log has no states of the hosts."""
+    log, live = inquiry.log, inquiry.live(interfaces, amend)
+    if live and live[0].grade is Grade.YES:
+        return live[0], History(log.file, log.begins_ms, log.timeline.end, 1, "passes", notes=(PASSES, *log.notes))
+    search, trial = inquiry.search()
+    now = live[0] if live else search.now
+    if now.sentence == ONE_PACKET:
+        raise Unclear(ONE_PACKET)
+    if now.grade is Grade.YES:
+        return now, inquiry.history(search, "passes", PASSES)
+    if finding := search.find(inquiry.backup):
+        return now, inquiry.found(search, trial, finding, now)
+    if all(outcome.answer is None for outcome in (now, *search.outcomes.values())):
+        raise Unclear(now.sentence)
+    return now, inquiry.on_hosts(search, *live) if live and now.differs(search.now) else inquiry.never_passed(search)
+
+
+def _headline(outcome: Outcome) -> str:
+    return next(answer_lines(outcome.answer)) if outcome.answer else f"no: {outcome.sentence}"

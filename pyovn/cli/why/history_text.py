@@ -1,0 +1,138 @@
+"""The result of `pyovn why --history`, and its text. The field names are the keys of its JSON output."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from datetime import UTC, datetime
+
+from pyovn.cli.row_changes import change_lines, row_title
+from pyovn.core.listing import counted
+from pyovn.core.value import Value
+from pyovn.diagnostics.database.fetch import elements
+from pyovn.diagnostics.history.edits import Edit, reverted
+from pyovn.diagnostics.history.rows import Key, Rows, parents, references
+from pyovn.diagnostics.history.search import Difference
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.row import replaced
+from pyovn.ovsdb.storage.undo import PastCommit
+
+MAX_LINES, MAX_COMMENT = 12, 160
+
+
+class Transaction(Value, frozen=True):
+    """A transaction, with the keys that `pyovn undo --json` has. Changes that are in no log have no `name`, and `comment` says so."""
+
+    name: str
+    date_ms: int
+    comment: str
+    changes: tuple[str, ...] = ()
+    """Only the changes that matter."""
+
+
+class History(Value, frozen=True):
+    file: str
+    begins_ms: int
+    """The time to which the log reaches back; 0 if it is not known."""
+    transactions: int
+    tested: int
+    """The number of the log's states that were tested. It has one more than it has transactions."""
+    result: str
+    """`found`; `passes` now; `not in the log` if the northbound database allows the traffic; or `never passed` in a tested state."""
+    causes: tuple[Transaction, ...] = ()
+    """The first one broke the connection. Any others keep it broken without the first."""
+    before: str = ""
+    after: str = ""
+    """The answers just before and after the first cause. `after` is empty if it is the present answer."""
+    is_latest: bool = False
+    """Whether all later states were tested."""
+    suspects: tuple[Transaction, ...] = ()
+    """If the result is `not in the log`, the latest transactions near the path, to which a host may have reacted."""
+    owner: tuple[str, ...] = ()
+    remedy: tuple[str, ...] = ()
+    advice: tuple[str, ...] = ()
+    effect: str = ""
+    opens: tuple[str, ...] = ()
+    closes: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
+
+
+def transaction_of(commit: PastCommit | None, changes: tuple[str, ...] = ()) -> Transaction:
+    if commit is None or not commit.name:
+        return Transaction("", 0, "after the end of the log" if commit else "after the backup, at a time that no log covers", changes)
+    return Transaction(commit.name, commit.date_ms, commit.comment, changes)
+
+
+def edit_lines(difference: Difference) -> tuple[str, ...]:
+    """A line for each row that the edits insert, delete or change."""
+    older, newer, edits, _ = difference
+    lines, holders, in_place = [], parents(older) | parents(newer), list[Edit]()
+    for edit in edits:
+        reference = references(edit.key[0]).get(edit.column)
+        if not edit.column:
+            lines.append(_whole_row(edit.key, older, newer))
+        elif reference and reference.is_set:
+            lines.append(_member(edit, (reference.target, edit.member), older, newer))
+        else:
+            in_place.append(edit)
+    without = reverted(newer, older, in_place)
+    for key in dict.fromkeys(edit.key for edit in in_place):
+        (line,) = change_lines([Change(*key, without.get(key, older[key]), newer[key])])
+        lines.append(f"{line}, in {row_title((older | newer)[holders[key]])}" if key in holders else line)
+    return tuple(lines)
+
+
+def _whole_row(key: Key, older: Rows, newer: Rows) -> str:
+    """The line of an inserted or deleted row, without its lists of uuids and its `external_ids`."""
+    row = newer.get(key) or older[key]
+    hidden: dict[str, object] = {name: () for name, reference in references(key[0]).items() if reference.is_set}
+    row = replaced(row, hidden | ({"external_ids": {}} if "external_ids" in row.__columns__ else {}), "")
+    return next(change_lines([Change(*key, None, row) if key in newer else Change(*key, row, None)]))
+
+
+def _member(edit: Edit, target: Key, older: Rows, newer: Rows) -> str:
+    """The line of a reference that a set has gained or lost."""
+    holder = row_title(newer.get(edit.key) or older[edit.key])
+    if references(edit.key[0])[edit.column].owns and (target in older) != (target in newer):
+        return f"{_whole_row(target, older, newer)}, in {holder}"
+    is_added = edit.key in newer and edit.member in elements(newer[edit.key], edit.column)
+    return f"~ {holder}  {edit.column}{'+' if is_added else '-'}={row_title(newer.get(target) or older[target])}"
+
+
+def time_of(date_ms: int) -> str:
+    try:
+        return f"{datetime.fromtimestamp(date_ms / 1000, UTC).astimezone():%Y-%m-%d %H:%M:%S}" if date_ms else "(no time)"
+    except (ValueError, OverflowError, TypeError, OSError):
+        return "(no time)"
+
+
+def _title(transaction: Transaction, *, everything: bool) -> str:
+    comment = transaction.comment.replace("\n", "; ") or "(no comment)"
+    comment = comment if everything or len(comment) <= MAX_COMMENT else f"{comment[:MAX_COMMENT]}…"
+    return f"{transaction.name}  {time_of(transaction.date_ms)}  {comment}" if transaction.name else comment
+
+
+def history_lines(history: History, *, everything: bool) -> Iterator[str]:
+    def some(lines: tuple[str, ...]) -> tuple[str, ...]:
+        rest = 0 if everything else len(lines) - MAX_LINES
+        return (*lines[:MAX_LINES], f"… and {counted(rest, 'more line')}; --all shows them") if rest > 0 else lines
+
+    parts: list[tuple[str, tuple[str, ...]]] = []
+    for number, cause in enumerate(history.causes):
+        parts += ("also" if number else "cause", (_title(cause, everything=everything),)), ("rows", some(cause.changes))
+    since = f" since {time_of(history.begins_ms)}" if history.begins_ms else ""
+    log = f"{history.file} has {counted(history.transactions, 'transaction')}{since}; tested {counted(history.tested, 'state')}"
+    parts += [
+        ("before", (history.before,)),
+        ("after", (history.after,)),
+        ("owner", history.owner),
+        ("fix", history.remedy),
+        ("change", history.advice),
+        ("effect", (history.effect,)),
+        ("opens", some(history.opens)),
+        ("closes", some(history.closes)),
+        ("log", (log,) if history.file else ()),
+        ("note", history.notes),
+        ("recent", tuple(_title(each, everything=everything) for each in history.suspects)),
+    ]
+    for title, lines in parts:
+        yield from (f"  {'' if number else f'{title}:':8} {line}" for number, line in enumerate(lines) if line)

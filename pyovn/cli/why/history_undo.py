@@ -1,0 +1,122 @@
+"""The fix that `pyovn why --history` offers: `pyovn undo`, if no cloud owns the rows and it works on a copy."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from pyovn.cli import undo
+from pyovn.cli.client import CommandError
+from pyovn.cli.ctl.grammar import TLS
+from pyovn.cli.why.history_log import Log, default_file
+from pyovn.cli.why.history_text import History
+from pyovn.cli.why.invocation import NORTHBOUND, QuestionRun, is_file
+from pyovn.cli.why.preview import MAX_STEPS
+from pyovn.cli.why.text import MAX_NAMES
+from pyovn.core.listing import counted, some_of
+from pyovn.core.value import replace
+from pyovn.diagnostics.clouds.cloud import Cloud
+from pyovn.diagnostics.clouds.known import describe, owner_of
+from pyovn.diagnostics.history.edits import edits_of
+from pyovn.diagnostics.history.rows import Rows, name_of, parents, references
+from pyovn.diagnostics.history.search import Cause, Search
+from pyovn.diagnostics.history.timeline import changes_between, state_in
+from pyovn.diagnostics.history.trial import Trial
+from pyovn.diagnostics.network.words import command
+from pyovn.diagnostics.policy.consequences import consequences
+from pyovn.diagnostics.policy.difference import TrafficChange
+from pyovn.ovsdb.engine.database import Database
+from pyovn.ovsdb.row import Table
+from pyovn.ovsdb.storage.undo import PastCommit
+
+BY_HAND = "revert these rows by hand"
+
+
+def with_fix(history: History, call: QuestionRun, log: Log, causes: Sequence[Cause], search: Search, *, trial: Trial) -> History:
+    """Add the tested `pyovn undo`, or advice. This changes the log's database."""
+    if owners := _owners(causes):
+        cloud = next(iter(owners.values()))
+        return replace(history, owner=tuple(owners), advice=(cloud.advice([]),))
+    names, present = [cause.commit.name if cause.commit else "" for cause in causes], search.timeline.present
+    if log.database is None or "" in names:
+        return replace(history, advice=(BY_HAND,))
+    try:
+        rows = _after_undo(log.database, undo.configuring(log.commits), names, present)
+    except CommandError as error:
+        return replace(history, advice=(f"{BY_HAND}; `{undo.NAME}` refuses, because {str(error).partition(', by')[0]}",))
+    trial.move_to(present)
+    after, line = trial.outcome(rows), _command(call, log, names)
+    if after.grade < search.wanted:
+        return replace(history, advice=(f"{BY_HAND}; `{line}` is not enough: in a test copy, {after.sentence}",))
+    others = sum(1 for each in changes_between(present, rows) for _ in edits_of(each))
+    others -= sum(len(cause.difference.edits) for cause in causes)
+    effect = "the traffic passes in a test copy of the network" if after.answer and after.answer.certain else "the answer is as before"
+    effect += f"; it also reverts {counted(others, 'other change')}, which --dry-run shows" if others > 0 else ""
+    return _with_side_effects(replace(history, remedy=(line,), effect=effect), call, trial)
+
+
+def _after_undo(database: Database, commits: Sequence[PastCommit], names: Sequence[str], present: Rows) -> Rows:
+    """The state that `pyovn undo` would make of the server's present one. Raises `CommandError` if the command would refuse."""
+    chosen, before, rows = [commit for commit in commits if commit.name in names], state_in(database), dict(present)
+    if len(chosen) < len(names):
+        raise CommandError("ovn-northd writes such columns too, and they may report the state of hosts")
+    undo.plan(database, commits, chosen)
+    outdated = {change.uuid for change in changes_between(before, present)}
+    for table, uuid, _, new in changes_between(before, state_in(database)):
+        if uuid in outdated:
+            raise CommandError("the server's rows differ from the file's")
+        if new is None:
+            del rows[table, uuid]
+        else:
+            rows[table, uuid] = new
+    return rows
+
+
+def _with_side_effects(history: History, call: QuestionRun, trial: Trial) -> History:
+    """List the traffic that the undo opens, and withdraw the command if it closes any."""
+    if "no-preview" in call.options:
+        return replace(history, effect=f"{history.effect}; other traffic was not tested")
+    call.host.progress("testing the effect of the fix on other traffic")
+    found = consequences(trial.preview, None, None if "preview" in call.options else MAX_STEPS, unusual=False)
+    closes = tuple(_line(each) for each in found.reachability if each.change.startswith(("lost", "only")))
+    opens = tuple(_line(each) for each in found.reachability if not each.change.startswith(("lost", "only")))
+    history = replace(history, effect="; ".join((history.effect, *found.left_out)), opens=opens, closes=closes)
+    if closes:
+        return replace(history, remedy=(), advice=(f"{BY_HAND} or allow the traffic; `{history.remedy[0]}` would close other traffic",))
+    return history
+
+
+def _line(change: TrafficChange) -> str:
+    line = change.line
+    details = [line.traffic, *(word for word in ("one way", "sometimes") if word in change.change), *["IPv6"] * bool(change.ipv6)]
+    return f"{some_of(line.senders_briefly, MAX_NAMES)} → {some_of(line.targets_briefly, MAX_NAMES)}  {', '.join(details)}"
+
+
+def _command(call: QuestionRun, log: Log, names: Sequence[str]) -> str:
+    options = [] if log.file == default_file(call) else [f"--file={log.file}"]
+    if "nb" in call.options and not is_file(call.remote(NORTHBOUND)):
+        options.append(f"--db={call.remote(NORTHBOUND)}")
+    options += (f"--{name}={value}" for name, value in call.options.items() if name in TLS)
+    return command(*undo.NAME.split(), *options, *names)
+
+
+def _owners(causes: Sequence[Cause]) -> dict[str, Cloud]:
+    """The clouds that own the changed rows, by the description of their objects. Clouds leave many rows unmarked, such as routes, so
+    the owner of a row's parent counts too.
+    """
+    found: dict[str, Cloud] = {}
+    for older, newer, edits, _ in (cause.difference for cause in causes):
+        rows, holders = older | newer, parents(older) | parents(newer)
+        for edit in edits:
+            reference = references(edit.key[0]).get(edit.column)
+            child = (reference.target, edit.member) if reference and reference.owns else None
+            found |= _first_owner(rows[key] for key in (child, edit.key, holders.get(edit.key)) if key in rows)
+    return found
+
+
+def _first_owner(rows: Iterable[Table]) -> dict[str, Cloud]:
+    for row in rows:
+        name, ids = name_of(row), getattr(row, "external_ids", {})
+        if cloud := owner_of(name, ids):
+            subject = describe(type(row), name, ids)
+            return {f"{subject}, in {cloud.title}" if subject else cloud.title: cloud}
+    return {}

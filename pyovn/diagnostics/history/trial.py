@@ -1,0 +1,91 @@
+"""Compiles any state of the northbound database on one pair of copies, and asks a question in it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from enum import IntEnum
+from typing import NamedTuple
+
+from pyovn.diagnostics.database.fetch import Fetch
+from pyovn.diagnostics.explain.result import Answer, Verdict
+from pyovn.diagnostics.history.rows import Rows
+from pyovn.diagnostics.history.timeline import changes_between
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.policy.preview import Preview
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import Update, by_uuid
+from pyovn.schemas import nb, sb
+
+
+class Grade(IntEnum):
+    """How well the traffic passes. A transaction that lowers the grade breaks the connection."""
+
+    INVALID = 0
+    """No database can hold the state. Only a mixture of two states can be like that."""
+    NO = 1
+    UNKNOWN = 2
+    UNCONFIRMED = 3
+    SOMETIMES = 4
+    YES = 5
+
+
+class Outcome(NamedTuple):
+    grade: Grade
+    sentence: str
+    answer: Answer | None = None
+    """None if the question has no meaning in the state, for example because an endpoint does not exist."""
+
+    def differs(self, other: Outcome) -> bool:
+        return (self.grade, self.sentence) != (other.grade, other.sentence)
+
+
+def outcome_of(ask: Callable[[], Answer]) -> Outcome:
+    try:
+        answer = ask()
+    except Unclear as unclear:
+        return Outcome(Grade.NO, str(unclear))
+    grade = Grade.SOMETIMES if answer.verdict is Verdict.YES and answer.always is False else Grade[answer.verdict.name]
+    return Outcome(grade, answer.sentence, answer)
+
+
+class Trial:
+    """Moves a `Preview` from state to state, so that its ovn-northd compiles only the differences."""
+
+    def __init__(self, preview: Preview, rows: Rows, ask: Callable[[Fetch, Fetch], Answer]) -> None:
+        """`rows` are those with which the preview was made. `ask` answers the question from a northbound and a southbound database."""
+        self.preview, self._rows, self._ask = preview, rows, ask
+        self._bound = {row.logical_port: row for row in preview.stores[1].rows(sb.PortBinding).values() if row.chassis}
+
+    def outcome(self, rows: Rows) -> Outcome:
+        try:
+            self.move_to(rows)
+        except OvsdbError as error:
+            return Outcome(Grade.INVALID, error.details or str(error))
+        return outcome_of(lambda: self._ask(*self.preview.fetches))
+
+    def move_to(self, rows: Rows) -> None:
+        """Compile a state. The preview then describes the step from the previous state. Raises `OvsdbError` and changes nothing if the
+        state is invalid.
+        """
+        preview, database = self.preview, self.preview.stores[0].database
+        changes = list(changes_between(self._rows, rows))
+        # ovn-northd inserts an NB_Global row into a database that has none.
+        own = [row for row in preview.stores[0].rows(nb.NBGlobal).values() if (nb.NBGlobal, row.uuid) not in self._rows]
+        changes += (Change(nb.NBGlobal, row.uuid, row, None) for row in own)
+        preview.northbound, preview.southbound = [], []
+        database.apply((database.tables[change.table.__table__], change.uuid, change.new) for change in changes)
+        self._rows, preview.rows = rows, changes
+        preview.transact([])
+        if bindings := self._lost_bindings():
+            preview.stores[1].transact(bindings)
+            preview.transact([])
+
+    def _lost_bindings(self) -> list[Update]:
+        """Bind the ports again that were missing in another state, as their hosts would."""
+        updates = []
+        for name, was in self._bound.items():
+            for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
+                if row.chassis is None:
+                    updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": was.chassis, "up": was.up}))
+        return updates
