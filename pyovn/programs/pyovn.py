@@ -95,7 +95,7 @@ def main() -> None:
     words = sys.argv[1:]
     shows_traceback = words[:1] == [TRACEBACK]
     try:
-        end(run(words[1:] if shows_traceback else words))
+        end(run(words[1:] if shows_traceback else words), unwritten=UNEXPECTED)
     except KeyboardInterrupt:
         try:
             sys.stdout.flush()

@@ -58,6 +58,15 @@ def test_port_stays_and_its_changes_are_applied_later(veths, provider):
     assert "deleted interface old" not in log(veths)
 
 
+def test_management_socket_and_mtu_follow_later(veths):
+    silent_port(veths, "old")
+    with without_descriptors(veths):
+        veths.vsctl("a", *["--no-wait", "add-br", "late", "--", "set", "interface", "old", "mtu_request=1300"])
+        eventually(lambda: "late.mgmt: could not listen" in log(veths) and "MTU 1300" in log(veths))
+    eventually(lambda: (veths.folder / "a/late.mgmt").exists())
+    eventually(lambda: (interface(veths, "old", "mtu"), interface(veths, "old", "error")) == ("1300", "[]"))
+
+
 def test_upcall_device_is_recreated_later(veths):
     need_fast_path(veths)
     with without_descriptors(veths):

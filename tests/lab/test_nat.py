@@ -162,3 +162,5 @@ def test_physical_network_follows_a_floating_ip_to_another_mac_address_at_once(o
         net.must("node1", f"ovn-nbctl --if-exists lr-nat-del r1 dnat_and_snat {outer} -- {rule}")
         settle(net)
         assert "3 received" in net.sh("out", f"ping -c 3 -i 0.3 -W 1 {outer}").out
+        # Such a binding would outlive the rule, and hide the next owner of the address.
+        assert outer not in net.must("node1", "ovn-sbctl --bare --columns=ip list MAC_Binding").split()

@@ -91,6 +91,13 @@ def test_unexpected_exception_is_one_line_with_the_status_of_unknown(failure, sa
     assert failing_pyovn(failure, "why") == (2, f"pyovn: unexpected error ({said}); `pyovn --traceback COMMAND` shows where it happened\n")
 
 
+@pytest.mark.parametrize("redirection", [">&-", ">/dev/full"])
+def test_output_that_cannot_be_written_has_the_status_of_unknown(redirection):
+    line = f"'{sys.executable}' -m pyovn.programs.pyovn --version {redirection}"
+    done = subprocess.run(line, shell=True, capture_output=True, text=True, timeout=120, env=os.environ | {"PYTHONUNBUFFERED": ""})
+    assert (done.returncode, done.stderr.count("\n")) == (2, 1), done.stderr
+
+
 def test_option_shows_the_traceback():
     status, text = failing_pyovn("TypeError('bad')", "--traceback", "why")
     assert status == 2 and text.startswith("Traceback") and text.endswith("in fail\nTypeError: bad\n")

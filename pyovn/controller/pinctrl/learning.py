@@ -9,7 +9,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from ipaddress import IPv4Address, IPv6Address
 from typing import NamedTuple
 
-from pyovn.controller.binding.local_datapaths import port_ref
+from pyovn.controller.addresses import ip_number
+from pyovn.controller.binding.local_datapaths import peer_of, port_ref
 from pyovn.controller.binding.ports import has_port
 from pyovn.controller.host.chassis import chassis_ref, set_keys
 from pyovn.controller.lflow.names import PORTS_BY_KEY
@@ -18,6 +19,7 @@ from pyovn.core.coverage import counter
 from pyovn.core.number import whole_number
 from pyovn.openflow.fields import FIELDS
 from pyovn.ovsdb.operation import Condition, Insert, Operation, Update, by_uuid
+from pyovn.packet.address_list import parse_address_list
 from pyovn.query import Engine
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
@@ -149,10 +151,22 @@ def _neighbor_row(db: Engine, learned: Neighbor, wall_ms: int) -> Iterator[Opera
         return
     row = find_neighbor(db, port.logical_port, learned.ip)
     columns = {"mac": learned.mac, "timestamp": wall_ms}
-    if row is None and learned.is_new:
+    if row is None and learned.is_new and not _is_own_announcement(db, port, learned):
         yield Insert(sb.MACBinding, {"logical_port": port.logical_port, "ip": learned.ip, "datapath": port.datapath, **columns})
     elif row is not None and row.mac != learned.mac:
         yield Update(sb.MACBinding, by_uuid(row.uuid), columns)
+
+
+def _is_own_announcement(db: Engine, port: sb.PortBinding, learned: Neighbor) -> bool:
+    """Whether a router port has heard another host announce one of the port's own NAT addresses. The logical flows keep such a
+    gratuitous ARP from the router, but not a neighbor advertisement.
+    """
+    side = peer_of(db, port.uuid)
+    row = db.get(sb.PortBinding, side) if side else None
+    if row is None:
+        return False
+    entries = (parse_address_list(text.partition(" is_chassis_resident")[0]) for text in row.nat_addresses if learned.mac in text.lower())
+    return any((ip.version, ip.number) == ip_number(learned.ip) for entry in entries if entry for ip in entry.ips)
 
 
 def _station_row(db: Engine, learned: FdbEntry, wall_ms: int) -> Iterator[Operation]:

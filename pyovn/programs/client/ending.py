@@ -46,12 +46,16 @@ def end_if_pipe_is_closed() -> None:
         posix._exit(PIPE_CLOSED)
 
 
-def end(status: int) -> NoReturn:
-    """Flush the output and exit without the interpreter's clean-up, which would cost time."""
-    try:
-        sys.stdout.flush()
-        sys.stderr.flush()
-    except OSError:
-        end_if_pipe_is_closed()
-        status = status or 1
+def end(status: int, *, unwritten: int = 1) -> NoReturn:
+    """Flush the output and exit without the interpreter's clean-up, which would cost time. If the output is lost, the exit status is
+    at least `unwritten`.
+    """
+    for stream in filter(None, (sys.stdout, sys.stderr)):
+        try:
+            stream.flush()
+        except OSError as error:
+            end_if_pipe_is_closed()
+            status = max(status, unwritten)
+            if stream is sys.stdout and sys.stderr:
+                sys.stderr.write(f"cannot write the output: {error.strerror}\n")
     posix._exit(status)

@@ -14,6 +14,8 @@ from pyovn.daemons.link import Link, listen_on
 from pyovn.daemons.real.program import Process
 from pyovn.openflow.connection import READ_SIZE, Connection, SnoopConnection
 from pyovn.runtime.io.stream import Stream
+from pyovn.runtime.io.worker import RETRY_S, Chore, Worker
+from pyovn.runtime.linux.netdev import is_shortage
 from pyovn.vswitch.effects import Connect
 from pyovn.vswitch.sessions.session import Session
 from pyovn.vswitch.switch import Switch
@@ -39,11 +41,14 @@ def _follow_link(session: Session, link: Link) -> None:
 class Sessions:
     """The OpenFlow listeners and connections of all bridges of a switch."""
 
-    def __init__(self, process: Process, switch: Switch) -> None:
+    def __init__(self, process: Process, switch: Switch, worker: Worker) -> None:
         self._process = process
         self._switch = switch
         self._listeners: dict[tuple[str, str], StreamListener] = {}
         """The listening sockets, by bridge and target; "" for the management socket."""
+        self._postponed: dict[tuple[str, str], str] = {}
+        """The remotes on which a shortage has prevented listening, with the same keys."""
+        self._retrying = Chore(worker, self._listen_again)
         self._sessions: dict[tuple[str, str], tuple[Link, Session]] = {}
         self._snoopers: dict[str, list[SnoopConnection]] = {}
         self._served: dict[str, dict[Link, Callable[[], None]]] = {}
@@ -67,9 +72,18 @@ class Sessions:
         try:
             listener = listen_on(self._process.network, remote, lambda stream: accept(bridge, stream))
         except RemoteError as error:
-            log.error("%s: could not listen (%s)", remote.removeprefix("punix:"), error)
+            if self._postponed.pop((bridge, target), None) is None:
+                log.error("%s: could not listen (%s)", remote.removeprefix("punix:"), error)
+            if is_shortage(str(error)):
+                self._postponed[bridge, target] = remote
+                self._retrying.request(self._process.loop.now() + RETRY_S)
         else:
+            self._postponed.pop((bridge, target), None)
             self._listeners[bridge, target] = listener
+
+    async def _listen_again(self) -> None:
+        for (bridge, target), remote in list(self._postponed.items()):
+            self._listen(bridge, target, remote)
 
     def _accept(self, bridge: str, stream: ByteStream) -> None:
         connection = Connection.accepted(self._switch.versions(bridge))
@@ -155,6 +169,7 @@ class Sessions:
         return os.path.realpath(in_folder(rundir, file)).startswith(start)
 
     def disconnect(self, bridge: str, target: str) -> None:
+        self._postponed.pop((bridge, target), None)
         listener = self._listeners.pop((bridge, target), None)
         if listener is not None:
             listener.close()

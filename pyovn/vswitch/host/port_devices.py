@@ -60,6 +60,8 @@ class _Device:
     """Whether the last attempt to read `link` has failed."""
     is_unshaped: bool = False
     """Whether a shortage has prevented the last attempt to apply `qos`."""
+    unset: SetDevice | None = None
+    """The MAC address and MTU that a shortage has kept from the device."""
 
 
 class PortDevices:
@@ -191,12 +193,13 @@ class PortDevices:
         """Repeat the work that has failed for a reason whose end no notification announces."""
         await self._check([name for name, device in self.open.items() if device.is_unread])
         await together([self._shape(name, device.qos) for name, device in self.open.items() if device.is_unshaped])
+        await together([self._change(SetDevice(name)) for name, device in self.open.items() if device.unset])
         if any(map(netdev.is_shortage, self._refusals.values())):
             self._switch.receive(None, DevicesChanged(), self._now())
 
     async def _change(self, wanted: SetDevice) -> None:
         try:
-            name, error = wanted.interface, await in_worker(_set, wanted)
+            name, error = wanted.interface, await self._set(wanted)
             if not wanted.may_fail:
                 self._tell(name, DeviceSet(error))
             await self._check([name] if name in self.open else [])
@@ -204,6 +207,19 @@ class PortDevices:
                 self._report_link(name, device.link)
         finally:
             self._link_requests -= _sets_link(wanted)
+
+    async def _set(self, wanted: SetDevice) -> str:
+        """Apply settings, together with those that a shortage has delayed. Returns the errors."""
+        device = None if wanted.may_fail else self.open.get(wanted.interface)
+        if device is None:
+            return await in_worker(_set, wanted)
+        if device.unset:
+            wanted = wanted._replace(mac=wanted.mac or device.unset.mac, mtu=wanted.mtu or device.unset.mtu)
+        error = await in_worker(_set, wanted)
+        device.unset = wanted if netdev.is_shortage(error) else None
+        if device.unset:
+            self._retry_later()
+        return error
 
     async def _close(self, name: str) -> None:
         self._refusals.pop(name, None)

@@ -74,7 +74,7 @@ class SwitchTask:
         self._chosen = UseDatapath("")
         self._against_module = "--disable-system" if "disable-system" in process.options else ""
         self._claim = HostClaim(process.paths.rundir)
-        self._sessions = Sessions(process, switch)
+        self._sessions = Sessions(process, switch, self.worker)
         self._held: list[OpenBridge | Connect] = []
         """The requests that wait for the worker's changes, so that controllers see all ports from the start."""
         self._collectors = Collectors()
