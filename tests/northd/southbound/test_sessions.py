@@ -138,3 +138,15 @@ def test_session_of_a_gateway_router_goes_down_with_its_chassis() -> None:
     assert ways(pair) == (True, 2)
     leaves(pair, "hv1")
     assert ways(pair) == (False, 1)
+
+
+@pytest.mark.xfail(reason="ovn-northd cannot tell a dead standby gateway from one that is about to take over", strict=True)
+def test_session_goes_down_if_its_registered_standby_never_takes_over() -> None:
+    members = [nb.GatewayChassis(name, name=name, chassis_name=name) for name in ("hv1", "hv2")]
+    pair = compiled([*(replace(row, gateway_chassis=("hv1", "hv2")) if row.uuid == "out" else row for row in rows()), *members])
+    for name in ("hv2", "hv1"):
+        binds(pair, name, "cr-out")
+    says(pair, "up")
+    leaves(pair, "hv1")
+    pair.hear(now=600.0)
+    assert pair.southbound(sb.BFD)[0].status == "down"
