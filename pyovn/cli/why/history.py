@@ -8,7 +8,7 @@ from itertools import count
 from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.copies import scratch, without_flows
 from pyovn.cli.why.history_log import Log, find_log
-from pyovn.cli.why.history_text import History, edit_lines, history_lines, transaction_of
+from pyovn.cli.why.history_text import History, edit_lines, history_lines, time_of, transaction_of
 from pyovn.cli.why.history_undo import with_fix
 from pyovn.cli.why.invocation import NO, SOUTHBOUND, WRONG, YES, QuestionRun, is_file
 from pyovn.cli.why.readable import readable_answer
@@ -84,7 +84,7 @@ class _Inquiry:
             notes.append(f"{untested:,} of the {len(later):,} later states were not tested; the traffic may have passed again for a while")
         if not all(cause.difference.is_smallest for cause in finding.causes):
             notes.append("many changes are needed together, so the list may include some that do not matter")
-        if search.wanted < Grade.SOMETIMES:
+        if search.wanted < Grade.PARTLY:
             notes.append("no tested state has a yes; this transaction made the answer worse")
         if finding.causes[0].is_repaired:
             notes.append("the first cause no longer matters, but the connection has stayed broken")
@@ -95,12 +95,12 @@ class _Inquiry:
         self.call.host.progress("testing the fix")
         return with_fix(history, self.call, self.log, [cause for cause in finding.causes if not cause.is_repaired], search, trial=trial)
 
-    def never_passed(self, search: Search) -> History:
+    def not_found(self, search: Search) -> History:
         states = search.timeline.end + 1
         scope = "any state of the log" if len(search.outcomes) == states else f"{len(search.outcomes)} of the log's {states:,} states"
         places = [*[scope] * bool(self.log.file), *["the backup"] * (self.backup is not None)]
         more = "an older backup may reach further" if self.backup is not None else "to look further back, name a backup by --backup=FILE"
-        return self.history(search, "never passed", f"the answer is no better in {' or '.join(places)}; {more}")
+        return self.history(search, "not found", f"the answer is no better in {' or '.join(places)}; {more}")
 
     def on_hosts(self, logical: Search, now: Outcome, server: Sessions) -> History:
         """The history of traffic whose present answer depends on the hosts."""
@@ -114,11 +114,12 @@ class _Inquiry:
             history = self.found(search, trial, finding, now)
             return replace(history, notes=("earlier states were tested with the hosts as they are now", *history.notes))
         if logical.now.grade < Grade.UNCONFIRMED:
-            return self.never_passed(search)
-        note = "the northbound database allows the traffic, and no tested state helps with the hosts as they are; look at the hosts"
-        recent = tuple(transaction_of(logical.timeline.commits[position]) for position in logical.suspect_positions(RECENT))
-        notes = [note, *["a host may have reacted to one of the latest transactions near the path"] * bool(recent)]
-        return replace(self.history(search, "not in the log", *notes), suspects=recent)
+            return self.not_found(search)
+        notes = ["the northbound database allows the traffic, and no tested state helps with the present hosts; run `pyovn doctor` there"]
+        recent = tuple(transaction_of(each.commit, edit_lines(each.difference)) for each in logical.suspects(RECENT))
+        if recent:
+            notes.append("these are the latest transactions near the path; a host may have reacted to one, which no copy can show")
+        return replace(self.history(search, "depends on hosts", *notes), suspects=recent)
 
     def live(self, interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]) -> tuple[Outcome, Sessions] | None:
         """The present outcome with the hosts, and their sessions; None if the hosts are not examined."""
@@ -173,8 +174,9 @@ def _examined(inquiry: _Inquiry, interfaces: Sequence[vswitch.Interface], amend:
     if finding := search.find(inquiry.backup):
         return now, inquiry.found(search, trial, finding, now)
     if all(outcome.answer is None for outcome in (now, *search.outcomes.values())):
-        raise Unclear(now.sentence)
-    return now, inquiry.on_hosts(search, *live) if live and now.differs(search.now) else inquiry.never_passed(search)
+        since = f" since {time_of(log.begins_ms)}" if log.begins_ms else ""
+        raise Unclear(f"{now.sentence} (the same in all tested states{since}; --backup=FILE looks further back)")
+    return now, inquiry.on_hosts(search, *live) if live and now.differs(search.now) else inquiry.not_found(search)
 
 
 def _headline(outcome: Outcome) -> str:

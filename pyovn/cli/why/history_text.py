@@ -16,7 +16,7 @@ from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import replaced
 from pyovn.ovsdb.storage.undo import PastCommit
 
-MAX_LINES, MAX_COMMENT = 12, 160
+MAX_LINES, MAX_SUSPECT_LINES, MAX_COMMENT = 12, 3, 160
 
 
 class Transaction(Value, frozen=True):
@@ -26,7 +26,7 @@ class Transaction(Value, frozen=True):
     date_ms: int
     comment: str
     changes: tuple[str, ...] = ()
-    """Only the changes that matter."""
+    """Only the changes that matter; for a suspect, those near the path."""
 
 
 class History(Value, frozen=True):
@@ -37,7 +37,7 @@ class History(Value, frozen=True):
     tested: int
     """The number of the log's states that were tested. It has one more than it has transactions."""
     result: str
-    """`found`; `passes` now; `not in the log` if the northbound database allows the traffic; or `never passed` in a tested state."""
+    """`found`; `passes` now; `depends on hosts` if the northbound database allows the traffic; or `not found`."""
     causes: tuple[Transaction, ...] = ()
     """The first one broke the connection. Any others keep it broken without the first."""
     before: str = ""
@@ -46,7 +46,7 @@ class History(Value, frozen=True):
     is_latest: bool = False
     """Whether all later states were tested."""
     suspects: tuple[Transaction, ...] = ()
-    """If the result is `not in the log`, the latest transactions near the path, to which a host may have reacted."""
+    """If the result is `depends on hosts`, the latest transactions near the path, to which a host may have reacted."""
     owner: tuple[str, ...] = ()
     remedy: tuple[str, ...] = ()
     advice: tuple[str, ...] = ()
@@ -112,9 +112,9 @@ def _title(transaction: Transaction, *, everything: bool) -> str:
 
 
 def history_lines(history: History, *, everything: bool) -> Iterator[str]:
-    def some(lines: tuple[str, ...]) -> tuple[str, ...]:
-        rest = 0 if everything else len(lines) - MAX_LINES
-        return (*lines[:MAX_LINES], f"… and {counted(rest, 'more line')}; --all shows them") if rest > 0 else lines
+    def some(lines: tuple[str, ...], limit: int = MAX_LINES) -> tuple[str, ...]:
+        rest = 0 if everything else len(lines) - limit
+        return (*lines[:limit], f"… and {counted(rest, 'more line')}; --all shows them") if rest > 0 else lines
 
     parts: list[tuple[str, tuple[str, ...]]] = []
     for number, cause in enumerate(history.causes):
@@ -132,7 +132,8 @@ def history_lines(history: History, *, everything: bool) -> Iterator[str]:
         ("closes", some(history.closes)),
         ("log", (log,) if history.file else ()),
         ("note", history.notes),
-        ("recent", tuple(_title(each, everything=everything) for each in history.suspects)),
     ]
+    for suspect in history.suspects:
+        parts += ("recent", (_title(suspect, everything=everything),)), ("rows", some(suspect.changes, MAX_SUSPECT_LINES))
     for title, lines in parts:
         yield from (f"  {'' if number else f'{title}:':8} {line}" for number, line in enumerate(lines) if line)

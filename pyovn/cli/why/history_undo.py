@@ -20,7 +20,7 @@ from pyovn.diagnostics.history.edits import edits_of
 from pyovn.diagnostics.history.rows import Rows, name_of, parents, references
 from pyovn.diagnostics.history.search import Cause, Search
 from pyovn.diagnostics.history.timeline import changes_between, state_in
-from pyovn.diagnostics.history.trial import Trial
+from pyovn.diagnostics.history.trial import Grade, Outcome, Trial
 from pyovn.diagnostics.network.words import command
 from pyovn.diagnostics.policy.consequences import consequences
 from pyovn.diagnostics.policy.difference import TrafficChange
@@ -49,9 +49,15 @@ def with_fix(history: History, call: QuestionRun, log: Log, causes: Sequence[Cau
         return replace(history, advice=(f"{BY_HAND}; `{line}` is not enough: in a test copy, {after.sentence}",))
     others = sum(1 for each in changes_between(present, rows) for _ in edits_of(each))
     others -= sum(len(cause.difference.edits) for cause in causes)
-    effect = "the traffic passes in a test copy of the network" if after.answer and after.answer.certain else "the answer is as before"
+    effect = "the traffic passes in a test copy of the network" if after.grade is Grade.YES else _short_of_yes(after)
     effect += f"; it also reverts {counted(others, 'other change')}, which --dry-run shows" if others > 0 else ""
     return _with_side_effects(replace(history, remedy=(line,), effect=effect), call, trial)
+
+
+def _short_of_yes(after: Outcome) -> str:
+    return (
+        f"in a test copy, {after.sentence}" if after.grade is Grade.PARTLY else f"in a test copy, the answer is unknown: {after.sentence}"
+    )
 
 
 def _after_undo(database: Database, commits: Sequence[PastCommit], names: Sequence[str], present: Rows) -> Rows:
@@ -81,7 +87,7 @@ def _with_side_effects(history: History, call: QuestionRun, trial: Trial) -> His
     opens = tuple(_line(each) for each in found.reachability if not each.change.startswith(("lost", "only")))
     history = replace(history, effect="; ".join((history.effect, *found.left_out)), opens=opens, closes=closes)
     if closes:
-        return replace(history, remedy=(), advice=(f"{BY_HAND} or allow the traffic; `{history.remedy[0]}` would close other traffic",))
+        return replace(history, remedy=(), advice=(f"{BY_HAND}; `{history.remedy[0]}` would close other traffic",))
     return history
 
 

@@ -7,7 +7,7 @@ passed between two different faults.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 from itertools import islice, pairwise
 from typing import NamedTuple
@@ -63,7 +63,7 @@ class Search:
         self.now = test(timeline.present)
         self.outcomes = {timeline.end: self.now}
         """The tested states, by position."""
-        self.wanted = Grade.YES if self.now.grade >= Grade.SOMETIMES else Grade.SOMETIMES
+        self.wanted = Grade.YES if self.now.grade >= Grade.PARTLY else Grade.PARTLY
         """The grade from which a state passes."""
         self._words, self._spare_tests = words, MAX_BETWEEN_FAULTS
 
@@ -90,10 +90,16 @@ class Search:
         causes = self._attributed(self._difference(backup, self.timeline.present), 0)
         return self._in_log() if self._passes_before_any(causes) else Finding(None, saved, causes)
 
-    def suspect_positions(self, limit: int) -> list[int]:
-        """The positions of the latest commits that change rows near the path, the latest first."""
+    def suspects(self, limit: int) -> Iterator[Cause]:
+        """The latest commits that change rows near the path, with these edits. No test has shown that they matter."""
+        for position in self._suspect_positions(limit):
+            older, newer = self.timeline.rows(position), self.timeline.rows(position + 1)
+            edits = list(filter(self._suspects.has, edits_between(older, newer)))
+            yield Cause(self.timeline.commits[position], Difference(older, newer, edits, is_smallest=False))
+
+    def _suspect_positions(self, limit: int) -> Iterator[int]:
         commits = self.timeline.commits
-        return list(islice((at for at in reversed(range(len(commits))) if self._suspects.has_commit(commits[at])), limit))
+        return islice((at for at in reversed(range(len(commits))) if self._suspects.has_commit(commits[at])), limit)
 
     def _sample(self) -> list[int]:
         end = self.timeline.end
@@ -101,7 +107,7 @@ class Search:
             return list(reversed(range(end)))
         doubling = (end - (1 << power) for power in range(end.bit_length()))
         even = (end * step // EVEN_STEPS for step in range(EVEN_STEPS))
-        return sorted({*doubling, *even, *self.suspect_positions(MAX_SUSPECTS)}, reverse=True)
+        return sorted({*doubling, *even, *self._suspect_positions(MAX_SUSPECTS)}, reverse=True)
 
     def _passes_at(self, position: int) -> bool:
         if position not in self.outcomes:

@@ -18,6 +18,7 @@ from pyovn.schemas import nb
 _PROGRESS = {
     nb.NBGlobal: ("nb_cfg", "sb_cfg", "hv_cfg", "nb_cfg_timestamp", "sb_cfg_timestamp", "hv_cfg_timestamp"),
     nb.LogicalSwitchPort: ("up",),
+    nb.LogicalRouterPort: ("status",),
 }
 """The columns that report the progress of daemons. They change often, and the `ovn-northd` of a copy writes its own values."""
 

@@ -26,7 +26,8 @@ class Grade(IntEnum):
     NO = 1
     UNKNOWN = 2
     UNCONFIRMED = 3
-    SOMETIMES = 4
+    PARTLY = 4
+    """A *yes* for only one address family, or for only some backends or routes."""
     YES = 5
 
 
@@ -45,7 +46,8 @@ def outcome_of(ask: Callable[[], Answer]) -> Outcome:
         answer = ask()
     except Unclear as unclear:
         return Outcome(Grade.NO, str(unclear))
-    grade = Grade.SOMETIMES if answer.verdict is Verdict.YES and answer.always is False else Grade[answer.verdict.name]
+    is_partial = answer.always is False or any(note.startswith("by IPv") for note in answer.notes)
+    grade = Grade.PARTLY if answer.verdict is Verdict.YES and is_partial else Grade[answer.verdict.name]
     return Outcome(grade, answer.sentence, answer)
 
 

@@ -8,7 +8,10 @@ import os
 import random
 import re
 import shlex
+from dataclasses import replace
 from io import StringIO
+from itertools import permutations, product
+from uuid import UUID
 
 import pytest
 
@@ -26,6 +29,7 @@ from pyovn.programs.client.database_copy import read_records
 from pyovn.programs.subcommands.why import ThisHost
 from pyovn.runtime.io.storage import disk_world
 from pyovn.schemas import nb
+from tests.diagnostics.reach.clouds import plan_cloud
 from tests.diagnostics.why.small_network import BASE, type_in
 
 DROP = "acl-add db to-lport 1000 'outport == \"vm2\" && ip' drop"
@@ -36,7 +40,8 @@ class Northbound(ReadOnlyClient):
     """A database file that commands of ovn-nbctl write to."""
 
     def __init__(self, path, *commands):
-        self.path, world = path, disk_world(tables_for)
+        dice = random.Random(path.name)
+        self.path, world = path, replace(disk_world(tables_for), new_uuid=lambda: str(UUID(int=dice.getrandbits(128))))
         create_file(world, str(path), schema_of(nb))
         self.file = open_file(world, str(path))
         super().__init__(self.file.database, str(path))
@@ -125,13 +130,13 @@ BREAKS = (
 )  # fmt: skip
 
 
-def seeds():
+def seeds(count):
     """The first seed is a short test. PYOVN_SEEDS=FIRST:END chooses others."""
-    first, _, end = os.environ.get("PYOVN_SEEDS", f"0:{2 * len(BREAKS)}").rpartition(":")
+    first, _, end = os.environ.get("PYOVN_SEEDS", str(count)).rpartition(":")
     return [pytest.param(seed, marks=[pytest.mark.long] * bool(seed)) for seed in range(int(first or 0), int(end))]
 
 
-@pytest.mark.parametrize("seed", seeds())
+@pytest.mark.parametrize("seed", seeds(2 * len(BREAKS)))
 def test_one_breaking_change_is_found_among_harmless_ones_and_the_undo_restores_the_traffic(db, seed):
     dice, (command, question, expected) = random.Random(seed), BREAKS[seed % len(BREAKS)]
     others = [harmless(dice, number) for number in range(12 if seed < len(BREAKS) else 150)]
@@ -147,6 +152,46 @@ def test_one_breaking_change_is_found_among_harmless_ones_and_the_undo_restores_
     assert db.why(f"--no-preview {question}")[0] != 0
     db.undo(*history["remedy"])
     assert db.why(question)[0] == 0
+
+
+def mistakes(dice, database):
+    """Commands that each remove one value from a column, in random order."""
+    found = []
+    for table, data in database.tables.items():
+        for row, column in product(data.rows.values(), data.schema.columns.values()):
+            value = getattr(row, column.name)
+            if value and column.type.min == 0 and column.name != "external_ids":
+                member = dice.choice(list(value)) if isinstance(value, tuple | dict) else value
+                text = member if column.type.key.kind == "uuid" else json.dumps(member)
+                found.append(shlex.join(["remove", table, row.uuid, column.name, text]))
+    return dice.sample(found, len(found))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", seeds(4))
+def test_generated_mistake_in_a_random_cloud_is_found(tmp_path, seed):
+    dice, cloud = random.Random(seed), plan_cloud(seed)
+    db = Northbound(tmp_path / "nb.db", " -- ".join(cloud.commands))
+    ends = [(one.name, other.name) for one, other in permutations(cloud.machines, 2) if one.switch != other.switch]
+    questions = [f"{one} {other} tcp/80" for one, other in dice.sample(ends, len(ends))]
+    questions += (f"{machine.name} internet tcp/80" for machine in cloud.machines)
+    question = next(each for each in questions[-len(cloud.machines) - 4 :] if db.why(f"--no-preview {each}")[0] == 0)
+    for command in mistakes(dice, db.file.database):
+        name = db.commit(f"ls-add s{dice.getrandbits(64)} -- {command}")
+        if db.why(f"--no-preview {question}")[0]:
+            break
+        db.undo("pyovn undo last")
+    db.run(*(f"ls-add later{number}" for number in range(5)))
+    history = db.history(question)
+    # A deleted port also leaves its port groups, which may matter too.
+    _, table, _, column, _ = shlex.split(command)
+    changes = [line for line in rows(history) if table == "Port_Group" or not line.startswith("~ Port_Group")]
+    assert (names(history), len(changes)) == ([name], 1), (command, history)
+    assert table in changes[0] and (column in changes[0] or changes[0].startswith("- "))
+    assert bool(history["remedy"]) != bool(history["owner"])
+    db.undo(history["remedy"][0] if history["remedy"] else f"pyovn undo {name}")
+    assert db.why(question)[0] == 0
+    db.file.close()
 
 
 def test_text_has_the_transaction_its_rows_and_the_tested_undo(db):
@@ -171,6 +216,7 @@ def test_latest_of_several_breaks_is_named(db):
     assert (names(history), history["is_latest"]) == ([name], True)
 
 
+@pytest.mark.long
 def test_later_break_that_hides_behind_the_first_is_named_too(db):
     both = [db.commit(DROP), db.commit(NO_ROUTER)]
     history = db.history()
@@ -201,10 +247,21 @@ def test_short_period_that_the_sample_misses_is_found_by_the_rows_that_matter(db
     assert (names(history), history["is_latest"]) == ([name], False)
 
 
+@pytest.mark.long
 def test_change_from_yes_to_unknown_is_a_break(db):
     name = db.commit("lsp-add db twin -- set Logical_Switch_Port twin 'addresses=\"02:00:00:00:02:09 10.0.2.2\"'")
     status, text = db.why("--history --no-preview vm1 vm2")
     assert (status, text.split(":")[0], name in text) == (2, "unknown", True)
+
+
+@pytest.mark.long
+def test_loss_of_one_address_family_is_a_break(db):
+    db.run("lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2' -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.1.3 fd00::3'")
+    name = db.commit("acl-add web to-lport 5 ip4 drop")
+    assert names(db.history("vm1 vm3")) == [name]
+    later = db.commit("acl-add web to-lport 6 ip6 drop")
+    history = db.history("vm1 vm3")
+    assert (names(history), history["effect"].split(";")[0]) == ([later], "in a test copy, vm1 reaches vm3, by IPv6 only")
 
 
 @pytest.mark.long
@@ -215,11 +272,11 @@ def test_replaced_equal_rule_does_not_count_as_the_cause(db):
     assert rows(db.history()) == ["~ Logical_Router r1  enabled=false (was [])"]
 
 
-def test_traffic_that_passes_or_has_never_passed_has_no_cause(db):
+def test_traffic_that_passes_or_has_not_found_has_no_cause(db):
     assert db.history()["result"] == "passes"
     db.run("lsp-add db late -- lsp-set-addresses late '02:00:00:00:02:07 10.0.2.7' -- lsp-set-enabled late disabled")
     history = db.history("vm1 late")
-    assert (history["result"], history["causes"]) == ("never passed", [])
+    assert (history["result"], history["causes"]) == ("not found", [])
     assert history["notes"] == ["the answer is no better in any state of the log; to look further back, name a backup by --backup=FILE"]
 
 
@@ -250,7 +307,7 @@ def test_backup_is_compared_if_the_log_was_compacted(db):
     backup, dice = db.backup(), random.Random(0)
     db.run("ls-add spare", *(harmless(dice, number) for number in range(8)), NO_ROUTER)
     db.file.compact("compacted")
-    assert db.history()["result"] == "never passed"
+    assert db.history()["result"] == "not found"
     history = db.history(f"--backup={backup} vm1 vm2")
     assert (names(history), rows(history), history["remedy"]) == ([""], ["~ Logical_Router r1  enabled=false (was [])"], [])
 
@@ -326,7 +383,15 @@ def test_change_that_fails_only_with_these_hosts_is_found(net):
 def test_fault_of_a_host_is_not_blamed_on_a_transaction(net):
     type_in(net, "ls-add other\nnode1# ovs-vsctl set Interface vm1 external_ids:iface-id=vm-1")
     history = in_lab(net, options="vm1 vm2")
-    assert (history["result"], history["causes"]) == ("not in the log", [])
+    assert (history["result"], history["causes"]) == ("depends on hosts", [])
+
+
+@pytest.mark.long
+def test_change_that_unbinds_a_port_is_the_first_suspect(net):
+    type_in(net, "lsp-set-options vm2 requested-chassis=node7\nls-add other")
+    history = in_lab(net, options="vm1 vm2")
+    assert history["result"] == "depends on hosts"
+    assert history["suspects"][0]["changes"] == ["~ Logical_Switch_Port vm2  options+={requested-chassis=node7}, in Logical_Switch db"]
 
 
 @pytest.mark.long
