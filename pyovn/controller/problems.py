@@ -16,7 +16,7 @@ from pyovn.controller.binding.ports import VIF, is_here, place_here
 from pyovn.controller.evpn.switches import SWITCHES, config_of, local_address, parse_local_address
 from pyovn.controller.evpn.tunnels import udp_port
 from pyovn.controller.evpn.vteps import UDP_PORTS, Vtep
-from pyovn.controller.facts import IPSEC_MONITOR, Contested, Expiring, IpsecMonitor
+from pyovn.controller.facts import IPSEC_MONITOR, SWITCH, Contested, Expiring, IpsecMonitor, SwitchAway
 from pyovn.controller.host.chassis import chassis_ref, holder_of, own_encapsulations, private_ref, set_keys
 from pyovn.controller.host.encaps import common_type, is_neighbor
 from pyovn.controller.host.interfaces import interface_of, ofport, wanted_version
@@ -286,15 +286,17 @@ def log_new_problems(db: Engine) -> None:
 
 @query
 def problem_operations(db: Engine) -> tuple[Operation, ...]:
-    """The operations that publish the current problems, and the tunnels that are down, in `Chassis_Private.external_ids`."""
+    """The operations that publish the current problems, and the tunnels and switch that are down, in `Chassis_Private.external_ids`."""
     ref = private_ref(db)
     row = db.get(sb.ChassisPrivate, ref) if ref else None
     wanted = encode(_TEXTS(db, ""))
     wanted |= {key: ",".join(names) for key in BFD_KEYS if (names := BFD_DOWN(db, key))}
+    if db.get(SwitchAway, SWITCH):
+        wanted[ChassisReports.ovn_switch_down] = "true"
     if row is None:
         return ()
     held = row.external_ids
     new = {key: text for key, text in wanted.items() if held.get(key) != text}
-    resolved = {key: held[key] for key in (*REPORT_KEYS, *BFD_KEYS) if key in held and key not in wanted}
+    resolved = {key: held[key] for key in (*REPORT_KEYS, *BFD_KEYS, ChassisReports.ovn_switch_down) if key in held and key not in wanted}
     deletion = Mutate(sb.ChassisPrivate, by_uuid(row.uuid), [Mutation("external_ids", "delete", resolved)])
     return (*([set_keys(sb.ChassisPrivate, row.uuid, "external_ids", held, new)] if new else ()), *([deletion] if resolved else ()))

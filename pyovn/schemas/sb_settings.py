@@ -282,6 +282,9 @@ class ChassisReports(Settings, of="Chassis_Private.external_ids"):
     ovn_tunnels_newly_down = Text("ovn-tunnels-newly-down", "names of chassis, separated by commas", readers=("pyovn",), only_here=True)
     """Those of `ovn-tunnels-down` that have been down for only a few seconds. Their BFD sessions may merely be starting."""
 
+    ovn_switch_down = Flag("ovn-switch-down", readers=("pyovn",), only_here=True)
+    """This host's ovn-controller has had no connection to ovs-vswitchd for some seconds, for `pyovn why`."""
+
 
 class HAChassisIds(Settings, of="HA_Chassis.external_ids"):
     """Keys that identify a member of an HA chassis group."""

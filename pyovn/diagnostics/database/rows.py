@@ -51,6 +51,14 @@ class _Lookups:
                 rows.pop(old.uuid, None)
             yield value
 
+    def drop(self, row: Table) -> list[Any]:
+        """Forget the results that a change of this row may affect, because the change lacks some of their columns. Returns their keys."""
+        keys = [row.uuid] if self.column == "_uuid" else list(self.found)
+        for key in keys:
+            self.found.pop(key, None)
+        self.is_complete = False
+        return keys
+
 
 def _conditions(table: type[Table], column: str, values: list[Any]) -> list[list[Any]]:
     """The OVSDB condition that selects the rows for each value. For a map, the values are pairs."""
@@ -151,10 +159,13 @@ class FetchedRows:
         return next((self.row(table, row.uuid) for row in rows if row.uuid.startswith(hint)), None)
 
     def take(self, changes: Iterable[RowChange]) -> None:
-        """Apply row changes, and invalidate the results that depend on these rows."""
+        """Apply row changes, and invalidate the results that depend on these rows. The rows need only their table's usual columns."""
         stale: list[Hashable] = []
         for table, old, new in changes:
-            stale += [(lookups, value) for lookups in self._lookups[table].values() for value in lookups.change(old, new)]
+            for lookups in self._lookups[table].values():
+                is_reported = {lookups.column, *lookups.columns} <= {"", "_uuid", *self._tables.get(table, "").split()}
+                values = lookups.change(old, new) if is_reported or table not in self._tables else lookups.drop(old or new)
+                stale += ((lookups, value) for value in values)
         self._memory.forget(stale)
 
 

@@ -11,13 +11,14 @@ from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.doctor.daemons import RECONNECTION_S, all_controllers
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import Finding, Note
-from pyovn.diagnostics.network.liveness import CHECK_COMMAND, REPORTED_DOWN, SILENT, doubtful_hosts, is_alive, silent
+from pyovn.diagnostics.network.liveness import CHECK_COMMAND, REPORTED_DOWN, SILENT, WITHOUT_SWITCH, doubtful_hosts, is_alive, silent
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.ovsdb.row import replace
 from pyovn.schemas.vswitch_settings import HostIds
 
 _FINDINGS = {
     SILENT: ("{} may be down", "the southbound server has no session with its ovn-controller"),
+    WITHOUT_SWITCH: ("ovs-vswitchd on {} may be down", "its ovn-controller reports that it has no connection to it"),
     REPORTED_DOWN: ("{} may be down or cut off", "another host reports that BFD to it is down"),
 }
 

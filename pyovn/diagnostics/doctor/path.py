@@ -49,6 +49,8 @@ class LocalFault(NamedTuple):
     finding: Finding
     subports: Collection[str] = ()
     """The logical ports that use the device of the finding's port, and so share its fault."""
+    peer: str = ""
+    """The host at the other end, if the finding concerns one tunnel."""
 
 
 def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
@@ -70,10 +72,18 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
             result = report.result_of(check, checks[check], node)
             # The path of an answer can show that the host needs an uplink after all.
             findings = [*result.findings, *result.notes] if check == "uplinks" else result.findings
-            faults += (LocalFault(host, check, each) for each in findings)
+            faults += (LocalFault(host, check, each, peer=_host_with(node, each.peer)) for each in findings)
         subports = _subports(node, {fault.finding.port for fault in faults if fault.finding.port})
     # A subport has a conntrack zone of its own.
     yield from (each._replace(subports=subports.get(each.finding.port, ())) if each.check != "conntrack" else each for each in faults)
+
+
+def _host_with(node: Node, endpoint: str) -> str:
+    """The name of the host with a tunnel endpoint; empty if that is not known."""
+    if endpoint:
+        with suppress(CannotCheck):
+            return next((host.title for host in node.all_chassis if endpoint in host.ips), "")
+    return ""
 
 
 def _subports(node: Node, parents: Collection[str]) -> dict[str, list[str]]:
@@ -117,5 +127,7 @@ def _is_on_path(answer: Answer, fault: LocalFault) -> bool:
     if fault.finding.port:
         ports = {fault.finding.port, *fault.subports}
         return any(hop.inport in ports or hop.outport in ports for hop in (*answer.way, *answer.back))
+    if fault.peer:
+        return any({fault.host, fault.peer} == set(pair) for pair in answer.tunnels)
     by_uplink, by_tunnel = fault.host in answer.uplinks, bool(hops and answer.tunnels)
     return {"uplinks": by_uplink, "tunnels": by_tunnel, "underlay": by_uplink or by_tunnel}.get(fault.check, bool(hops))

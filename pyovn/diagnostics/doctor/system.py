@@ -44,6 +44,8 @@ class Finding(NamedTuple):
     """A command that fixes the fault. Upper-case words in it are placeholders."""
     port: str = ""
     """The logical port, if the fault concerns only one port."""
+    peer: str = ""
+    """The remote endpoint, if the fault concerns only the tunnel to it."""
 
 
 def finding_of(fault: Evidence, evidence: str, port: str = "") -> Finding:

@@ -232,7 +232,7 @@ def _broken_tunnels(node: Node) -> Iterator[Finding]:
             evidence = f"BFD is {DIAGNOSTICS[ADMINISTRATIVE].lower()} on {tunnel.name}"
             yield Note(f"{gateway} is on standby after a restart", evidence, "ovs-appctl bfd/standby  # on that gateway; it ends by itself")
         elif tunnel.bfd_status.get("state", "up") != "up":
-            yield blocked(tunnel, f"BFD is {tunnel.bfd_status['state']} on {tunnel.name}")
+            yield blocked(tunnel, f"BFD is {tunnel.bfd_status['state']} on {tunnel.name}")._replace(peer=remote_of(tunnel))
 
 
 def _gateway_on_standby(tunnel: vswitch.Interface) -> str:

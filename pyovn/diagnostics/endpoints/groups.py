@@ -134,6 +134,10 @@ def _in_subnet(network: ReadNetwork, subnet: str, *, wide: bool, is_target: bool
         addresses = tuple(each for each in end.addresses if is_within(each, subnet))
         if addresses and (end.port or not wide):
             found.append(end._replace(addresses=addresses))
+    address, _, length = subnet.partition("/")
+    is_one_address = length == ("128" if ":" in address else "32")
+    if is_one_address and not found and not wide and (single := single_end(network, address)):
+        return [single]
     if wide and not found:
         found.append(End(subnet, subnet, None, ()))
     if wide and is_target:

@@ -10,7 +10,7 @@ from pyovn.core.listing import some_of
 from pyovn.diagnostics.endpoints.lookup import End
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.hosts import is_compiled
-from pyovn.diagnostics.network.liveness import BEHIND, CHECK_COMMAND, REPORTED_DOWN, SILENT, doubtful_hosts, is_alive
+from pyovn.diagnostics.network.liveness import BEHIND, CHECK_COMMAND, REPORTED_DOWN, SILENT, WITHOUT_SWITCH, doubtful_hosts, is_alive
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import in_order
 
@@ -18,6 +18,7 @@ NOT_COMPILED = "the southbound database lacks the latest changes; is ovn-northd 
 _SENTENCES = {
     BEHIND: "{hosts} {has} not applied the latest changes; is ovn-controller running there?",
     SILENT: "{hosts} {has} no session with the southbound database; is the host up, and ovn-controller running there?",
+    WITHOUT_SWITCH: "ovn-controller on {hosts} has no connection to ovs-vswitchd; is that running there?",
     REPORTED_DOWN: "another host reports that BFD to {hosts} is down; is the host up?",
 }
 

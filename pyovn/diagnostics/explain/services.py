@@ -118,6 +118,9 @@ def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str |
     if offered is None:
         return Evidence(f"the DHCP{version} options of {called(port)} are for {options.cidr}, which lacks {addresses[0]}", row)
     decided = Row("DHCP_Options", options.cidr, "options", options.uuid)
+    if phrases := question.network.not_understood(options):
+        fact = f"the DHCP options for {options.cidr} have {', '.join(phrases)}"
+        return Evidence(f"{fact}, whose meaning in {question.network.newer_release} pyovn does not know", decided, fate=Fate.PERHAPS_LOST)
     if not is_served(options):
         return Evidence(f"a DHCP option for {options.cidr} is missing or invalid; `pyovn problems` names it", decided)
     if options.options.get("dhcpv6_stateless") == "true":

@@ -16,7 +16,7 @@ from pyovn.diagnostics.explain.question import PacketKind
 from pyovn.diagnostics.network.addresses import text_of
 from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import bridged_sender, node_of
-from pyovn.diagnostics.outside.machines import is_on_internet, stated_ports, uplinks_of, ways_in
+from pyovn.diagnostics.outside.machines import beside_stated_router, is_on_internet, stated_ports, uplinks_of, ways_in
 from pyovn.diagnostics.outside.places import exits_toward
 from pyovn.diagnostics.outside.zones import ports_toward_zone
 from pyovn.diagnostics.reach.parties import Party, PartyMember, member_of
@@ -244,7 +244,12 @@ def _by_entry(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Sur
     """The external senders that enter by the same port, with that port and the targets for which they use it."""
     alike: dict[tuple[object, ...], list[End]] = {}
     for sender in sorted(senders, key=lambda end: end.key):
-        places = *stated_ports(network, sender), *ports_toward_zone(network, sender), *exits_toward(network, sender)
+        places = (
+            *stated_ports(network, sender),
+            *beside_stated_router(network, sender),
+            *ports_toward_zone(network, sender),
+            *exits_toward(network, sender),
+        )
         alike.setdefault((is_on_internet(network, sender), uplinks_of(network, sender), *places), []).append(sender)
     for some in alike.values():
         behind: dict[LogicalPort, list[End]] = {}

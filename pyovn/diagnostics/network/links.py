@@ -7,7 +7,7 @@ from collections.abc import Collection
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.network.addresses import addresses_in
+from pyovn.diagnostics.network.addresses import addresses_in, parse_address
 from pyovn.diagnostics.network.view import PAIRED, ReadNetwork
 from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import PortOptions
@@ -36,8 +36,8 @@ def distances(network: ReadNetwork, datapath: str, avoiding: Collection[str] = (
 
 
 def own_addresses(network: ReadNetwork, switch: str) -> set[int]:
-    """The IP addresses of a switch's ports and routers."""
-    routers = {own.ip for _, own in network.routers(switch)}
+    """The IP addresses of a switch's ports and routers, also of disabled ones."""
+    routers = {own.ip for _, own in network.routers(switch)} | disabled_addresses(network, switch)
     return routers | {own.ip for port in network.ports(switch) for own in addresses_in(port.addresses)}
 
 
@@ -51,6 +51,17 @@ def has_disabled_gateway(network: ReadNetwork, switch: str) -> bool:
     """Whether the default gateway of a logical switch's VMs is a disabled router. A router whose gateway port is on this switch is not
     their default gateway.
     """
-    names = [PortOptions.peer(port.options) for port in network.ports(switch) if port.kind in PAIRED and network.peer(port) is None]
-    rows = network.northbound.among(nb.LogicalRouterPort, "name", names)
-    return any(not row.gateway_chassis and not present(row.ha_chassis_group) for row in rows)
+    return any(not row.gateway_chassis and not present(row.ha_chassis_group) for row in _disabled_router_ports(network, switch))
+
+
+@remembered
+def disabled_addresses(network: ReadNetwork, switch: str) -> set[int]:
+    """The addresses that disabled routers have on a switch. They answer nobody, and no machine outside has them."""
+    networks = (text for row in _disabled_router_ports(network, switch) for text in row.networks)
+    return {own.ip for own in map(parse_address, networks) if own}
+
+
+def _disabled_router_ports(network: ReadNetwork, switch: str) -> list[nb.LogicalRouterPort]:
+    linked = {port.name for port in network.peers(switch)}
+    names = [PortOptions.peer(port.options) for port in network.ports(switch) if port.kind in PAIRED]
+    return network.northbound.among(nb.LogicalRouterPort, "name", [name for name in names if name not in linked])

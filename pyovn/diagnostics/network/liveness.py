@@ -19,7 +19,7 @@ from pyovn.schemas.sb_settings import ChassisReports
 HEARTBEAT_MS = 120_000
 """A host that has applied `nb_cfg` within this time counts as alive. Neutron raises that number about twice a minute."""
 CHECK_COMMAND = "ovn-nbctl --wait=hv --timeout=10 sync"
-BEHIND, SILENT, REPORTED_DOWN = "behind", "silent", "reported down"
+BEHIND, SILENT, REPORTED_DOWN, WITHOUT_SWITCH = "behind", "silent", "reported down", "without switch"
 
 
 def sessions(network: ReadNetwork) -> Sessions:
@@ -95,7 +95,10 @@ def is_starting(network: ReadNetwork, one: str, other: str) -> bool:
 
 @remembered
 def doubtful_hosts(network: ReadNetwork) -> dict[int, str]:
-    """The hosts that may be down or have older flows, by number, each with the reason: `SILENT`, `BEHIND` or `REPORTED_DOWN`."""
+    """The hosts that may be down or have older flows, by number, each with its reason, such as `SILENT`."""
     reported = [name for name, reports in _reports(network).items() if any(reports.values()) and not is_alive(network, name)]
-    reasons = dict.fromkeys(reported, REPORTED_DOWN) | dict.fromkeys(silent(network), SILENT) | dict.fromkeys(behind(network), BEHIND)
+    rows = network.southbound.where(sb.ChassisPrivate, columns="name external_ids")
+    reasons = dict.fromkeys(reported, REPORTED_DOWN)
+    reasons |= {row.name: WITHOUT_SWITCH for row in rows if ChassisReports.ovn_switch_down(row.external_ids)}
+    reasons |= dict.fromkeys(silent(network), SILENT) | dict.fromkeys(behind(network), BEHIND)
     return {network.host_number(row.uuid): reasons[row.name] for row in network.southbound.among(sb.Chassis, "name", sorted(reasons))}

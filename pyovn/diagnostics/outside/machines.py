@@ -38,7 +38,7 @@ from pyovn.diagnostics.outside.routers import (
     stated_machines,
     stated_routers,
 )
-from pyovn.diagnostics.outside.segments import physical_ports, ports_of_machine, segment_at, segments_of, toward_outside
+from pyovn.diagnostics.outside.segments import physical_ports, ports_of_machine, ports_on_segment, segment_at, segments_of, toward_outside
 from pyovn.diagnostics.outside.zones import ports_toward_zone
 from pyovn.logical.sets import Range
 from pyovn.schemas.sb_settings import PortOptions
@@ -48,7 +48,8 @@ def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool
     """The ports by which the packets of a sender without a port may enter, and the goal with the addresses that this sender uses. These
     are its external addresses if `is_translated`, unless the sender is in another availability zone or on an inner physical network.
     """
-    stated, is_translated = stated_ports(network, sender), is_translated and not _is_routed(network, sender, goal)
+    stated = stated_ports(network, sender) or beside_stated_router(network, sender)
+    is_translated = is_translated and not _is_routed(network, sender, goal)
     ports = [] if is_on_internet(network, sender) else stated or ports_toward_zone(network, sender) or inner_entries(network, sender, goal)
     if ports and (home := goal.port.datapath if goal.port else next(iter(translating(network, goal.key)), "")):
         far = distances(network, home)
@@ -56,7 +57,8 @@ def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool
     if stated and is_translated and is_provider_network(network, ports[0].datapath):
         goal = seen_from_outside(network, goal)
     if ports:
-        return ports[:1], goal
+        bridged_ports = [each for each in _segments_for(network, ports[0], goal) if each in stated]
+        return bridged_ports or ports[:1], goal
     goal = seen_from_outside(network, goal) if is_translated else goal
     entries = _entries_of_one_host(network, goal) or filter(None, [_entry_of(network, sender, goal)])
     return [each for entry in entries for each in _segments_for(network, entry, goal)], goal
@@ -68,6 +70,16 @@ def stated_ports(network: ReadNetwork, end: End) -> list[LogicalPort]:
         return [node.localnet]
     machine = stated_machines(network).get(end.key)
     return ports_of_machine(network, machine) if machine else []
+
+
+def beside_stated_router(network: ReadNetwork, end: End) -> list[LogicalPort]:
+    """The ports to the segments on which a stated router has the subnet of a machine outside."""
+    address = parse_address(end.key) if network.outside.router and end.port is None else None
+    if address is None or is_inside_address(network, end):
+        return []
+    routes = (route for router in network.outside.router for route in routing_table(router))
+    segments = [route.segment for route in routes if not route.via and route.prefix.covers(address)]
+    return list(dict.fromkeys(port for segment in segments for port in ports_on_segment(network, segment)))
 
 
 @remembered

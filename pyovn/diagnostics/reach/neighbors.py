@@ -7,6 +7,8 @@ from collections.abc import Iterator, Sequence
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.translations import distributed_addresses
 from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, mac_in
+from pyovn.diagnostics.network.links import disabled_addresses
+from pyovn.diagnostics.network.ranges import exactly
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, PHYSICAL
 from pyovn.diagnostics.outside.segments import contested_learners
 from pyovn.diagnostics.reach.assignments import symbolic
@@ -117,6 +119,10 @@ class Resolution:
                     if port.kind in PHYSICAL or ("unknown" in port.addresses and (may_be_inside or port.kind not in MACHINES)):
                         # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
                         inside = equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0] + answered
+                        if port.kind in PHYSICAL and not self._scene.watched:
+                            inside += within(
+                                self._target, exactly(disabled_addresses(self._scene.network, port.datapath)).ranges(), others
+                            )[0]
                         others = subtract(others, inside) if inside else others
                         candidates.append((1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),)))
         return [(received, assumed) for _, received, assumed in sorted(candidates, key=lambda each: each[0])]

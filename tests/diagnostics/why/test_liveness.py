@@ -8,9 +8,11 @@ from io import StringIO
 import pytest
 
 from pyovn.cli.why.check import WatchedNetwork
+from pyovn.cli.why.servers import ServedDatabase
 from pyovn.diagnostics.network.liveness import CHECK_COMMAND
 from pyovn.diagnostics.policy.expectations import check, parse_expectations
 from pyovn.lab import load
+from pyovn.lab.ovn_tools.doctor import NodeSystem
 from pyovn.ovsdb.serving import request, watchers
 from tests.diagnostics.reach.networks import servers
 from tests.diagnostics.why.ways import through_northd
@@ -81,6 +83,38 @@ def test_watched_line_becomes_unclear_when_its_host_loses_its_session():
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("upstream_server")
+def test_watched_line_follows_a_heartbeat():
+    net, (line,) = network(), parse_expectations("", "must a b")
+    northbound, southbound = servers(net)
+    watched = WatchedNetwork(northbound, ServedDatabase(southbound.client, "OVN_Southbound", NodeSystem(net.nodes["node1"]).now))
+    net.wait(200)
+    assert any("nothing shows" in limit for limit in check(watched, line, True).not_examined)
+    net.must("node1", CHECK_COMMAND)
+    assert watched.follow(0)
+    watched.follow_sessions()
+    assert check(watched, line, True).not_examined == ()
+
+
+def test_host_without_its_switch_is_doubted():
+    net = network()
+    net.stop("node2", "ovs-vswitchd")
+    net.wait(10)
+    status, text = why(net, "a b")
+    assert status == 2 and "ovn-controller on node2 has no connection to ovs-vswitchd" in text, text
+    assert "ovs-vswitchd on node2 may be down" in net.sh("node1", "pyovn doctor").out
+    net.start("node2", "ovs-vswitchd")
+    net.wait(10)
+    assert why(net, "a b")[0] == 0
+
+
+def test_dead_host_off_the_path_is_no_reason_for_doubt():
+    net = network(with_bfd=True)
+    net.stop("node3")
+    net.wait(30)
+    assert why(net, "a b")[0] == 0
+
+
 def test_lost_session_and_a_live_peers_report_give_no_only_where_a_tunnel_is_needed():
     net = network(with_bfd=True)
     net.stop("node2")

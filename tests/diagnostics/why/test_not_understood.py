@@ -8,6 +8,7 @@ import os
 
 import pytest
 
+from pyovn.cli.why.replies import answer_to
 from pyovn.diagnostics.endpoints.lookup import find_end
 from pyovn.diagnostics.explain import answer as answering
 from pyovn.diagnostics.explain.answer import decide, traffic_of
@@ -136,6 +137,14 @@ def test_unknown_option_counts_only_on_the_path_and_only_in_a_newer_release(net,
     assert answer.verdict is (UNCONFIRMED if table else YES), answer.notes
     assert table is None or any(note.startswith(table) and "OVN 26.09.0" in note for note in answer.notes)
     assert verdicts(as_newer(net), "vm1", "vm2", "icmp")[:3] == ([None] * 3 if table else [True, True, "ok"])
+
+
+def test_unknown_dhcp_option_of_a_newer_release_is_not_called_invalid(net):
+    options = "options:router=10.0.2.1 options:server_id=10.0.2.1 options:lease_time=3600 options:server_mac='\"02:00:00:00:00:99\"'"
+    type_in(
+        net, f"--id=@d create DHCP_Options cidr=10.0.2.0/24 {options} options:future=1 -- set Logical_Switch_Port vm2 dhcpv4_options=@d"
+    )
+    assert [answer_to(network, ["vm2", "dhcp"], [], ()).verdict for network in (read(net), as_newer(net))] == [NO, UNKNOWN]
 
 
 def test_mistyped_match_is_ignored_in_a_known_release_but_not_in_a_newer_one(net):

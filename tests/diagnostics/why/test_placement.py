@@ -53,3 +53,25 @@ def test_bridged_networks_are_one_segment(net):
     options = "--no-hosts --outside=bridged.toml"
     lines = f"pyovn why {options} a b", *(f"echo {kind} a b | pyovn check {options} -" for kind in ("must", "never"))
     assert [status(net, line) for line in lines] == [0, 0, 1]
+
+
+def test_machine_is_beside_the_stated_router_of_its_subnet_whatever_its_target(net):
+    type_in(net, "lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2 -- ls-add far -- lsp-add-localnet-port far far-wire physnet3")
+    near = ROUTER.replace("core", "near").replace("10.0.5.254", "172.16.0.254").replace("physnet3", "physnet1")
+    net.must("node1", f"echo '{ROUTER}{near}' >apart.toml")
+    assert status(net, "pyovn why --no-hosts --outside=apart.toml 172.16.0.77 172.16.0.9") == 0
+    assert status(net, "pyovn why --no-hosts --outside=apart.toml 10.0.5.77 172.16.0.9") == 1
+
+
+def test_prefix_of_one_address_means_that_address(net):
+    type_in(net, "lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2")
+    assert status(net, "pyovn why 172.16.0.77/32 172.16.0.9/32 icmp") == status(net, "pyovn why 172.16.0.77 172.16.0.9 icmp") == 0
+
+
+def test_no_physical_router_is_assumed_at_the_address_of_a_disabled_router(net):
+    options = "options:router=10.0.2.1 options:server_id=10.0.2.1 options:lease_time=3600 options:server_mac='\"02:00:00:00:00:99\"'"
+    type_in(net, f"--id=@d create DHCP_Options cidr=10.0.2.0/24 {options} -- set Logical_Switch_Port vm2 dhcpv4_options=@d")
+    type_in(net, "lsp-add-localnet-port db vlan physnet1 -- set Logical_Switch_Port vlan tag_request=11")
+    type_in(net, "set Logical_Router r1 enabled=false")
+    assert net.sh("node1", "pyovn why --no-preview vm2 internet").out.startswith("no: router r1 is disabled")
+    assert status(net, "pyovn why --no-preview internet vm2") == 1
