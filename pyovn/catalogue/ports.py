@@ -26,6 +26,8 @@ class Port(NamedTuple):
     """The UUID of its northbound row, if that is known."""
     title: str = ""
     """Its name for messages, if that differs."""
+    holder: str = ""
+    """The UUID of the chassis that has bound it."""
 
     def fault(self, kind: Kind, predicate: str, column: str, fix: Fix) -> Evidence:
         return evidence_of(kind, f"{self.title or self.name} {predicate}", Row(TABLE, self.name, column, self.uuid), fix)
@@ -33,6 +35,12 @@ class Port(NamedTuple):
 
 def request_fix(port: str, chassis: str) -> Fix:
     return northbound_fix("set", TABLE, port, f"options:{REQUESTED}={atom(chassis)}")
+
+
+def migration_fix(port: str, wanted: str, target: str) -> Fix:
+    """The command that adds a host to those that a bound port requests. The `target` alone would cut off the running VM."""
+    advice = f"if its VM migrates to {target}; otherwise delete the interface there"
+    return request_fix(port, f"{wanted},{target}")._replace(advice=advice)
 
 
 def interface_fix(device: str, ids: Mapping[str, str]) -> Fix:
@@ -45,7 +53,10 @@ def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], pa
     if not wanted or (host and is_registered(wanted.split(","), [host])):
         return None
     fix, place = northbound_fix("remove", TABLE, port.name, "options", REQUESTED), "another one"
-    if host:
+    holders = [each for each in hosts if each.uuid == port.holder]
+    if host and not parent and is_registered(wanted.split(","), holders):
+        fix, place = migration_fix(port.name, wanted, host.name), f"{host.title} too"
+    elif host:
         need = Rebind(port.name, host.title) if is_registered([wanted], hosts) else None
         fix, place = request_fix(port.name, host.name)._replace(need=need), host.title
     predicate = f"may only be on host {wanted}, but its {f'parent {parent}' if parent else 'interface'} is on {place}"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from shlex import quote
 from typing import NamedTuple
 
-from pyovn.catalogue.ports import request_fix
+from pyovn.catalogue.ports import migration_fix, request_fix
 from pyovn.catalogue.reports import KEYS as REPORT_KEYS
 from pyovn.catalogue.reports import Report, encode
 from pyovn.controller.binding.ha import BFD_DOWN, sessions_of
@@ -218,8 +218,9 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
     if port and binding and binding.type == VIF and chassis_ref(db) and place_here(db, port) is None:
         asked = binding.options.get(PortOptions.requested_chassis)
         fact = f"Not claiming lport {name}, chassis {chassis_name(db)} requested-chassis {asked}"
-        remedy = request_fix(binding.logical_port, chassis_name(db) or "").line()
-        yield Problem("binding", logging.INFO, fact, remedy, f"port:{name}")
+        own, is_running = chassis_name(db) or "", binding.chassis and binding.chassis == binding.requested_chassis
+        fix = migration_fix(binding.logical_port, asked, own) if asked and is_running else request_fix(binding.logical_port, own)
+        yield Problem("binding", logging.INFO, fact, fix.line(), f"port:{name}")
 
 
 def _of_chassis(db: Engine, ref: str) -> Iterator[Problem]:

@@ -118,7 +118,8 @@ def _misplaced_subports(node: Node) -> Iterator[Finding]:
 def _requested_elsewhere(node: Node, row: sb.PortBinding) -> Finding | None:
     """The finding if a port's `requested-chassis` excludes this host."""
     ours = node.chassis
-    fault = requested_elsewhere(Port(row.logical_port, row.options), ours, node.all_chassis, row.parent_port or "")
+    port = Port(row.logical_port, row.options, holder=row.chassis or "")
+    fault = requested_elsewhere(port, ours, node.all_chassis, row.parent_port or "")
     return finding_of(fault, f"this host has the system-id {ours.name} and the hostname {ours.hostname}") if fault else None
 
 

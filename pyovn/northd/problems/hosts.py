@@ -173,7 +173,7 @@ def _excluded(db: Engine, port: str, chassis: str | None, parent: str = "") -> E
     row, hosts = _binding(db, port), all_hosts(db)
     if row is None or chassis is None or chassis not in hosts:
         return None
-    return requested_elsewhere(Port(port, row.options), hosts[chassis], list(hosts.values()), parent)
+    return requested_elsewhere(Port(port, row.options, holder=row.chassis or ""), hosts[chassis], list(hosts.values()), parent)
 
 
 def _binding(db: Engine, port: str) -> sb.PortBinding | None:

@@ -6,19 +6,22 @@ from collections.abc import Iterator
 from ipaddress import IPv4Network, IPv6Network, ip_interface, ip_network
 
 from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.uplinks import missing_localnet
 from pyovn.diagnostics.clouds.needs import Connect, EnableRouter
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
+from pyovn.diagnostics.endpoints.translations import external_addresses
 from pyovn.diagnostics.explain.causes.machines import port_faults
+from pyovn.diagnostics.explain.causes.route_commands import static_routes
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import is_within, parse_address
+from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.view import bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, nearest, set_port
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
-from pyovn.schemas.sb_settings import PortOptions
 
 
 def subnet_of(address: str) -> IPv4Network | IPv6Network:
@@ -156,16 +159,31 @@ def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Evidence 
 
 
 def lacks_localnet(question: Question, switch: Datapath) -> bool:
-    """Whether a logical switch seems meant to reach a physical network but cannot.
+    """Whether a logical switch is meant to reach a physical network but cannot.
 
-    That is so if none of its localnet ports is usable, or if it has no localnet port and only a single port or only gateway ports.
+    That is so if none of its localnet ports is usable, or if it has only ports of routers that all use it as their uplink.
     """
     ports = question.network.localnets(switch.uuid)
     if ports:
         return not any("unknown" in port.addresses and not any(port_faults(question, port)) for port in ports)
     others = [port for port in question.network.ports(switch.uuid) if port.kind not in ("localport", "chassisredirect")]
-    are_gateways = all((peer := question.network.peer(port)) and PortOptions.chassis_redirect_port in peer.options for port in others)
-    return not switch.is_router and (len(others) == 1 or are_gateways)
+    peers, taken = [question.network.peer(port) for port in others], {str(own.ip) for _, own in question.routers(switch)}
+    return not switch.is_router and bool(peers) and all(peer and _is_uplink(question, peer, taken) for peer in peers)
+
+
+def _is_uplink(question: Question, port: LogicalPort, taken: set[str]) -> bool:
+    """Whether a router port's subnet has the external address of a NAT rule, or a gateway's default route leaves by it to a next hop
+    that is not `taken` by a router. A link-local next hop counts only with `output_port`.
+    """
+    router = question.network.datapath(port.datapath)
+    outer = [address for address, routers in external_addresses(question.network).items() if router.uuid in routers]
+    for route in static_routes(question, router):
+        if has_gateway(port) and route.ip_prefix.endswith("/0") and route.nexthop not in taken:
+            if route.output_port == port.name:
+                return True
+            outer.append(route.nexthop)
+    row = question.northbound.named(nb.LogicalRouterPort, port.name)
+    return row is not None and any(is_within(address, subnet) for address in outer for subnet in row.networks)
 
 
 def without_localnet(question: Question, switch: Datapath) -> Evidence:
@@ -175,8 +193,5 @@ def without_localnet(question: Question, switch: Datapath) -> Evidence:
     for port in question.network.localnets(switch.uuid):
         fact = f"{port.name} does not have the address unknown, so its switch sends no unicast to the physical network"
         return Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses"), (nbctl("lsp-set-addresses", port.name, "unknown"),))
-    name = called(switch)
-    mapped = (own for each in question.southbound.where(sb.Chassis) for own in bridge_mappings(each))
-    network = next(mapped, "NETWORK")
-    remedy = nbctl("lsp-add-localnet-port", question.record(switch), f"{name}-{network}", network)
-    return Evidence(f"switch {name} has no port to a physical network", Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
+    mapped = {network for each in question.southbound.where(sb.Chassis) for network in bridge_mappings(each)}
+    return missing_localnet(Row("Logical_Switch", called(switch), "ports", switch.northbound), question.record(switch), mapped)

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.balancing import empty_template, undefined_template, without_backend
+from pyovn.diagnostics.explain.causes.inner_vips import blaming_inner_vip
 from pyovn.diagnostics.explain.causes.machines import disabled
 from pyovn.diagnostics.explain.causes.neighbors import closed_port, no_router, unanswered, unknown
 from pyovn.diagnostics.explain.causes.permissions import by_acl, by_port_security
@@ -64,12 +65,13 @@ def dropped(question: Question, leg: Leg) -> Evidence:
         return found
     asking = next((table for table in leg.tables if table.stage == Stage.LR_IN_ARP_REQUEST and not table.packet[slot.ETH_DST]), None)
     if leg.resolved and asking is not None:
-        return unresolved(question, leg, asking)
+        return blaming_inner_vip(question, leg, unresolved(question, leg, asking))
     if leg.resolved and leg.departed:
-        return strayed(question, leg, leg.departed)
+        return blaming_inner_vip(question, leg, strayed(question, leg, leg.departed))
     is_refused = last is not None and not leg.departed and last.stage in REFUSING
     if last is not None and (leg.resolved or is_refused) and (reason := drop_reason(last.stage, last.match, last.actions)):
-        return _EXPLAIN[reason](question, leg, last)
+        cause = _EXPLAIN[reason](question, leg, last)
+        return blaming_inner_vip(question, leg, cause) if reason is Drop.ROUTE else cause
     return unanswered(question, leg) if last is None or not leg.resolved else _unexplained(last)
 
 
