@@ -50,7 +50,13 @@ class PreviewClient(ReadOnlyClient):
 
 
 def tried(
-    original: Answer, preview: Preview, ask: Callable[[bool], Answer], *, on_hosts: bool = True, max_steps: int | None = MAX_STEPS
+    original: Answer,
+    preview: Preview,
+    ask: Callable[[bool], Answer],
+    *,
+    on_hosts: bool = True,
+    max_steps: int | None = MAX_STEPS,
+    max_names: int = MAX_NAMES,
 ) -> Answer:
     """Test the fix of a negative answer on a copy; it must satisfy `is_complete`. `ask` repeats the question in the copy, with or without
     the hosts' state.
@@ -90,10 +96,10 @@ def tried(
         effect = (
             f"not verified; the logical network of a test copy allows the traffic, but with the hosts as they are now, {hosted.sentence}"
         )
-    return _with_other_traffic(replace(found, effect=effect), original, after, preview, max_steps)
+    return _with_other_traffic(replace(found, effect=effect), original, after, preview, max_steps, max_names)
 
 
-def _with_other_traffic(found: Answer, original: Answer, after: Answer, preview: Preview, max_steps: int | None) -> Answer:
+def _with_other_traffic(found: Answer, original: Answer, after: Answer, preview: Preview, max_steps: int | None, max_names: int) -> Answer:
     """The answer with the traffic that its fix opens and closes. `original` and `after` are the answers before and after the fix."""
     effect = found.effect
     # NAT lets replies return for requests that have left before too, and ACLs may allow these only for some servers.
@@ -105,9 +111,9 @@ def _with_other_traffic(found: Answer, original: Answer, after: Answer, preview:
     opens, closes, ports = list[str](), list[str](), set(original.ports_briefly)
     for each in changes.reachability:
         if not _is_asked(each, original, after) and each.change != "lost unusual":
-            (closes if each.change.startswith(("lost", "only")) else opens).append(_line(network, each))
+            (closes if each.change.startswith(("lost", "only")) else opens).append(_line(network, each, max_names))
             ports.update(
-                each.line.senders_briefly[:MAX_NAMES], each.line.targets_briefly[:MAX_NAMES], each.line.senders[:1], each.line.targets[:1]
+                each.line.senders_briefly[:max_names], each.line.targets_briefly[:max_names], each.line.senders[:1], each.line.targets[:1]
             )
     if changes.left_out:
         effect = "; ".join((effect, *changes.left_out, *(["--preview tests more"] if max_steps else [])))
@@ -152,14 +158,14 @@ def _is_asked(change: TrafficChange, before: Answer, after: Answer) -> bool:
     return change.change == "gained" and line.pairs == 1 and bool(is_pair) and line.traffic == before.traffic
 
 
-def _line(network: ReadNetwork, change: TrafficChange) -> str:
+def _line(network: ReadNetwork, change: TrafficChange, max_names: int) -> str:
     line = change.line
     details = [line.traffic, *(word for word in ("one way", "sometimes") if word in change.change)]
     if change.ipv6:
         details.append("IPv6")
     if line.how:
         details.append(_condition(network, line))
-    return f"{some_of(line.senders_briefly, MAX_NAMES)} → {some_of(line.targets_briefly, MAX_NAMES)}  {', '.join(details)}"
+    return f"{some_of(line.senders_briefly, max_names)} → {some_of(line.targets_briefly, max_names)}  {', '.join(details)}"
 
 
 def _condition(network: ReadNetwork, line: TrafficLine) -> str:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from pyovn.cli.why.invocation import NO, WRONG, YES
 from pyovn.cli.why.readable import readable_answer, readable_table
-from pyovn.cli.why.text import answer_lines, as_json, as_text, table_lines
+from pyovn.cli.why.text import MAX_NAMES, answer_lines, as_json, as_text, table_lines
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import with_sessions
 from pyovn.diagnostics.database.sessions import Sessions
@@ -98,7 +99,9 @@ def _tested(
         is_thorough = bool(preview.rows) and ("preview" in options or "pipeline" in options)
         return answer_to(network, words, ["pipeline"] if is_thorough else [], interfaces) or decision
 
-    return tried(decision, preview, ask, on_hosts="no-hosts" not in options, max_steps=None if "preview" in options else MAX_STEPS)
+    max_steps = None if "preview" in options else MAX_STEPS
+    max_names = sys.maxsize if "all" in options else MAX_NAMES
+    return tried(decision, preview, ask, on_hosts="no-hosts" not in options, max_steps=max_steps, max_names=max_names)
 
 
 def about_pair(

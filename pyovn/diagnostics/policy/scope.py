@@ -186,7 +186,7 @@ class _Side:
         rows = network.southbound.where(sb.PortGroup, "name", f"{network.datapath(switch).key}_{group}") if group else []
         names = {name} if name else {member for row in rows for member in row.ports}
         ports = list(map(network.port, names))
-        if any(port is None or port.kind for port in ports):
+        if any(port is None or port.kind not in ("", "virtual") for port in ports):
             return EVERYBODY
         if not any(port and port.datapath == switch for port in ports):
             return 0

@@ -143,6 +143,31 @@ def test_route_to_another_tenant_is_followed_through_its_router():
     assert ("gained unusual", False, "", "vm2-2", "physical", "all") in assert_same_as_for_all_pairs(changed(tenants(2), command), command)
 
 
+def with_virtual_port(northbound):
+    northbound.add(
+        "lsp-add s1 vip -- lsp-set-addresses vip '02:00:00:03:01:09 10.0.1.9' -- lsp-set-type vip virtual",
+        "lsp-set-options vip virtual-ip=10.0.1.9 virtual-parents=vm1-2",
+        "pg-add servers vip vm1-2",
+    )
+    return northbound
+
+
+GROUP_ACL = "acl-add servers to-lport 3 'outport == @servers && tcp.dst == 80' allow-related"
+
+
+@pytest.mark.long
+def test_acl_of_a_group_with_a_virtual_port_opens_the_same_as_among_all_pairs():
+    assert assert_same_as_for_all_pairs(changed(with_virtual_port(tenants(2)), GROUP_ACL), GROUP_ACL)
+
+
+def test_virtual_port_in_a_group_does_not_widen_the_targets(monkeypatch):
+    scopes, create = [], Scope.__init__
+    monkeypatch.setattr(Scope, "__init__", lambda self, *arguments: scopes.append(self) or create(self, *arguments))
+    consequences(changed(with_virtual_port(tenants(2)), GROUP_ACL), None, 1)
+    assert scopes[-1].forged
+    assert all(targets > 0 for _, targets in scopes[-1].forged)
+
+
 def test_pairs_to_compare_do_not_grow_with_the_other_tenants(monkeypatch):
     scopes, sizes, create = [], [], Scope.__init__
     monkeypatch.setattr(Scope, "__init__", lambda self, *arguments: scopes.append(self) or create(self, *arguments))
