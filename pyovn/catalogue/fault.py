@@ -35,6 +35,8 @@ class Kind(Enum):
     MISSING_INTERFACE = "No interface has a port's name as its iface-id."
     INTERFACE_VERSION = "The iface-id-ver of an interface is not that of its port."
     REMOTE_PORT = "A port of another availability zone has no host."
+    UNMAPPED_BACKEND = "A backend of a VIP with a health check has no entry in ip_port_mappings."
+    PROBE_SOURCE = "The source of a backend's health checks is not a free address of its subnet."
     MAC_ADDRESS = "A VM has another MAC address than its port."
 
 

@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 family = Family("Diagnosis commands")
 
 ERROR, WARNING = "error", "warning"
+MAX_ALIKE = 3
+"""A finding that more rows have is printed once."""
 
 HOSTS = ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Port_Binding")
 """The southbound tables that describe the chassis."""
@@ -31,8 +33,8 @@ NAMED_SOUTHBOUND = "--sb"
 def problems(nb: Rows, *, json: bool = False, fail_on_error: bool = False) -> str:
     """Print errors and unused rows in the northbound database, and problems of hosts, with commands that fix them.
 
-    `--json` prints them as JSON. With `--fail-on-error`, the exit status is 1 if there is an error. Warnings, such as those for unused
-    rows, do not count.
+    Errors come first, and a finding that many rows have is printed once. `--json` prints an entry for each row. With `--fail-on-error`,
+    the exit status is 1 if there is an error. Warnings, such as those for unused rows, do not count.
     """
     from pyovn.cli.packages import reach_packages
 
@@ -40,11 +42,12 @@ def problems(nb: Rows, *, json: bool = False, fail_on_error: bool = False) -> st
     from json import dumps
 
     found, has_hosts = _examine(nb, is_for_people=not json)
+    found.sort(key=lambda each: each.severity != ERROR)
     errors = sum(each.severity == ERROR for each in found)
     if fail_on_error and errors:
         nb.failure = f"{errors} error{'s' if errors > 1 else ''} found"
     if not json:
-        return "".join(_lines(each.text, each.fix) for each in found)
+        return _summary(found)
     report = {"errors": errors, "warnings": len(found) - errors, "hosts_examined": has_hosts, "problems": [vars(each) for each in found]}
     return dumps(report, indent=2) + "\n"
 
@@ -96,7 +99,7 @@ def _examine(nb: Rows, *, is_for_people: bool) -> tuple[list[Finding], bool]:
     if not southbound_changes:
         found += (Finding(f"Chassis {fact}") for fact in reported.splitlines())
     found += findings(other_problems)
-    return [*found, *_of_this_host(nb)], bool(southbound_changes)
+    return [*_of_this_host(nb), *found], bool(southbound_changes)
 
 
 def _of_this_host(nb: Rows) -> list[Finding]:
@@ -107,6 +110,29 @@ def _of_this_host(nb: Rows) -> list[Finding]:
 
     status = (nb.ask_controller and nb.ask_controller(CHASSIS_STATUS)) or ""
     return [Finding(f"This host is {status.removeprefix(CHASSIS_FAILED).strip()}")] if status.startswith(CHASSIS_UNREGISTERED) else []
+
+
+def _summary(found: list[Finding]) -> str:
+    """The text for people. Findings are alike if they differ only in their row, and in numbers and UUIDs."""
+    import re
+
+    from pyovn.core.listing import some_of
+    from pyovn.core.printable import printable
+
+    groups: dict[tuple[object, ...], list[Finding]] = {}
+    for each in found:
+        words = tuple(word for word in each.text.removeprefix(f"{each.table} {each.row}: ").split() if word != each.row)
+        pattern = re.sub(r"[0-9a-f]{8}-[0-9a-f-]{27}|\d+", "0", " ".join(words)) if each.row else each.text
+        groups.setdefault((each.severity, each.table, pattern), []).append(each)
+    lines = []
+    for first, *others in groups.values():
+        lines.append(_lines(first.text, first.fix))
+        if len(others) < MAX_ALIKE:
+            lines += (_lines(each.text, each.fix) for each in others)
+        else:
+            rows = some_of(list(dict.fromkeys(each.row or "" for each in others)), MAX_ALIKE)
+            lines.append(f"    # {len(others):,} more like this: {printable(rows)}; --json lists each\n")
+    return "".join(lines)
 
 
 def _lines(text: str, fix: str | None) -> str:

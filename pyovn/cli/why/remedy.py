@@ -83,6 +83,8 @@ def tried(
         return replace(found, effect=f"a copy of the database rejects the fix: {error}")
     is_enough = after.reached and after.always is not False
     effect = "the traffic passes in a test copy of the network" if is_enough else f"not enough; in a test copy, {after.sentence}"
+    if not is_enough and original.row and original.row.column == "ip_port_mappings" and after.row == replace(original.row, column="vips"):
+        effect = "not verified; a test copy runs no health checks, so its backends stay offline"
     if is_enough and not all(each.startswith("ovn-nbctl ") for each in commands):
         effect += ", assuming that the cloud writes the expected rows"
     if is_enough and after.always is None:

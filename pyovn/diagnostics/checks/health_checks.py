@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from ipaddress import IPv4Interface, IPv6Interface, ip_interface
+
+from pyovn.catalogue import health_checks
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, parse_address
 from pyovn.diagnostics.network.balancers import without_port
@@ -22,12 +25,9 @@ def probed_from(network: ReadNetwork, mapping: str) -> tuple[LogicalPort, PortAd
 def unanswerable(network: ReadNetwork, backend: str, port: LogicalPort, source: PortAddress) -> str:
     """What is wrong with `source` for the health checks of `backend`, a key of `ip_port_mappings`; empty if nothing is."""
     own = filter(None, [parse_address(without_port(backend)), *addresses_in(port.addresses)])
-    if str(source) in map(str, own):
-        return "its own address"
-    subnets = [address for _, address in network.routers(port.datapath) if not address.ipv6 and not source.ipv6]
-    covering = [subnet for subnet in subnets if subnet.covers(source)]
-    if subnets and not covering:
-        return "outside the subnet"
-    # Subnets of one or two addresses have no broadcast address.
-    is_broadcast = any(not subnet.mask & 2 and source.ip | subnet.mask == 0xFFFFFFFF for subnet in covering)
-    return "the subnet's broadcast address" if is_broadcast else ""
+    return health_checks.unanswerable(str(source), list(map(str, own)), router_addresses(network, port))
+
+
+def router_addresses(network: ReadNetwork, port: LogicalPort) -> list[IPv4Interface | IPv6Interface]:
+    """The addresses of the routers on a port's switch."""
+    return [ip_interface(address.with_length) for _, address in network.routers(port.datapath)]

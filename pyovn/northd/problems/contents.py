@@ -9,6 +9,7 @@ from typing import Any
 from pyovn.northd.flow import Problem
 from pyovn.northd.problems import (
     addresses,
+    balancers,
     dhcp,
     dynamic_routing,
     hosts,
@@ -41,7 +42,7 @@ def _with_rows(source: Any, check: Check, *, is_idle: bool = False) -> tuple[Any
 
 
 _MISTAKES = (*switch_ports.PARTS, *switches.PARTS, *routers.PARTS, *dhcp.PARTS, *dynamic_routing.PARTS, *matches.PARTS, *settings.PARTS)
-_UNLOGGED = (*hosts.PARTS, *shadowed.PARTS, *matches.SHOWN_PARTS, *switch_ports.SHOWN_PARTS, *addresses.PARTS)
+_UNLOGGED = (*hosts.PARTS, *shadowed.PARTS, *matches.SHOWN_PARTS, *switch_ports.SHOWN_PARTS, *addresses.PARTS, *balancers.PARTS)
 
 PROBLEMS = each(*(_with_rows(*part) for part in _MISTAKES))
 """The mistakes that ovn-northd logs. Exhausted keys and addresses are reported separately, by their allocators."""

@@ -124,14 +124,14 @@ def _addresses(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
             yield (port.switch if port else "", network.address), port.name if port else ""
 
 
-_BY_ADDRESS = index((LogicalSwitchPort, _addresses))
+BY_ADDRESS = index((LogicalSwitchPort, _addresses))
 """Port names by (switch UUID, IP address)."""
 
 
 def _shared_address(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports an IP address that two ports of a switch share, so that either may answer ARP requests for it."""
     for key, name in dict.fromkeys(_addresses(db, ref)):
-        yield from _duplicate(db, key[1], name, _BY_ADDRESS(db, key))
+        yield from _duplicate(db, key[1], name, BY_ADDRESS(db, key))
 
 
 def _macs(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:

@@ -27,7 +27,7 @@ def only_tag(db: Engine, ref: str) -> Iterator[Problem]:
     """Warns of a VLAN that is only in `tag`, even in a CMS's row, because a change to upstream's ovn-northd would lose it."""
     row = db.get(LogicalSwitchPort, ref)
     if row is not None:
-        fact = f"VLAN {row.tag} is in tag but not in tag_request; {Difference.ONLY_TAG.sentence}"
+        fact = f"VLAN {row.tag} is in tag but not in tag_request, which is a risk in an upgrade; {Difference.ONLY_TAG.sentence}"
         yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, f"tag_request={row.tag}"))
 
 

@@ -497,7 +497,7 @@ MISTAKES = (
         "lb-add lb1 10.0.9.9:80 10.0.1.3:81 -- ls-lb-add web lb1 -- set Load_Balancer lb1 ip_port_mappings:10.0.1.3=vm3:10.0.1.2 "
         "-- --id=@h create Load_Balancer_Health_Check 'vip=\"10.0.9.9:80\"' -- add Load_Balancer lb1 health_check @h",
         "health checks say that all backends of load balancer lb1 are offline: 10.0.1.3:81; "
-        "the probes' source 10.0.1.2 is not a free address in the subnet",
+        "the health checks of 10.0.1.3 come from 10.0.1.2, which is the address of vm1, which its neighbors then cannot reach",
         "ovn-nbctl set Load_Balancer lb1 'ip_port_mappings:10.0.1.3=\"vm3:10.0.1.254\"'",
         question="vm1 10.0.9.9 tcp/80",
         works="",
@@ -530,7 +530,8 @@ MISTAKES = (
     Mistake(
         "reply past the load balancer",
         "lb-add lb1 10.0.9.9:80 10.0.1.3:80 -- lr-lb-add r1 lb1",
-        "the reply comes from 10.0.1.3, not from 10.0.9.9, to which the request was sent: it bypasses load balancer lb1",
+        "the reply comes from 10.0.1.3, not from 10.0.9.9, to which the request was sent: it bypasses load balancer lb1, "
+        "which switch web does not have",
         "ovn-nbctl ls-lb-add web lb1",
         question="vm1 10.0.9.9 tcp/80",
         works=GET,

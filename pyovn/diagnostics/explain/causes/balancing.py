@@ -7,11 +7,11 @@ from collections.abc import Iterable, Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.value import replace
-from pyovn.diagnostics.checks.health_checks import probed_from, unanswerable
 from pyovn.diagnostics.clouds.needs import AddBackend, Listen
 from pyovn.diagnostics.database.ports import Datapath
-from pyovn.diagnostics.endpoints.lookup import free_address, ips_of, owners, plain_address
+from pyovn.diagnostics.endpoints.lookup import ips_of, owners, plain_address
 from pyovn.diagnostics.endpoints.translations import translating
+from pyovn.diagnostics.explain.causes.health_checks import unprobed
 from pyovn.diagnostics.explain.causes.outside import by_nat, without_gateway
 from pyovn.diagnostics.explain.causes.owners import balancer_title
 from pyovn.diagnostics.explain.causes.permissions import by_stateless
@@ -22,7 +22,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.balancers import balancers_of, vips_of, without_port
 from pyovn.diagnostics.network.stages import REFUSING
 from pyovn.diagnostics.network.view import MACHINES, PHYSICAL
-from pyovn.diagnostics.network.words import atom, called, nbctl, place
+from pyovn.diagnostics.network.words import called, nbctl, place
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.logical.templates import template_names
 from pyovn.northd.pipeline import Stage
@@ -52,7 +52,7 @@ def without_backend(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         is_literal = vip in row.vips and not row.vips[vip]
         return Evidence(f"{balancer_title(question, row)} has no backends for {vip}", decided, (remedy,) if is_literal else ())
     fact = f"health checks say that all backends of {balancer_title(question, row)} are offline: {backends}"
-    return next(_unprobed(question, decided, backends, fact), Evidence(fact, decided))
+    return next(unprobed(question, row, backends, fact), Evidence(fact, decided))
 
 
 def empty_template(question: Question, leg: Leg) -> Evidence | None:
@@ -73,26 +73,6 @@ def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.Lo
                     fact = f"{balancer_title(question, row)} has the VIP {vip}, but {chassis.name} has no template variable {min(missing)}"
                     return Evidence(fact, Row("Chassis_Template_Var", chassis.name, "variables"))
     return None
-
-
-def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Iterator[Evidence]:
-    """Causes for health checks whose source is not a free address of the backend's subnet, so that the replies go elsewhere."""
-    network, addresses = question.network, set(map(without_port, backends.split(",")))
-    (rows,) = question.northbound.fetch(nb.LoadBalancer, [["_uuid", "==", ["uuid", decided.uuid]]], ("_uuid", "ip_port_mappings"))
-    mappings = rows[0].ip_port_mappings if rows else {}
-    for key, mapping in mappings.items():
-        probed = probed_from(network, mapping)
-        if without_port(key) not in addresses or probed is None or probed[1].ipv6:
-            continue
-        port, source = probed
-        is_taken = any(each.datapath == port.datapath and each.kind != "localport" for each in owners(network, str(source)))
-        if is_taken or unanswerable(network, key, port, source):
-            setting = f"ip_port_mappings:{atom(key)}={atom(f'{port.name}:{free_address(network, port)}')}"
-            sentence, row = (
-                f"{fact}; the probes' source {source} is not a free address in the subnet",
-                replace(decided, column="ip_port_mappings"),
-            )
-            yield Evidence(sentence, row, (nbctl("set", "Load_Balancer", decided.name, setting),))
 
 
 def missing_backend(question: Question, leg: Leg, address: str) -> Evidence | None:
@@ -241,7 +221,8 @@ def wrong_reply_source(question: Question, back: Leg) -> Iterator[Evidence]:
     if row is not None and not is_mistranslated(question):
         name = question.balancer_name(row)
         fact = f"{fact}: it bypasses {balancer_title(question, row)}"
-        cause = None if question.there.port.kind in PHYSICAL else _attached(question, switch, row, fact)
+        if question.there.port.kind not in PHYSICAL:
+            cause = _attached(question, switch, row, f"{fact}, which {place(switch)} does not have")
         cause = cause or by_stateless(question, switch, fact) or Evidence(fact, Row("Load_Balancer", name, "vips", row.uuid))
     yield cause or by_nat(question, question.there, fact)
 

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.balancing import empty_template, undefined_template, without_backend
+from pyovn.diagnostics.explain.causes.health_checks import taken_by_probes
 from pyovn.diagnostics.explain.causes.inner_vips import blaming_inner_vip
 from pyovn.diagnostics.explain.causes.machines import disabled
 from pyovn.diagnostics.explain.causes.neighbors import closed_port, no_router, unanswered, unknown
@@ -61,7 +62,7 @@ def dropped(question: Question, leg: Leg) -> Evidence:
         return no_router(question, leg)
     if leg.is_looping:
         return looping(question, leg)
-    if found := empty_template(question, leg):
+    if found := empty_template(question, leg) or (taken_by_probes(question, leg, last) if last else None):
         return found
     asking = next((table for table in leg.tables if table.stage == Stage.LR_IN_ARP_REQUEST and not table.packet[slot.ETH_DST]), None)
     if leg.resolved and asking is not None:
