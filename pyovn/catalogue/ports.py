@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from ipaddress import ip_address
 from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of
 from pyovn.catalogue.fault import Fix, Kind, Rebind, atom, northbound_fix
 from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.placement import is_registered
+from pyovn.logical.port_security import allows_source, entries_in_effect
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.schemas.nb_settings import SwitchPortOptions
@@ -98,6 +100,25 @@ def without_remote_host(port: Port) -> Evidence:
     else:
         fix = fix._replace(advice="with ovn-ic, give its router port a gateway chassis in the other zone instead")
     return port.fault(Kind.REMOTE_PORT, f"leads to another availability zone, but has no host: {reason}", "options", fix)
+
+
+def forbidden_virtual_ip(port: Port, parents: Mapping[str, tuple[str, ...]]) -> Evidence | None:
+    """The fault if no parent of a virtual port may use its address. `parents` has the `port_security` of each that exists."""
+    try:
+        address = ip_address(SwitchPortOptions.virtual_ip(port.options))
+    except ValueError:
+        return None
+    words: list[str] = []
+    for name, security in parents.items():
+        entries = entries_in_effect(security)
+        # A VRRP entry has rules of its own.
+        if not entries or any(entry.is_virtual or allows_source(entry, entry.mac, address.version, int(address)) for entry in entries):
+            return None
+        words += "--", "lsp-set-port-security", name, *security, f"{format_mac(entries[0].mac)} {address}"
+    if not words:
+        return None
+    sentence = f"the virtual port {port.title or port.name} is unusable: port_security of {', '.join(parents)} does not allow {address}"
+    return evidence_of(Kind.FORBIDDEN_VIRTUAL_IP, sentence, Row(TABLE, next(iter(parents)), "port_security"), northbound_fix(*words[1:]))
 
 
 def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], mac: int | None) -> Evidence | None:

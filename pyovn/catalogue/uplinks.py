@@ -1,4 +1,4 @@
-"""The faults that cut a router off from the physical network."""
+"""The faults that cut a router off from the physical network, from a next hop, or from other availability zones."""
 
 from __future__ import annotations
 
@@ -15,3 +15,20 @@ def missing_localnet(switch: Row, record: str, networks: Collection[str]) -> Evi
     network = min(networks) if len(networks) == 1 else ""
     fix = northbound_fix("lsp-add-localnet-port", record, f"{switch.name}-{network or 'physical'}", network or "NETWORK")
     return evidence_of(Kind.MISSING_LOCALNET, f"switch {switch.name} has no port to a physical network", switch, fix)
+
+
+def without_transit_gateway(port: str) -> Evidence:
+    """The fault of a distributed router's port on a transit switch of ovn-ic, which can announce only a gateway's host."""
+    sentence = f"{port} has no gateway chassis, so other availability zones cannot send to it"
+    return _needing_gateway(Kind.TRANSIT_GATEWAY, sentence, port)
+
+
+def bfd_without_host(port: str, peer: str) -> Evidence:
+    """The fault of a BFD session on a port that is neither a gateway router's nor a distributed gateway port."""
+    sentence = f"no host runs the BFD session with {peer}, because {port} has no gateway chassis"
+    return _needing_gateway(Kind.BFD_WITHOUT_HOST, sentence, port)
+
+
+def _needing_gateway(kind: Kind, sentence: str, port: str) -> Evidence:
+    column = Row("Logical_Router_Port", port, "gateway_chassis")
+    return evidence_of(kind, sentence, column, northbound_fix("lrp-set-gateway-chassis", port, "HOST"))

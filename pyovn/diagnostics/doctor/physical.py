@@ -20,7 +20,7 @@ from pyovn.logical.hosts import parse_bridge_mappings
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_mac_mappings
 from pyovn.schemas import sb, vswitch
-from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 
 _SINGLE_VLAN_MODES = ("access", "dot1q-tunnel")
@@ -257,6 +257,25 @@ def _missing_chassis_macs(node: Node) -> Iterator[Finding]:
         fix = f"{setting} && {command('ovs-appctl', 'fdb/flush', mapped_bridges(node)[network])}  # with an unused unicast address"
         evidence = f"{reason}; a learning switch then sends the frames for the router's MAC address to this host, and not to the gateway"
         yield Finding(f"this host has no MAC address of its own on the physical network {network}", evidence, fix)
+    yield from _moving_macs(node, macs, missing)
+
+
+def _moving_macs(node: Node, macs: dict[str, str], reported: Collection[str]) -> Iterator[Note]:
+    """Notes for the physical networks to which this host routes from a MAC address that other hosts use too. `macs` has its own."""
+    switches = {switch: network for switch, network in _mapped_switches(node).items() if network not in reported}
+    shared = {network: "this host has no MAC address of its own" for network in switches.values() if network not in macs}
+    for host in node.all_chassis:
+        pairs, _ = parse_mac_mappings(ChassisConfig.ovn_chassis_mac_mappings(host.other_config))
+        for network, mac in pairs:
+            if host.uuid != node.chassis.uuid and macs.get(network) == format_mac(mac):
+                shared[network] = f"{host.title} has the same MAC address as this host"
+    routed = routed_switches(node, [switch for switch in switches if switches[switch] in shared])
+    reasons = {switches[link.side.datapath]: reason for link, reason in routed if not link.receiver}
+    for network, reason in reasons.items():
+        wanted = ",".join(f"{each}:{mac}" for each, mac in (macs | {network: "MAC"}).items())
+        fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-chassis-mac-mappings={wanted}") + "  # with an unused unicast address"
+        evidence = f"{reason}; physical switches then see one address move between ports, and some block it"
+        yield Note(f"{shared[network]} on the physical network {network}", evidence, fix)
 
 
 def _mapped_switches(node: Node) -> dict[str, str]:

@@ -11,13 +11,14 @@ from pyovn.catalogue.hosts import Host
 from pyovn.catalogue.placement import GATEWAYS, Gateway, without_host
 from pyovn.catalogue.ports import Port, without_remote_host
 from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, obstacles, tunnel_fault, tunnel_overhead
+from pyovn.catalogue.uplinks import without_transit_gateway
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.doctor.node import UNREGISTERED, Node
 from pyovn.diagnostics.doctor.routing import needed_peers
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, IpObject, Note, failure_of, finding_of
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.view import datapath_of
-from pyovn.diagnostics.network.words import atom, called, command, nbctl, vsctl
+from pyovn.diagnostics.network.words import atom, called, command, vsctl
 from pyovn.packet.address_list import is_loopback
 from pyovn.packet.bfd_session import ADMINISTRATIVE, DIAGNOSTICS
 from pyovn.schemas import sb, vswitch
@@ -110,8 +111,7 @@ def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Finding]:
     for row in ports:
         port, redirect = row.logical_port, PortOptions.chassis_redirect_port(row.options)
         if row.type == "patch" and not redirect:
-            problem = f"{port} has no gateway chassis, so other availability zones cannot send to it"
-            yield Finding(problem, "it is a distributed port on a transit switch", nbctl("lrp-set-gateway-chassis", port, "HOST"))
+            yield finding_of(without_transit_gateway(port), "it is a distributed port on a transit switch")
         placed = by_name.get(redirect, row)
         members = (each.chassis for each in groups.get(placed.ha_chassis_group, ()))
         roles: dict[str | None, str] = dict.fromkeys(members, "a standby gateway")

@@ -20,6 +20,7 @@ from pyovn.northd.problems import (
     shadowed,
     switch_ports,
     switches,
+    uplinks,
     upstream,
 )
 from pyovn.query import Engine, each
@@ -42,7 +43,15 @@ def _with_rows(source: Any, check: Check, *, is_idle: bool = False) -> tuple[Any
 
 
 _MISTAKES = (*switch_ports.PARTS, *switches.PARTS, *routers.PARTS, *dhcp.PARTS, *dynamic_routing.PARTS, *matches.PARTS, *settings.PARTS)
-_UNLOGGED = (*hosts.PARTS, *shadowed.PARTS, *matches.SHOWN_PARTS, *switch_ports.SHOWN_PARTS, *addresses.PARTS, *balancers.PARTS)
+_UNLOGGED = (
+    *hosts.PARTS,
+    *shadowed.PARTS,
+    *matches.SHOWN_PARTS,
+    *switch_ports.SHOWN_PARTS,
+    *addresses.PARTS,
+    *balancers.PARTS,
+    *uplinks.PARTS,
+)
 
 PROBLEMS = each(*(_with_rows(*part) for part in _MISTAKES))
 """The mistakes that ovn-northd logs. Exhausted keys and addresses are reported separately, by their allocators."""

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from pyovn.catalogue.addresses import Holder, duplicate_fault
+from pyovn.catalogue.ports import Port, forbidden_virtual_ip
 from pyovn.logical.port_security import allows_source, entries_in_effect, parse_entry
 from pyovn.northd import topology
 from pyovn.northd.addresses import number_of
@@ -108,6 +109,14 @@ def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
                 yield Problem(PORT, port.name, fact, nbctl("lsp-set-port-security", port.name, *row.port_security, own))
 
 
+def virtual_port(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports a virtual port whose address the port security of all its parents forbids."""
+    if port := topology.switch_port(db, ref):
+        rows = filter(None, (db.get(LogicalSwitchPort, parent.uuid) for parent in parents(db, port)))
+        if fault := forbidden_virtual_ip(Port(port.name, port.options), {row.name: row.port_security for row in rows}):
+            yield problem_of(db, fault)._replace(row=port.name)
+
+
 def forwarding_group(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports child ports of a forwarding group that do not exist."""
     row = db.get(ForwardingGroup, ref)
@@ -199,5 +208,5 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalSwitchPort, switch_port), (_JOINING, loop), (ForwardingGroup, forwarding_group),
 )  # fmt: skip
 """The checks of this module, each with the table or collection whose items it checks."""
-SHOWN_PARTS = ((LogicalSwitchPort, shared_mac),)
-"""ovn-northd does not log these, which saves it an index of all MAC addresses."""
+SHOWN_PARTS = ((LogicalSwitchPort, shared_mac), (some(LogicalSwitchPort, lambda row: row.type == "virtual"), virtual_port))
+"""ovn-northd does not log these. That saves it an index of all MAC addresses, and a CMS may change the parents later."""

@@ -260,3 +260,17 @@ def test_mtu_of_a_vm_on_a_vlan_must_fit_the_tunnel_only_if_its_packets_take_one(
     assert (len(result.findings), len(result.notes), result.not_checked) == (kind == "faults", kind == "notes", "")
     for finding in (*result.findings, *result.notes):
         assert "a has the MTU 1500, the tunnel adds 58 bytes" in finding.evidence and words in f"{finding.problem} {finding.evidence}"
+
+
+@pytest.mark.parametrize(("mac", "words"), [("", "no MAC address of its own"), ("1e:00:00:00:00:03", "node3 has the same MAC address")])
+def test_mac_address_that_moves_between_routing_hosts_is_noted(mac, words):
+    def notes(host):
+        checks = json.loads(lab.sh(host, "pyovn doctor --json").out)["checks"]
+        return [note["problem"] for check in checks for note in check["notes"] if "MAC address" in note["problem"]]
+
+    lab = cloud()
+    assert notes("node2") == []
+    lab.must("node2", f"{SETTING}ovn-chassis-mac-mappings=other:1e:00:00:00:01:02{mac and f',outside:{mac}'}")
+    lab.wait(1)
+    (note,) = notes("node2")
+    assert words in note and faults(lab, "node2") == []

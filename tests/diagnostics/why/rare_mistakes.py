@@ -24,7 +24,7 @@ RARE_MISTAKES = (
     Mistake(
         "unused address beside a VM",
         "lsp-del web-r1 -- lrp-del r1-web",
-        "no port on switch web has the address 10.0.1.77",
+        "no port on switch web has the address 10.0.1.77; if a VM has added it, as keepalived does, ask about VM@10.0.1.77",
         question="vm1 10.0.1.77",
         works="",
     ),

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from ipaddress import IPv4Network, IPv6Network, ip_interface, ip_network
 
-from pyovn.catalogue.evidence import Evidence, Row
-from pyovn.catalogue.uplinks import missing_localnet
+from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.uplinks import missing_localnet, without_transit_gateway
+from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Connect, EnableRouter
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
@@ -20,8 +21,10 @@ from pyovn.diagnostics.network.addresses import is_within, parse_address
 from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.view import bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, nearest, set_port
+from pyovn.diagnostics.reach.values import INPORT
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
+from pyovn.schemas.sb_settings import PortOptions
 
 
 def subnet_of(address: str) -> IPv4Network | IPv6Network:
@@ -156,6 +159,22 @@ def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Evidence 
         row = Row("Logical_Router_Port", port.name, "enabled", port.uuid)
         return Evidence(f"the router port {port.name} is disabled", row, (remedy,))
     return None
+
+
+def unannounced_router(question: Question, leg: Leg) -> Iterator[Evidence]:
+    """The cause if a request enters a transit switch of ovn-ic from a router that has no gateway chassis there. The other zone may still
+    have another way back.
+    """
+    network, remote = question.network, leg.departed
+    if not leg.arrived or remote is None or remote.kind != "remote" or not question.needs_reply:
+        return
+    # With ovn-ic, remote ports have no `requested-chassis`. ovn-kubernetes gives one to each.
+    if any(PortOptions.requested_chassis(port.options) for port in network.remote_ports(remote.datapath)):
+        return
+    side = network.port_at(leg.tables[-1].packet[INPORT])
+    port = network.peer(side) if side and not network.datapath(remote.datapath).is_router else None
+    if port and network.datapath(port.datapath).is_router and not has_gateway(port):
+        yield replace(without_transit_gateway(port.name), fate=Fate.PERHAPS_LOST)
 
 
 def lacks_localnet(question: Question, switch: Datapath) -> bool:

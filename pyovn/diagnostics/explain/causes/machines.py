@@ -101,9 +101,7 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
     if port.kind == "remote":
         yield ports.without_remote_host(_subject(port, row))
     elif port.kind == "virtual":
-        parents = SwitchPortOptions.virtual_parents(row.options) or "none"
-        fact = f"{called(port)} is a virtual port, and none of its parents has announced its address yet: {parents}"
-        yield Evidence(fact, _of(row, "options"), fate=lost_if(SwitchPortOptions.virtual_parents not in row.options))
+        yield _unannounced(question, port, row)
     elif row.parent_name:
         yield from _in_vm(question, row, row.parent_name)
     elif wanted and not is_registered(wanted.split(","), all_hosts(question.network)):
@@ -113,6 +111,17 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
         yield Evidence(fact, _of(row, "up"), (on_host(START_CONTROLLER, "its host"),), lost_if(needs_tunnel(question)))
     else:
         yield _on_wrong_host(question, port, row) or _unplugged(question, port, row)
+
+
+def _unannounced(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence:
+    """The cause if no parent has claimed a virtual port."""
+    names = SwitchPortOptions.virtual_parents(row.options)
+    parents = filter(None, map(question.network.port, names.split(",")))
+    security = {parent.name: parent.security for parent in parents if parent.datapath == port.datapath}
+    if fault := ports.forbidden_virtual_ip(_subject(port, row), security):
+        return fault
+    fact = f"{called(port)} is a virtual port, and none of its parents has announced its address yet: {names or 'none'}"
+    return Evidence(fact, _of(row, "options"), fate=lost_if(SwitchPortOptions.virtual_parents not in row.options))
 
 
 def _on_absent_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence:

@@ -94,11 +94,14 @@ def no_such_address(question: Question, switch: Datapath, address: str) -> Evide
         return without_localnet(question, switch)
     if found := in_port_security(question, switch, address):
         return found
-    undescribed = (port for port in ports if not port.kind and missing_guest(question.network, port))
+    undescribed = [port for port in ports if not port.kind and missing_guest(question.network, port)]
     if names := [port.name for port in undescribed if port.addresses and not ips_of(port) and port not in ends]:
         fact = f"the databases have no IP address for {some_of(names)}; use {names[0]}@{address} if you mean that port"
         return Evidence(fact, decided, fate=Fate.PERHAPS_LOST, missing=missing_place(question.network, address))
-    return Evidence(f"no port on {place(switch)} has the address {address}", decided)
+    fact = f"no port on {place(switch)} has the address {address}"
+    if address in question.goal.addresses and any(not port.security and port not in ends for port in undescribed):
+        fact += f"; if a VM has added it, as keepalived does, ask about VM@{address}"
+    return Evidence(fact, decided)
 
 
 def in_port_security(question: Question, switch: Datapath, address: str) -> Evidence | None:

@@ -8,7 +8,7 @@ from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.value import replace
 from pyovn.diagnostics.endpoints.lookup import INTERNET
 from pyovn.diagnostics.endpoints.translations import is_inside_address
-from pyovn.diagnostics.explain.causes.attachments import behind_disabled_router
+from pyovn.diagnostics.explain.causes.attachments import behind_disabled_router, unannounced_router
 from pyovn.diagnostics.explain.causes.balancing import bypassed, hairpin, is_mistranslated, wrong_reply_source
 from pyovn.diagnostics.explain.causes.dropped import dropped
 from pyovn.diagnostics.explain.causes.floating_ips import centralized_floating_ips
@@ -80,6 +80,7 @@ def _on_path(question: Question) -> Iterator[Evidence]:
             return
         yield from private_source(question, there)
         yield from without_snat(question, there)
+        yield from unannounced_router(question, there)
     yield from port_faults(question, there.departed if there and there.arrived else question.goal.port)
     if back is not None:
         yield from host_faults(question, back)

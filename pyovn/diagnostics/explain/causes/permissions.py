@@ -11,6 +11,7 @@ from pyovn.diagnostics.clouds.needs import Allow, AllowAddress
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import INTERNET, ips_of
 from pyovn.diagnostics.explain.causes.machines import disabled
+from pyovn.diagnostics.explain.causes.sender_groups import unseen_sender
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import allowed_by, parse_address, text_of
@@ -113,9 +114,11 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         fact = f"{subject} it{_when(question, leg)}, and the ACL {broken.priority} that may be meant to allow it does not parse"
         decided = Row("ACL", f"{broken.direction} {broken.priority}", "match", broken.uuid)
         return Evidence(f"{fact}: {broken.match}", decided, (nbctl("set", "ACL", broken.uuid, "match=MATCH"),))
-    if acl is None or acl.row.action not in ("drop", "reject"):
+    row = acl.row if acl and acl.row.action in ("drop", "reject") else None
+    if unseen := unseen_sender(question, chosen, row):
+        return replace(unseen, sentence=f"{subject if row else 'default_acl_drop drops'} it{_when(question, leg)}: {unseen.sentence}")
+    if acl is None or row is None:
         return _by_default(question, leg, last)
-    row = acl.row
     decided = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
     return Evidence(acl.with_match(f"{subject} it{_when(question, leg)}"), decided, (_allow(question, leg, last, acl),))
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from ipaddress import ip_network
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
+from pyovn.catalogue.uplinks import bfd_without_host
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
@@ -19,6 +20,7 @@ from pyovn.diagnostics.explain.external_router import routed_back
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import address_of, is_private, is_within, text_of
+from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.stages import ROUTING
 from pyovn.diagnostics.network.view import PHYSICAL
 from pyovn.diagnostics.network.words import called, nbctl
@@ -76,8 +78,11 @@ def _fault(question: Question, router: Datapath, route: nb.LogicalRouterStaticRo
         is_within(route.nexthop, word) for each in ports for entry in each.addresses for word in split_words(entry)[1:]
     ):
         return "no port of the router is on the network of the next hop", "nexthop"
-    session = question.northbound.row(nb.BFD, route.bfd or "") if route.bfd else None
+    sessions = question.northbound.where(nb.BFD, "_uuid", route.bfd, columns="status logical_port dst_ip") if route.bfd else []
+    session = next(iter(sessions), None)
     if session is not None and session.status != "up":
+        if (own := question.network.port(session.logical_port)) and not has_gateway(own):
+            return bfd_without_host(own.name, session.dst_ip).sentence, "bfd"
         return f"BFD says that the next hop is {session.status or 'unknown'}", "bfd"
     return "", ""
 
