@@ -93,3 +93,9 @@ def test_router_without_a_gateway_chassis_on_a_transit_switch_is_named():
     assert not answer["reached"] and answer["sentence"].startswith("r2-ts has no gateway chassis"), answer
     type_in(lab, answer["remedy"][0].removeprefix("ovn-nbctl ").replace("HOST", "node1"))
     assert why(lab, "vm1 10.0.9.9")["reached"]
+
+
+@pytest.mark.parametrize("change", ["", "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1"])
+def test_request_for_an_snat_address_is_explained_by_its_rule(change):
+    answer = why(lab_with(f"lr-nat-add r1 snat 172.16.0.7 10.0.2.0/24\n{change}"), "172.16.0.254 172.16.0.7 tcp/80")
+    assert answer["sentence"] == "r1 has only a snat rule for 172.16.0.7, which lets in replies but no new connections"

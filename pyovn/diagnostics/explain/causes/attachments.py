@@ -12,9 +12,8 @@ from pyovn.diagnostics.clouds.needs import Connect, EnableRouter
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
-from pyovn.diagnostics.endpoints.translations import external_addresses
 from pyovn.diagnostics.explain.causes.machines import port_faults
-from pyovn.diagnostics.explain.causes.route_commands import static_routes
+from pyovn.diagnostics.explain.causes.route_commands import nat_rules, static_routes
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import is_within, parse_address
@@ -195,7 +194,7 @@ def _is_uplink(question: Question, port: LogicalPort, taken: set[str]) -> bool:
     that is not `taken` by a router. A link-local next hop counts only with `output_port`.
     """
     router = question.network.datapath(port.datapath)
-    outer = [address for address, routers in external_addresses(question.network).items() if router.uuid in routers]
+    outer = [rule.external_ip for rule in nat_rules(question, router)]
     for route in static_routes(question, router):
         if has_gateway(port) and route.ip_prefix.endswith("/0") and route.nexthop not in taken:
             if route.output_port == port.name:

@@ -11,6 +11,7 @@ from pyovn.diagnostics.explain.causes.health_checks import taken_by_probes
 from pyovn.diagnostics.explain.causes.inner_vips import blaming_inner_vip
 from pyovn.diagnostics.explain.causes.machines import disabled
 from pyovn.diagnostics.explain.causes.neighbors import closed_port, no_router, unanswered, unknown
+from pyovn.diagnostics.explain.causes.outside import only_for_snat
 from pyovn.diagnostics.explain.causes.permissions import by_acl, by_port_security
 from pyovn.diagnostics.explain.causes.routes import by_policy, looping, strayed, unresolved, unrouted
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
@@ -35,7 +36,7 @@ def _for_router(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a packet to the router's own address, where no service runs."""
     port = next((port for port in question.network.ports(last.datapath.uuid) if leg.destination in ips_of(port)), None)
     if port is None or leg is question.back:
-        return _unexplained(last)
+        return only_for_snat(question, leg, last) or _unexplained(last)
     row = Row("Logical_Router_Port", PortOptions.distributed_port(port.options) or port.name, "networks")
     cause = undefined_template(question, last, question.northbound.where(nb.LoadBalancer))
     return cause or Evidence(f"{leg.destination} is {place(last.datapath)} itself, which answers only ping", row)

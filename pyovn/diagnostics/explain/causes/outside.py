@@ -12,8 +12,8 @@ from pyovn.diagnostics.clouds.needs import Masquerade, Publish
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import gateways_of_one_host, ips_of
 from pyovn.diagnostics.endpoints.translations import balanced, external_addresses, is_inside_address
-from pyovn.diagnostics.explain.causes.route_commands import network_of
-from pyovn.diagnostics.explain.packet_trace import Leg
+from pyovn.diagnostics.explain.causes.route_commands import nat_rules, network_of
+from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.explain.shared_address import for_host
 from pyovn.diagnostics.network.addresses import is_private, is_within, parse_address, text_of
@@ -182,6 +182,18 @@ def by_nat(question: Question, there: Leg, fact: str) -> Evidence:
     if question.back and (rule := _applied(question, question.back, Stage.LR_OUT_SNAT)):
         return Evidence(f"{fact}: the {rule.type} rule for {rule.logical_ip} translates only the reply", _rule(rule, "logical_ip"))
     return Evidence(fact)
+
+
+def only_for_snat(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
+    """The cause if a router has dropped a request for an address that only its snat rules have."""
+    router, address = last.datapath, leg.seen_destination
+    if leg is not question.there or not router.is_router:
+        return None
+    rules = [rule for rule in nat_rules(question, router) if rule.external_ip == address]
+    if not rules or any(rule.type != "snat" for rule in rules) or address in balanced(question.network):
+        return None
+    fact = f"{called(router)} has only a snat rule for {address}, which lets in replies but no new connections"
+    return Evidence(fact, _rule(rules[0], "type"))
 
 
 def without_snat(question: Question, leg: Leg) -> Iterator[Evidence]:

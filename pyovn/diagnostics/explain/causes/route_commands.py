@@ -27,6 +27,11 @@ def static_routes(question: Question, router: Datapath) -> list[nb.LogicalRouter
     return question.northbound.among(nb.LogicalRouterStaticRoute, "_uuid", row.static_routes if row else [])
 
 
+def nat_rules(question: Question, router: Datapath) -> list[nb.NAT]:
+    row = question.northbound.row(nb.LogicalRouter, router.northbound)
+    return question.northbound.among(nb.NAT, "_uuid", row.nat if row else [])
+
+
 def route_options(table: str, policy: str | None = None) -> list[str]:
     """The `ovn-nbctl` options that select a route's table and policy."""
     return [f"--route-table={table}"] * bool(table) + ["--policy=src-ip"] * (policy == "src-ip")

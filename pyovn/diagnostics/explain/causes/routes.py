@@ -15,6 +15,7 @@ from pyovn.diagnostics.explain.causes.attachments import cut_off, lacks_localnet
 from pyovn.diagnostics.explain.causes.balancing import missing_backend
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.neighbors import in_port_security, no_such_address
+from pyovn.diagnostics.explain.causes.outside import only_for_snat
 from pyovn.diagnostics.explain.causes.route_commands import destination_of, network_of
 from pyovn.diagnostics.explain.external_router import routed_back
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
@@ -116,7 +117,10 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         return replace(chosen, sentence=f"no port has the address {chosen.sentence}")
     cause = next(port_faults(question, question.receiver(leg)), None) or no_such_address(question, beyond, address)
     is_nobody = cause.is_lost and not cause.remedy
-    return (missing_backend(question, leg, address) or _nowhere_translated(question, here, address) or cause) if is_nobody else cause
+    if not is_nobody:
+        return cause
+    translated = missing_backend(question, leg, address) or _nowhere_translated(question, here, address)
+    return translated or only_for_snat(question, leg, last) or cause
 
 
 def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
