@@ -98,10 +98,12 @@ def tried(
         effect = (
             f"not verified; the logical network of a test copy allows the traffic, but with the hosts as they are now, {hosted.sentence}"
         )
-    return _with_other_traffic(replace(found, effect=effect), original, after, preview, max_steps, max_names)
+    return _with_other_traffic(replace(found, effect=effect), original, after, preview, max_steps=max_steps, max_names=max_names)
 
 
-def _with_other_traffic(found: Answer, original: Answer, after: Answer, preview: Preview, max_steps: int | None, max_names: int) -> Answer:
+def _with_other_traffic(
+    found: Answer, original: Answer, after: Answer, preview: Preview, *, max_steps: int | None, max_names: int
+) -> Answer:
     """The answer with the traffic that its fix opens and closes. `original` and `after` are the answers before and after the fix."""
     effect = found.effect
     # NAT lets replies return for requests that have left before too, and ACLs may allow these only for some servers.

@@ -119,13 +119,16 @@ class Resolution:
                     if port.kind in PHYSICAL or ("unknown" in port.addresses and (may_be_inside or port.kind not in MACHINES)):
                         # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
                         inside = equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0] + answered
-                        if port.kind in PHYSICAL and not self._scene.watched:
-                            inside += within(
-                                self._target, exactly(disabled_addresses(self._scene.network, port.datapath)).ranges(), others
-                            )[0]
+                        inside += self._for_disabled_routers(port, others)
                         others = subtract(others, inside) if inside else others
                         candidates.append((1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),)))
         return [(received, assumed) for _, received, assumed in sorted(candidates, key=lambda each: each[0])]
+
+    def _for_disabled_routers(self, port: LogicalPort, boxes: list[Box]) -> list[Box]:
+        """The packets at a physical port whose next hop is a disabled router. No machine outside takes its place."""
+        if port.kind not in PHYSICAL or self._scene.watched:
+            return []
+        return within(self._target, exactly(disabled_addresses(self._scene.network, port.datapath)).ranges(), boxes)[0]
 
     def _reply(self, received: PacketSet) -> PacketSet:
         number, network = received.fields[OUTPORT], self._scene.network
