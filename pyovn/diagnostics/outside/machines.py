@@ -168,8 +168,14 @@ def _entry_of(network: ReadNetwork, sender: End, goal: End) -> LogicalPort | Non
     # A tenant's VLAN can be as near to a router as its provider network.
     providers = (port for port in found if len(found) == 1 or is_provider_network(network, port.datapath))
     shared = (port for port in on_link if not is_routed_only_by_ovn(network, port.datapath))
-    beside_sender = (port for port in found if len(found) > 1 and port.datapath in uplinks_of(network, sender))
+    near_sender = uplinks_of(network, sender) if len(found) > 1 else frozenset()
+    beside_sender = (port for port in found if port.datapath in near_sender and not (on_link and _has_detour(network, port.datapath)))
     return next(chain(beside_sender, shared, providers, on_link, found), None)
+
+
+def _has_detour(network: ReadNetwork, switch: str) -> bool:
+    """Whether a switch is a tenant's VLAN with a physical gateway, by which its machines may reach a provider network."""
+    return not is_provider_network(network, switch) and not is_routed_only_by_ovn(network, switch)
 
 
 @remembered
