@@ -106,6 +106,11 @@ def _first_difference(script: Script, oracle: Tracker, others: Sequence[Tracker]
     return None
 
 
+def last_timeouts(tracker: Tracker, script: Script) -> list[int]:
+    """The timeouts of a tracker's connections after a script."""
+    return list(_play(tracker, script))[-1].timeouts
+
+
 def shrunk(script: Script, oracle: Tracker, tracker: Tracker) -> Script:
     """Minimize a script: drop steps for as long as the tracker still differs from the oracle."""
     size = len(script.steps) // 2 or 1

@@ -6,14 +6,14 @@ from __future__ import annotations
 
 import os
 from contextlib import ExitStack
-from itertools import islice
+from itertools import islice, takewhile
 
 import pytest
 
 from pyovn.schemas.__main__ import write
 from pyovn.vswitch.datapath.ebpf.kernel import RELEASE
-from tests.conntrack_oracle.comparison import report
-from tests.conntrack_oracle.scripts import script_of
+from tests.conntrack_oracle.comparison import last_timeouts, report
+from tests.conntrack_oracle.scripts import Ends, Script, Step, script_of
 from tests.conntrack_oracle.trackers import EbpfDatapath, Module, PythonDatapath, Router
 from tests.integration.needs import need
 from tests.integration.test_system_ports import Veths
@@ -23,6 +23,21 @@ pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 SEEDS = range(*map(int, os.environ.get("PYOVN_CONNTRACK_SEEDS", "0:500").split(":")))
 KNOWN_DIFFERENCES = {2839: "Python chooses the same SNAT port again", 4027: "the source of an ICMP error about a ping that collided"}
 """Seeds that hit a known difference from Linux, which pyovn-differences(7) lists."""
+RST, ACK = 4, 16
+ENDS = Ends(family=6, protocol=6, src=2, dst=20, sport=5060, dport=80)
+INEXACT_RESET = Script(
+    [
+        Step(ENDS, is_reply=False, flags=ACK, sequence=562, acknowledgment=4497, window=0),
+        Step(ENDS, is_reply=True, flags=ACK, sequence=4497, acknowledgment=562, window=65535, size=1),
+        Step(ENDS, is_reply=False, flags=ACK, sequence=562, acknowledgment=4497, window=65535),
+        Step(ENDS, is_reply=False, flags=RST | ACK, sequence=1012, acknowledgment=4497, window=65535, size=50),
+    ],
+    1,
+)
+"""The connection stays established. Some kernels then keep it for `CLOSE_TIMEOUT_S`, and others for 300 s, as pyovn does."""
+CLOSE_TIMEOUT_S = 10
+STRAY_SYN_ACK = 493
+"""A seed on which Linux 6.18.44, one of the former, also differs: after a stray SYN-ACK, it stays in SYN_SENT despite the genuine one."""
 
 
 @pytest.fixture
@@ -44,11 +59,22 @@ def ours(lab):
     return [PythonDatapath(), ebpf]
 
 
+def without_resets(script):
+    """The script up to its first TCP reset."""
+    return script._replace(steps=list(takewhile(lambda step: not (isinstance(step, Step) and step.flags & RST), script.steps)))
+
+
 def compare(oracle, others):
-    seeds = (seed for seed in SEEDS if seed not in KNOWN_DIFFERENCES)
-    reports = (f"seed {seed}: {text}" for seed in seeds if (text := report(script_of(seed), oracle, others)))
+    scripts = {seed: script_of(seed) for seed in SEEDS if seed not in KNOWN_DIFFERENCES}
+    (timeout_s,) = last_timeouts(oracle, INEXACT_RESET)
+    expires_early = timeout_s <= CLOSE_TIMEOUT_S
+    if expires_early:
+        scripts = {seed: without_resets(script) for seed, script in scripts.items() if seed != STRAY_SYN_ACK}
+    reports = (f"seed {seed}: {text}" for seed, script in scripts.items() if (text := report(script, oracle, others)))
     if failures := list(islice(reports, 5)):
         pytest.fail("\n\n".join(failures), pytrace=False)
+    if expires_early:
+        pytest.xfail(f"this kernel has another timeout after an inexact reset; resets and seed {STRAY_SYN_ACK} were not compared")
 
 
 def test_conntrack_of_the_ebpf_and_python_datapaths_agrees_with_nftables(lab):
