@@ -28,6 +28,7 @@ def setup(process: DaemonProcess, memory: RestartState | None = None) -> Databas
     previous process was using.
     """
     databases = DatabaseServer(process.network, process.world, remembers="keep-history" in process.options, trim=process.trim)
+    process.time_budget(databases.server.budget)
     process.at_exit.append(databases.close)
     file = process.options.last("config-file", "")
     server_commands = ServerCommands(process, databases, memory, process.absolute(file) if file else "")

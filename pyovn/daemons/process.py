@@ -10,6 +10,7 @@ from typing import Any, Protocol
 from pyovn.cli.options import Options
 from pyovn.cli.version import version_text
 from pyovn.cli.without_effect import offer_without_effect
+from pyovn.core.budget import Budget
 from pyovn.core.loop import Task, TaskLoop
 from pyovn.core.machine import Machine
 from pyovn.core.management import Commands, Later
@@ -84,6 +85,9 @@ class DaemonProcess(ABC):
         """Handle the management command `exit`."""
         self.exit()
         return ""
+
+    def time_budget(self, budget: Budget) -> None:  # noqa: B027 - a simulated process keeps the deterministic clock
+        """Give a budget the clock of the process."""
 
     def fork(self, title: str, work: Callable[[], str]) -> Later | None:
         """Run `work` in a forked copy of this process, so that its changes do not affect the daemon. Returns the pending result, or

@@ -9,8 +9,7 @@ import pytest
 
 from pyovn.core.machine import Closed, Progress, Reading, Slow
 from pyovn.ovsdb.data.difference import difference
-from pyovn.ovsdb.engine.history import MAX_COMMITS
-from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode, messages
+from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode, encode_json, messages
 from pyovn.ovsdb.serving import monitor
 from pyovn.ovsdb.serving.server import ENOUGH, REQUESTS_A_TURN
 from tests.ovsdb.wires import Client, deliver, empty_database, new_server
@@ -18,6 +17,12 @@ from tests.ovsdb.wires import Client, deliver, empty_database, new_server
 NB = "OVN_Northbound"
 ZERO = "00000000-0000-0000-0000-000000000000"
 INSERT = {"op": "insert", "table": "Logical_Switch", "row": {"name": "a"}}
+MAX_COMMITS = 100
+
+
+@pytest.fixture(autouse=True)
+def short_history(monkeypatch):
+    monkeypatch.setattr("pyovn.ovsdb.engine.history.MAX_COMMITS", MAX_COMMITS)
 
 
 def client(**how: Any) -> Client:
@@ -316,7 +321,7 @@ def test_exception_while_serving_another_clients_commit_ends_only_the_affected_s
     writer, victim = Client(server, 1), Client(server, 2)
     if broken == "update":
         victim.call("monitor", NB, "m", NAMES)
-        monkeypatch.setattr("pyovn.ovsdb.serving.monitor.View.compose", lambda *_: 1 / 0)
+        monkeypatch.setattr("pyovn.ovsdb.serving.monitor.View.parts", lambda *_: 1 / 0)
     else:
         victim.send(Request("transact", [NB, {"op": "wait", "table": "ACL", "where": [], "until": "!=", "rows": []}], 5))
         (parked,) = server.sessions[2].parked
@@ -412,17 +417,23 @@ def test_large_replies_are_sent_one_at_a_time_to_a_slow_client() -> None:
     assert len([effect for _, effect in session.server.take() if isinstance(effect, bytes)]) == 1
 
 
-def test_update_is_serialized_once_for_equal_monitors() -> None:
-    database = empty_database()
-    server = new_server(database)
+@pytest.fixture
+def encoded(monkeypatch):
+    """The updates that monitors encode."""
+    values = []
+    monkeypatch.setattr(monitor, "encode_json", lambda value: values.append(value) or encode_json(value))
+    return values
+
+
+def test_update_is_serialized_once_for_equal_monitors(encoded) -> None:
+    server = new_server(empty_database())
     clients = [Client(server, port) for port in range(1, 11)]
     for number, each in enumerate(clients):
         each.call("monitor_cond", NB, f"id{number}", {"Logical_Switch": {"columns": ["name"]}})
-    (view,) = {id(watch.view): watch.view for each in server.sessions.values() for watch in each.watches.values()}.values()
-    clients[0].send(Request("transact", [NB, INSERT], 1))
+    Client(server, 0).send(Request("transact", [NB, INSERT], 1))
     updates = [effect for _, effect in server.take() if isinstance(effect, bytes) and b"update2" in effect]
     assert len(updates) == len(clients) and len({update[update.index(b"{", 30) :] for update in updates}) == 1
-    assert len(view.updates) == 1
+    assert len(encoded) == 1
 
 
 def test_replicated_commits_with_the_same_id_get_separate_updates():
@@ -493,8 +504,8 @@ def test_commit_is_encoded_only_for_affected_clients():
     server = new_server(empty_database())
     for port in range(1, 101):
         Client(server, port).call("monitor_cond", NB, "m", {"Logical_Switch": [{"where": [["name", "==", str(port)]]}]})
-    Client(server, 0).call("transact", NB, {**INSERT, "row": {"name": "7"}})
-    assert [port for port, session in server.sessions.items() if any(watch.view.updates for watch in session.watches.values())] == [7]
+    Client(server, 0).send(Request("transact", [NB, {**INSERT, "row": {"name": "7"}}], 1))
+    assert [port for port, session in server.sessions.items() if any(watch.shares for watch in session.watches.values())] == [7]
 
 
 def test_differences_of_a_commit_are_computed_once_for_clients_with_different_conditions(monkeypatch):

@@ -11,6 +11,7 @@ import os
 import signal
 import sys
 import threading
+import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
@@ -21,6 +22,7 @@ from pyovn.cli import without_effect
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option, Options, parse_options
 from pyovn.cli.version import version_text
+from pyovn.core.budget import Budget
 from pyovn.core.loop import Task
 from pyovn.core.machine import Machine
 from pyovn.core.management import Later
@@ -143,6 +145,11 @@ class Process(DaemonProcess):
         with suppress(OSError):
             return Forked(self.loop, title, work).later if self.loop.player is None else None
         return None
+
+    def time_budget(self, budget: Budget) -> None:
+        # A replay must divide the work as its recording did, so both keep the budget's deterministic clock.
+        if self.loop.recorder is None and self.loop.player is None:
+            budget.clock = time.monotonic_ns
 
     def trim(self) -> None:
         trim()

@@ -30,7 +30,22 @@ def difference(type_: Type, old: Any, new: Any) -> Any:
         removed = {key: value for key, value in old.items() if key not in new}
         added = {key: value for key, value in new.items() if key not in old or old[key] != value}
         return dict(sorted((removed | added).items()))
-    return tuple(sorted(set(old) ^ set(new)))
+    return set_difference(old, new)
+
+
+def set_difference(old: Any, new: Any) -> tuple[Any, ...]:
+    """The elements that are in only one of two sorted tuples.
+
+    A large set usually changes in one place. The equal parts before and after it are skipped by comparing slices, which is much faster
+    than hashing their elements.
+    """
+    first, old_end, new_end = 0, len(old), len(new)
+    while first + FEW <= min(old_end, new_end) and old[first : first + FEW] == new[first : first + FEW]:
+        first += FEW
+    while first + FEW <= min(old_end, new_end) and old[old_end - FEW : old_end] == new[new_end - FEW : new_end]:
+        old_end -= FEW
+        new_end -= FEW
+    return tuple(sorted(set(old[first:old_end]) ^ set(new[first:new_end])))
 
 
 def patched(type_: Type, old: Any, diff: Any) -> Any:

@@ -16,7 +16,8 @@ from pyovn.ovsdb.engine.database import Committed
 
 NO_TRANSACTION = "00000000-0000-0000-0000-000000000000"
 
-MAX_COMMITS = 1000
+MAX_COMMITS = 4000
+"""One round of `nb_cfg` takes a commit for each host."""
 MAX_CHANGES = 200_000
 
 NetChanges = dict[tuple[str, str], Change]

@@ -7,7 +7,7 @@ become one `Probe`, which extracts keys from a row, and one set of wanted keys. 
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import Any
@@ -88,6 +88,20 @@ def without(clauses: Clauses, others: Clauses) -> Clauses:
     """The clauses in `clauses` that are not in `others`."""
     left = {probe: wanted - others[probe] if probe in others else wanted for probe, wanted in clauses.items()}
     return {probe: wanted for probe, wanted in left.items() if wanted}
+
+
+def selections(data: TableData, clauses: Clauses) -> Iterator[Sequence[str]]:
+    """For each clause, the uuids of the rows that meet it. They are found by index if the probe allows that."""
+    rows = data.rows
+    for probe, wanted in clauses.items():
+        if probe in EVERY_ROW:
+            yield tuple(rows)
+        elif probe.how in (EQUALS, HOLDS, HOLDS_PAIR):
+            for key in sorted(wanted, key=repr):
+                found = _found(data, probe, key)
+                yield [uuid for uuid in found if key in probe.keys(rows[uuid])] if probe.how == HOLDS_PAIR else found
+        else:
+            yield [uuid for uuid, row in rows.items() if probe.keys(row)]
 
 
 def candidates(data: TableData, clauses: Clauses) -> Collection[Table]:

@@ -1,23 +1,22 @@
 """Monitors: the rows that a client watches, and the notifications of their changes: `update` (RFC 7047 4.1.6), `update2` or `update3`
 (ovsdb-server(7)).
 
-A `View` is the selection of tables, columns and rows in a monitor request. Clients with equal requests share a view, and each update
-is encoded once for all of them. Views that differ only in their conditions share a commit's `Modifications`.
+A `View` is the selection of tables, columns and rows in a monitor request. Clients with equal requests share a view. Views that differ
+only in their conditions share the work for a commit through its `CommitCache`, and that for initial rows through `download.py`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from dataclasses import replace as with_fields
 from functools import lru_cache, partial
-from itertools import groupby
-from operator import attrgetter, itemgetter
+from itertools import chain
+from operator import attrgetter
 from typing import Any, Literal
 
 import msgspec
 
-from pyovn.ovsdb.bulk import BULK, gc_paused
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.data.atom import syntax_error
 from pyovn.ovsdb.data.batch import MIN_ROWS, encoded_rows
@@ -32,7 +31,9 @@ from pyovn.ovsdb.operation import Condition
 from pyovn.ovsdb.protocol.jsonrpc import encode_json
 from pyovn.ovsdb.protocol.own_rows import OMITTED
 from pyovn.ovsdb.row import Table, default_of, table_schema
-from pyovn.ovsdb.serving.clauses import EVERY_ROW, Clauses, are_exact, candidates, clauses_of, meets, without
+from pyovn.ovsdb.serving.clauses import EVERY_ROW, Clauses, clauses_of, meets
+from pyovn.ovsdb.serving.download import Download, Section, batches_of
+from pyovn.ovsdb.serving.encodings import Encodings
 
 Form = Literal["update", "update2", "update3"]
 Match = Callable[[Table], bool]
@@ -58,10 +59,14 @@ class WatchedColumn:
     events: frozenset[str]
 
 
-Modifications = dict[tuple[Form, tuple[WatchedColumn, ...]], dict[str, msgspec.Raw | None]]
-"""The cache of one commit: for each form and selection of columns, the encoded updates of its modified rows by UUID. None means that none
-of those columns has changed.
-"""
+@dataclass(slots=True, eq=False)
+class CommitCache:
+    """The encodings of one commit. They are freed when the last monitor has been sent its update."""
+
+    modifications: dict[tuple[Form, tuple[WatchedColumn, ...]], dict[str, msgspec.Raw | None]] = field(default_factory=dict)
+    """For each form and selection of columns, the updates of modified rows by UUID. None means that none of those columns has changed."""
+    tables: dict[tuple[object, ...], bytes] = field(default_factory=dict)
+    """The updates of a table, by the form and the identities of the lists of changes that `Audience.shares` has made."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +82,25 @@ class WatchedTable:
     conditions: Sequence[Condition] = ()
     clauses: Clauses = field(default_factory=lambda: EVERY_ROW)
 
+    def section(self, form: Form, event: str, wanted: Clauses, unwanted: Clauses) -> Section:
+        """The rows that meet only the `wanted` clauses, which the client gets or, with the event `delete`, loses."""
+        return Section((form, self.columns, event), partial(self._encode, form, event), batches_of(self.data, wanted, unwanted))
+
+    def _encode(self, form: Form, event: str, rows: Sequence[Table]) -> bytes:
+        updates = {row.uuid: {"delete": None} for row in rows} if event == "delete" else _new_rows(form, self, event, rows)
+        return encode_json(updates)[1:-1]
+
+
+def is_invisible(columns: Iterable[WatchedColumn], change: Change) -> bool:
+    """Whether a row was modified in other columns only."""
+    if change.old is None or change.new is None:
+        return False
+    for column in columns:
+        before, after = getattr(change.old, column.attribute), getattr(change.new, column.attribute)
+        if before is not after and before != after:
+            return False
+    return True
+
 
 @dataclass(slots=True, eq=False, weakref_slot=True)
 class View:
@@ -89,40 +113,54 @@ class View:
 
     def initial(self) -> bytes:
         """The initial rows as JSON."""
-        selected = [(table, _rows_of(table, table.clauses)) for table in self.tables.values() if "initial" in table.events]
-        with gc_paused(sum(len(rows) for _, rows in selected) > BULK):
-            return encode_json({table.data.schema.name: _new_rows(self.form, table, "initial", rows) for table, rows in selected if rows})
+        return b"".join(initial_rows(self).parts(Encodings()))
 
-    def update(self, transaction_id: str, changes: Iterable[Change], position: int = 0, shared: Modifications | None = None) -> bytes:
-        """A commit's changes as JSON, or b"" if none is visible; cached for all clients that share the view.
-
-        The commit's `position` in the history is part of the cache key, because a relay that switches to a lagging source sees the same
-        transaction id twice.
+    def update(self, transaction_id: str, changes: Iterable[Change], position: int = 0) -> bytes:
+        """Like `compose`, but cached. The commit's `position` in the history is part of the key, because a relay that switches to a lagging
+        source sees the same transaction id twice.
         """
         known = self.updates.get((transaction_id, position))
         if known is None:
             if len(self.updates) >= CACHED_UPDATES:
                 del self.updates[next(iter(self.updates))]
-            known = self.updates[transaction_id, position] = self.compose(changes, (), shared)
+            known = self.updates[transaction_id, position] = self.compose(changes)
         return known
 
-    def compose(self, changes: Iterable[Change], omitted: Container[str] = (), shared: Modifications | None = None) -> bytes:
+    def compose(self, changes: Iterable[Change], omitted: Container[str] = ()) -> bytes:
         """Encode changes as an update, or b"" if none is visible. New rows of the `omitted` tables are sent without their columns; see
-        `own_rows`. `shared` is the cache of the commit, if the changes come from a single one.
+        `own_rows`.
         """
-        shared = {} if shared is None else shared
-        by_table: dict[str, dict[str, Any]] = {}
-        for kind, run in groupby(changes, itemgetter(0)):
-            table = self.tables.get(kind.__table__)
-            if table is not None and (rows := self._compose(table, run, shared, is_omitted=kind.__table__ in omitted)):
-                by_table.setdefault(kind.__table__, {}).update(rows)
-        return encode_json(by_table) if by_table else b""
+        by_table: dict[type, list[Change]] = {}
+        for change in changes:
+            by_table.setdefault(change.table, []).append(change)
+        return b"".join(self.parts(list(by_table.values()), CommitCache(), omitted))
 
-    def _compose(self, table: WatchedTable, changes: Iterable[Change], shared: Modifications, *, is_omitted: bool) -> dict[str, Any]:
+    def parts(self, share: Sequence[list[Change]], cache: CommitCache, omitted: Container[str] = ()) -> list[bytes]:
+        """Like `compose`, for this view's share of a commit. Views that get the same lists of a table get the same object for it."""
+        by_table: dict[str, list[list[Change]]] = {}
+        for changes in share:
+            by_table.setdefault(changes[0].table.__table__, []).append(changes)
+        parts: list[bytes] = []
+        for name, lists in by_table.items():
+            key = (self.form, name in omitted, *map(id, lists))
+            encoded = cache.tables.get(key)
+            if encoded is None and (table := self.tables.get(name)) is not None:
+                rows = self._compose(table, unique_changes(lists), cache, is_omitted=name in omitted)
+                encoded = encode_json({name: rows})[1:-1] if rows else b""
+                # The lists tell which clauses an invisible change has entered or left, but not in which it has stayed.
+                if not any(is_invisible(table.columns, change) for changes in lists for change in changes):
+                    cache.tables[key] = encoded
+            if encoded:
+                parts += (b"," if parts else b"{", encoded)
+        if parts:
+            parts.append(b"}")
+        return parts
+
+    def _compose(self, table: WatchedTable, changes: Iterable[Change], cache: CommitCache, *, is_omitted: bool) -> dict[str, Any]:
         encode_update = _row_update if self.form == "update" else _row_update2
         updates: dict[str, Any] = {}
         inserted = []
-        modified = shared.setdefault((self.form, table.columns), {})
+        modified = cache.modifications.setdefault((self.form, table.columns), {})
         for _, uuid, old, new in changes:
             if table.matches is not None:
                 old, new = _if_visible(table, old), _if_visible(table, new)
@@ -143,6 +181,13 @@ class View:
         return _new_rows(self.form, table, "insert", rows) | updates if rows else updates
 
 
+def unique_changes(share: Sequence[list[Change]]) -> Iterator[Change]:
+    """Iterate over overlapping lists of changes, without duplicates."""
+    if len(share) == 1 or len({changes[0].table for changes in share}) == len(share):
+        return chain.from_iterable(share)
+    return iter({(change.table, change.uuid): change for changes in share for change in changes}.values())
+
+
 def _new_rows(form: Form, table: WatchedTable, event: str, rows: Sequence[Table]) -> dict[str, Any]:
     """The updates for rows that the client does not have."""
     if form == "update" or len(rows) < MIN_ROWS:
@@ -151,11 +196,6 @@ def _new_rows(form: Form, table: WatchedTable, event: str, rows: Sequence[Table]
     texts = encoded_rows(rows, tuple(column.name for column in table.columns if event in column.events))
     update = b'{"%b":%%b}' % event.encode()
     return {row.uuid: msgspec.Raw(update % text) for row, text in zip(rows, texts)}
-
-
-def _rows_of(table: WatchedTable, clauses: Clauses) -> list[Table]:
-    rows = candidates(table.data, clauses)
-    return list(rows) if clauses is EVERY_ROW or are_exact(clauses) else [row for row in rows if meets(clauses, row)]
 
 
 def view_of(database: Database, form: Form, requests: Any, syntax: Any) -> View:
@@ -188,18 +228,30 @@ def view_with_conditions(view: View, requests: Any) -> View:
     return View(view.database, view.form, tables)
 
 
+def initial_rows(view: View) -> Download:
+    sections = {}
+    for name, table in view.tables.items():
+        if "initial" in table.events and (section := table.section(view.form, "initial", table.clauses, {})).batches:
+            sections[name] = [section]
+    return Download(sections)
+
+
+def rows_between(old: View, new: View) -> Download:
+    """The deletions and insertions that take a client from one view's rows to another's."""
+    sections = {}
+    for name, table in new.tables.items():
+        before, after = old.tables[name].clauses, table.clauses
+        if before is not after:
+            removed, added = table.section(new.form, "delete", before, after), table.section(new.form, "insert", after, before)
+            if removed.batches or added.batches:
+                sections[name] = [removed, added]
+    return Download(sections)
+
+
 def changes_between(old: View, new: View) -> bytes:
     """The update that takes a client from one view's rows to another's, as JSON; b"" if there is no difference."""
-    by_table: dict[str, dict[str, Any]] = {}
-    for name, table in new.tables.items():
-        before = old.tables[name]
-        if before is table:
-            continue
-        removed = [row for row in _rows_of(before, without(before.clauses, table.clauses)) if not meets(table.clauses, row)]
-        added = [row for row in _rows_of(table, without(table.clauses, before.clauses)) if not meets(before.clauses, row)]
-        if removed or added:
-            by_table[name] = {row.uuid: {"delete": None} for row in removed} | _new_rows(new.form, table, "insert", added)
-    return encode_json(by_table) if by_table else b""
+    download = rows_between(old, new)
+    return b"".join(download.parts(Encodings())) if download.sections else b""
 
 
 def any_of(data: TableData, conditions: list[Condition]) -> Match | None:

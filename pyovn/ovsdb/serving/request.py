@@ -9,8 +9,8 @@ from typing import Any
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.ovsdb.data.atom import IDENTIFIER, UUID, syntax_error
-from pyovn.ovsdb.engine.database import Outcome
-from pyovn.ovsdb.engine.history import NO_TRANSACTION, merged
+from pyovn.ovsdb.engine.database import Committed, Outcome
+from pyovn.ovsdb.engine.history import NO_TRANSACTION, NetChanges, add_to
 from pyovn.ovsdb.engine.insertions import transact_in_batches
 from pyovn.ovsdb.engine.transaction import Transaction
 from pyovn.ovsdb.errors import OvsdbError
@@ -20,19 +20,23 @@ from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode_json
 from pyovn.ovsdb.protocol.undecoded import Undecoded
 from pyovn.ovsdb.protocol.wire import operation_from_json, outcome_to_json
 from pyovn.ovsdb.serving import watchers
+from pyovn.ovsdb.serving.clauses import EVERY_ROW
 from pyovn.ovsdb.serving.guards import Guarded
 from pyovn.ovsdb.serving.lookahead import look_ahead
-from pyovn.ovsdb.serving.monitor import Form, View, changes_between, sorted_json, view_of, view_with_conditions
+from pyovn.ovsdb.serving.monitor import Form, View, initial_rows, rows_between, sorted_json, view_of, view_with_conditions
 from pyovn.ovsdb.serving.rbac import OPERATIONS
 from pyovn.ovsdb.serving.rights import DENIALS, check_operation, is_restricted, may_convert, may_lock, sees
 from pyovn.ovsdb.serving.served import Served, ServerState
-from pyovn.ovsdb.serving.session import Forwarded, Parked, Session, Watch, notification
+from pyovn.ovsdb.serving.session import NOTIFICATION_END, Forwarded, Parked, Session, Watch, notification_start
 
 REQUESTS, TRANSACTIONS = counter("jsonrpc_request"), counter("ovsdb_transaction")
 RESUMED, COPIED = counter("ovsdb_monitor_resumed"), counter("ovsdb_monitor_copied")
 
 MODIFYING = set(OPERATIONS)
 LOCK_WORD = {False: "lock", True: "steal"}
+
+MAX_MISSED = 20_000
+"""A client with conditions gets all its rows again if more rows than this have changed, because that costs less than examining them."""
 
 
 class Refusal(Exception):
@@ -49,7 +53,7 @@ class Encoded:
 
 
 def answer(server: ServerState, session: Session, request: Request) -> Reply | bytes | None:
-    """The reply to a request; None if it comes later."""
+    """The reply to a request; None if it comes later, or has been queued already."""
     method = METHODS.get(request.method)
     if method is None or (not server.conditional and method in CONDITIONAL):
         return Reply(request.id, None, "unknown method")
@@ -222,13 +226,13 @@ def _convert(server: ServerState, session: Session, request: Request) -> Any:
 def _monitor(server: ServerState, session: Session, request: Request) -> Any:
     if len(request.params) != 3:
         raise syntax_error(request.params, "invalid parameters")
-    return Encoded(_watch(server, session, request, "update").view.initial())
+    _send_initial(server, session, request, _watch(server, session, request, "update"))
 
 
 def _monitor_cond(server: ServerState, session: Session, request: Request) -> Any:
     if len(request.params) != 3:
         raise syntax_error(request.params, "invalid parameters")
-    return Encoded(_watch(server, session, request, "update2").view.initial())
+    _send_initial(server, session, request, _watch(server, session, request, "update2"))
 
 
 def _monitor_cond_since(server: ServerState, session: Session, request: Request) -> Any:
@@ -241,11 +245,31 @@ def _monitor_cond_since(server: ServerState, session: Session, request: Request)
     history = server.databases[watch.database].history
     latest = history.told(watch.view.database.last_transaction_id)
     position = history.end if known == latest != NO_TRANSACTION else history.after(known)
-    (RESUMED if position is not None else COPIED).count += 1
-    if position is None:
-        return Encoded(b'[false,"%b",%b]' % (latest.encode(), watch.view.initial()))
-    missed = watch.view.compose(merged(history.since(position))) or b"{}"
+    missed = None if position is None else _missed(watch.view, history.since(position))
+    (COPIED if missed is None else RESUMED).count += 1
+    if missed is None:
+        _send_initial(server, session, request, watch, latest)
+        return None
     return Encoded(b'[true,"%b",%b]' % (latest.encode(), missed))
+
+
+def _missed(view: View, commits: list[Committed]) -> bytes | None:
+    """The net changes of some commits as JSON, or None if a download costs less."""
+    has_conditions = any(table.clauses is not EVERY_ROW for table in view.tables.values())
+    if has_conditions and sum([len(commit.changes) for commit in commits]) > MAX_MISSED:
+        return None
+    tables = {table.data.table for table in view.tables.values() if table.clauses}
+    net: NetChanges = {}
+    add_to(net, [change for commit in commits for change in commit.changes if change.table in tables])
+    return view.compose(net.values()) or b"{}"
+
+
+def _send_initial(server: ServerState, session: Session, request: Request, watch: Watch, transaction_id: str = "") -> None:
+    """Queue the reply with all rows of a new monitor. `monitor_cond_since` needs a `transaction_id`."""
+    start, end = b'{"id":%b,"result":' % encode_json(request.id), b',"error":null}'
+    if transaction_id:
+        start, end = b'%b[false,"%b",' % (start, transaction_id.encode()), b"]" + end
+    server.send_rows(session, start, initial_rows(watch.view), end)
 
 
 def _watch(server: ServerState, session: Session, request: Request, form: Form) -> Watch:
@@ -294,10 +318,11 @@ def _monitor_cond_change(server: ServerState, session: Session, request: Request
     watch.ident, watch.key = encode_json(new_ident), _digest(watch.key + sorted_json(requests))
     served, known = server.databases[watch.database], server.views.setdefault(watch.key, view)
     view = known if known.database is served.database else view
-    update = changes_between(watch.view, view)
+    download, latest = rows_between(watch.view, view), served.history.told(view.database.last_transaction_id)
     served.audience.change(watch, view)
-    if update:
-        session.out.append(notification(watch, served.history.told(view.database.last_transaction_id), update))
+    # An update without rows gives the client a transaction id from which it can resume with the new conditions.
+    if download.sections or (view.form == "update3" and latest != NO_TRANSACTION):
+        server.send_rows(session, notification_start(watch, latest), download, NOTIFICATION_END)
     return {}
 
 

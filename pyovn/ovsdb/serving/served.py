@@ -4,15 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Any
 from weakref import WeakValueDictionary
 
+from pyovn.core.machine import Close, Reading
 from pyovn.core.timer_queue import TimerQueue
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.engine.history import History
 from pyovn.ovsdb.engine.lock import Locks
 from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, Reply, encode
 from pyovn.ovsdb.serving.audience import Audience
+from pyovn.ovsdb.serving.download import BATCH_ROWS, Download
+from pyovn.ovsdb.serving.encodings import Encodings, joined
 from pyovn.ovsdb.serving.monitor import View
 from pyovn.ovsdb.serving.session import Session, flush_watches
 
@@ -52,6 +56,10 @@ class ServerState:
         """Whether output or a commit is pending that was not caused by client input. `due` then returns the current time, so that the
         event loop handles it at once.
         """
+        self._effects: list[tuple[int, bytes | Close | Reading]] = []
+        self._encodings = Encodings()
+        self._downloads: dict[Session, float] = {}
+        """The sessions that have a `download`, each with the time at which it began."""
         self._timers: TimerQueue[int] = TimerQueue()
         self._now = 0.0
 
@@ -59,6 +67,22 @@ class ServerState:
         """Queue a message for the session, encoding it if necessary."""
         session.out.append(message if isinstance(message, bytes) else encode(message))
         self._busy[session] = None
+
+    def send_rows(self, session: Session, start: bytes, download: Download, end: bytes) -> None:
+        """Queue a message that has rows between `start` and `end`. If they are many, they are encoded while the client reads."""
+        parts = chain((start,), download.parts(self._encodings), (end,))
+        self._busy[session] = None
+        if download.rows <= BATCH_ROWS or session.download is not None:
+            session.out.extend(parts)
+            return
+        self._release(session, session.out)
+        session.download, self._downloads[session] = parts, self._now
+
+    def _release(self, session: Session, parts: list[bytes]) -> None:
+        """Move `parts` to the effects."""
+        for data in parts if len(parts) < 2 else joined(parts):
+            self._effects.append((session.port, data))
+        parts.clear()
 
     def send_after_updates(self, session: Session, reply: Reply) -> None:
         """Queue a reply from a relay's source server. It is sent after the monitor updates for all commits so far."""

@@ -4,25 +4,31 @@ The argument `port` is a session's number, not a TCP port. `receive` takes `Open
 returns `(port, effect)` with bytes, `Close` or `Reading`. A client is sent the updates of its monitors before the reply to its own
 transaction. Slow or busy clients do not delay others. All work for a client goes through `_run_for`, so an exception ends that
 session only.
+
+No crowd of clients silences the server. In one iteration of the event loop, each of these gets one share of time (`core/budget.py`): new
+requests, each of the three queues of waiting requests, the downloads, and the updates for a commit. Requests wait while updates are left
+over, so that these cannot pile up. Probes are answered at once. A single transaction is never divided.
 """
 
 from __future__ import annotations
 
 import logging
+from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from pyovn.core.budget import Budget
 from pyovn.core.coverage import counter
-from pyovn.core.machine import Close, Closed, Opened, Progress, Reading, Slow
+from pyovn.core.machine import NEVER, Close, Closed, Opened, Progress, Reading, Slow
 from pyovn.ovsdb.bulk import LARGE, gc_paused
 from pyovn.ovsdb.engine.database import Committed, Database
 from pyovn.ovsdb.engine.history import History
 from pyovn.ovsdb.engine.lock import Locks
-from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, ProtocolError, Reply, Request, decode
+from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, ProtocolError, Reply, Request, decode, encode
 from pyovn.ovsdb.protocol.reconnect import LATE_S
 from pyovn.ovsdb.protocol.undecoded import decode_long
-from pyovn.ovsdb.serving.monitor import Modifications
+from pyovn.ovsdb.serving.monitor import CommitCache
 from pyovn.ovsdb.serving.rbac import Actor
 from pyovn.ovsdb.serving.request import answer, cancel, run_transaction
 from pyovn.ovsdb.serving.rights import largest_request, may_lock
@@ -41,6 +47,24 @@ REQUESTS_A_TURN = 50
 
 ENOUGH = 1024 * 1024
 """The output limit in bytes. While more than this waits to be sent to a session, its next requests are not answered."""
+
+SHARE_NS = 20_000_000
+"""Longer than the switch's share, because a round of updates to many clients costs less for each commit if it carries several."""
+
+MAX_DOWNLOADS = 16
+DOWNLOAD_S = 5.0
+"""A new client waits while `MAX_DOWNLOADS` are in progress. A download counts only for this long, so that stuck clients block nobody."""
+
+MAX_READ_AHEAD = 16
+PROBE_BYTES = 200
+"""While a client waits for rows, up to `MAX_READ_AHEAD` further requests are read, and those of at most this size may be probes."""
+
+CHECKPOINT_COMMITS = 1000
+"""After this many commits, all monitors that can resume are sent the newest transaction id, because theirs may soon leave the history."""
+
+MONITOR_METHODS = frozenset(("monitor", "monitor_cond", "monitor_cond_since", "monitor_cond_change"))
+
+Queue = dict[Session, None]
 
 
 def default_probe_interval_s(peer: str) -> float:
@@ -74,11 +98,21 @@ class Server(ServerState):
         self._parking: dict[Session, None] = {}
         """Sessions with waiting transactions, which are retried after a commit."""
         self._slow: dict[Session, None] = {}
-        self._held: dict[Session, None] = {}
-        """Sessions that still have queued requests after `REQUESTS_A_TURN` were answered or `ENOUGH` was reached, in a deterministic
-        order.
-        """
-        self._reading: list[tuple[int, Reading]] = []
+        self.budget = Budget()
+        self.budget.share_ns = SHARE_NS
+        self._deadline: int | None = None
+        """The end of the share for the requests that are being answered."""
+        self._joining: Queue = {}
+        """The sessions that wait for their first monitor. Each session with unanswered requests is in one of three queues."""
+        self._changing: Queue = {}
+        """Those that wait for a further monitor, or for other conditions."""
+        self._held: Queue = {}
+        """Those whose next request is of any other kind."""
+        self._unread: set[Session] = set()
+        self._updated: Queue = {}
+        """The sessions that a commit has reached since the last round of updates began."""
+        self._round: deque[Session] = deque()
+        """The sessions that have not had their turn in the current round of updates."""
         self._own = own
         self._serve(own, read_only=True)
 
@@ -155,10 +189,12 @@ class Server(ServerState):
     def tick(self, now: float) -> None:
         """Answer waiting requests, expire waits, probe silent clients, and disconnect those that do not answer."""
         self._now = max(self._now, now)
-        held = [session for session in self._held if not session.slow]
-        for session in held:
-            self._run_for(session, self._arrived, b"")
-        self._has_output = bool(held and self._new_commits)
+        queues = [queue for queue in (self._held, self._changing, self._joining) if queue]
+        for queue in queues:
+            self._serve_queue(queue)
+        self._has_output = bool(queues and self._new_commits)
+        if self._encodings.age(now) > LARGE:
+            self.had_bulk = True
         for port in self._timers.pop_expired(now):
             session = self.sessions[port]
             if session.due() <= now:
@@ -167,35 +203,80 @@ class Server(ServerState):
 
     def due(self) -> float:
         """The earliest deadline of any session, or the current time if requests or unsent updates are waiting."""
-        if self._has_output or (self._held and any(not session.slow for session in self._held)):
+        if self._has_output or self._round or self._updated:
             return self._now
-        return self._timers.earliest()
+        due = min(self._timers.earliest(), self._encodings.due)
+        if self._held or self._changing or self._downloads:
+            if any(map(_is_ready, self._held)) or any(map(_is_ready, self._changing)) or not all(each.slow for each in self._downloads):
+                return self._now
+        return min(due, self._admission_time()) if self._joining and any(map(_is_ready, self._joining)) else due
 
     def take(self) -> list[tuple[int, bytes | Close | Reading]]:
         """Retry transactions that a commit may have unblocked, then return the output."""
         self._settle()
-        effects: list[tuple[int, bytes | Close | Reading]] = [*self._reading]
-        self._reading.clear()
+        self._deadline = None
+        if self._downloads:
+            self._continue_downloads()
+        if self._round or self._updated:
+            self._continue_round()
         # Repeat until no session has output, because ending a session passes its locks to other sessions, which must be notified.
         while self._busy:
             busy, self._busy = self._busy, {}
             for session in busy:
-                if session.port in self.sessions:
-                    self._output(session, effects)
+                self._output(session)
         if self._untrimmed:
             self._trim_histories()
+        if self._encodings.due == NEVER:
+            self._encodings.age(self._now)
+        effects, self._effects = self._effects, []
         return effects
 
-    def _output(self, session: Session, effects: list[tuple[int, bytes | Close | Reading]]) -> None:
-        if session.replies or (session.watches and not session.slow):
-            self._run_for(session, self._catch_up, None)
-            self._busy.pop(session, None)
-        for data in session.out:
-            effects.append((session.port, data))
-        session.out.clear()
+    # Output
+
+    def _continue_round(self) -> None:
+        if not self._round:
+            self._round, self._updated = deque(self._updated), {}
+        deadline = self.budget.deadline()
+        while self._round:
+            self._output(self._round.popleft())
+            if self.budget.has_passed(deadline):
+                return
+
+    def _continue_downloads(self) -> None:
+        """The oldest downloads go first, so that few are in progress."""
+        deadline = self.budget.deadline()
+        for session in [session for session in self._downloads if not session.slow]:
+            self._run_for(session, self._download_some, deadline)
+            if self.budget.has_passed(deadline):
+                return
+
+    def _download_some(self, session: Session, deadline: int) -> None:
+        assert session.download is not None
+        session.note_activity(self._now)
+        parts: list[bytes] = []
+        size = 0
+        while size <= ENOUGH and not (parts and self.budget.has_passed(deadline)):
+            part = next(session.download, None)
+            if part is None:
+                session.download = None
+                del self._downloads[session]
+                self._busy[session] = None
+                break
+            parts.append(part)
+            size += len(part)
+        self._release(session, parts)
+
+    def _output(self, session: Session) -> None:
+        if session.port not in self.sessions:
+            return
+        if session.download is None:
+            if session.replies or (session.watches and not session.slow):
+                self._run_for(session, self._catch_up, None)
+                self._busy.pop(session, None)
+            self._release(session, session.out)
         if session.closing is not None:
             log.log(logging.INFO if session.orderly else logging.WARNING, "%s: connection dropped (%s)", session.peer, session.closing)
-            effects.append((session.port, Close(session.closing)))
+            self._effects.append((session.port, Close(session.closing)))
             self._end(session)
 
     # Internals
@@ -213,10 +294,16 @@ class Server(ServerState):
     def committed(self, served: Served, committed: Committed) -> None:
         """Record a commit from any source: queue it for the monitors that it affects, and append it to the history."""
         COMMITS.count += 1
-        modifications: Modifications = {}
+        cache, position, told = CommitCache(), served.history.end, served.history.told(committed.transaction_id)
+        sessions = served.audience.sessions
         for watch, changes in served.audience.shares(committed.changes).items():
-            watch.shares[served.history.end] = Share(changes, modifications)
-            self._busy[served.audience.sessions[watch]] = None
+            watch.shares[position] = Share(changes, told, cache)
+            self._updated[sessions[watch]] = None
+        if served.history.kept and (position + 1) % CHECKPOINT_COMMITS == 0:
+            for watch, session in sessions.items():
+                if watch.view.form == "update3":
+                    watch.shares.setdefault(position, Share([], told, cache)).is_checkpoint = True
+                    self._updated[session] = None
         served.history.append(committed, trim=False)
         self._new_commits.add(served.name)
         if self.on_commit is not None:
@@ -257,7 +344,7 @@ class Server(ServerState):
         """Trim the commit histories. The monitors of slow sessions merge their unsent changes of the dropped commits into
         `Watch.missed`.
         """
-        slow = [watch for session in self._slow for watch in session.watches.values()]
+        slow = [watch for session in self._slow | dict.fromkeys(self._downloads) for watch in session.watches.values()]
         for name in self._untrimmed & self.databases.keys():
             history = self.databases[name].history
             if not slow and not history.kept:
@@ -269,33 +356,92 @@ class Server(ServerState):
                     watch.sum_up(history.start)
         self._untrimmed.clear()
 
+    # Requests
+
     def _arrived(self, session: Session, data: bytes) -> None:
-        """Handle up to `REQUESTS_A_TURN` requests. While more are queued, the connection is neither read nor probed."""
         session.note_activity(self._now)
-        self._busy[session] = None
-        if data:
-            session.framer.largest = largest_request(session)
-            session.frames.extend(session.framer.take(data))
-        for _ in range(REQUESTS_A_TURN):
-            if not session.frames or session.closing is not None or sum(map(len, session.out)) > ENOUGH:
-                break
-            frame = session.frames.popleft()
-            if len(frame) <= LARGE:
-                self._handle(session, decode(frame))
+        session.framer.largest = largest_request(session)
+        frames = session.framer.take(data)
+        if not session.frames:
+            session.frames.extend(frames)
+            self._answer_some(session, None)
+            return
+        for frame in frames:
+            if len(frame) <= PROBE_BYTES and _is_probe(message := decode(frame)):
+                self._handle(session, message)
             else:
+                session.frames.append(frame)
+        self._choose_reading(session)
+
+    def _serve_queue(self, queue: Queue) -> None:
+        self._deadline = None
+        for session in tuple(queue):
+            if not _is_ready(session):
+                continue
+            if not self._may_answer(queue):
+                break
+            del queue[session]
+            session.note_activity(self._now)
+            self._run_for(session, self._answer_some, queue)
+
+    def _may_answer(self, queue: Queue) -> bool:
+        """Whether there is time for a request of the kind that waits in `queue`."""
+        if self._round or (queue is self._joining and self._admission_time() > self._now):
+            return False
+        if self._deadline is None:
+            self._deadline = self.budget.deadline()
+        return not self.budget.has_passed(self._deadline)
+
+    def _admission_time(self) -> float:
+        """The time from which another new client may start its download."""
+        if len(self._downloads) < MAX_DOWNLOADS:
+            return self._now
+        return max(self._now, list(self._downloads.values())[-MAX_DOWNLOADS] + DOWNLOAD_S)
+
+    def _answer_some(self, session: Session, turn: Queue | None) -> None:
+        """Handle up to `REQUESTS_A_TURN` requests, and queue the session if more remain. `turn` is the queue that it comes from."""
+        self._busy[session] = None
+        if self._round and _is_ready(session):
+            self.flush(session)
+        count = 0
+        while session.frames and session.closing is None:
+            frame = session.frames[0]
+            message = decode(frame) if len(frame) <= LARGE else None
+            queue = self._queue_for(session, message)
+            is_free = count < REQUESTS_A_TURN and session.download is None and sum(map(len, session.out)) <= ENOUGH
+            is_next = queue is turn or queue is self._held or not queue
+            is_urgent = (queue is turn and not count) or _is_echo(message) or isinstance(message, Reply)
+            if not (is_free and (is_urgent or (is_next and self._may_answer(queue)))):
+                queue[session] = None
+                if message is not None and isinstance(frame, dict):
+                    # A decoded request takes ten times as much memory.
+                    session.frames[0] = encode(message)
+                break
+            session.frames.popleft()
+            count += 1
+            if queue is self._joining:
+                session.is_admitted, turn = True, self._changing
+            if message is None:
                 self._handle_large(session, frame)
-        self._hold(session, bool(session.frames))
+            else:
+                self._handle(session, message)
+        self._choose_reading(session)
         if session.parked:
             self._parking[session] = None
             self.plan(session)
 
-    def _hold(self, session: Session, hold: bool) -> None:
-        if hold is not (session in self._held):
-            if hold:
-                self._held[session] = None
-            else:
-                del self._held[session]
-            self._reading.append((session.port, Reading(not hold)))
+    def _queue_for(self, session: Session, message: Message | None) -> Queue:
+        if not isinstance(message, Request) or message.method not in MONITOR_METHODS or message.params[:1] == [self._own.schema.name]:
+            return self._held
+        return self._changing if session.is_admitted else self._joining
+
+    def _choose_reading(self, session: Session) -> None:
+        """A session with unanswered requests is read only if it waits for rows, which may take longer than its probe interval."""
+        frames = session.frames
+        is_wanted = not frames or (session not in self._held and len(frames) < MAX_READ_AHEAD and sum(map(len, frames)) <= LARGE)
+        if is_wanted is (session in self._unread):
+            (self._unread.discard if is_wanted else self._unread.add)(session)
+            self._effects.append((session.port, Reading(is_wanted)))
 
     def _handle_large(self, session: Session, frame: bytes) -> None:
         with gc_paused():
@@ -326,6 +472,8 @@ class Server(ServerState):
     def _expire(self, session: Session, now: float) -> None:
         self._busy[session] = None
         self._retry(session, None)
+        if session in self._unread and not session.slow:
+            session.note_activity(now)
         due = session.probe_due()
         if now < due:
             return
@@ -358,11 +506,26 @@ class Server(ServerState):
         self._timers.forget(session.port)
         for watch in session.watches.values():
             self.databases[watch.database].audience.leave(watch)
-        self._parking.pop(session, None)
-        self._slow.pop(session, None)
-        self._held.pop(session, None)
+        for queue in (self._parking, self._slow, self._held, self._changing, self._joining, self._updated):
+            queue.pop(session, None)
+        self._downloads.pop(session, None)
+        self._unread.discard(session)
         for name, new_owner in self.locks.forget(session):
             self.notify_owner(name, new_owner)
+
+
+def _is_ready(session: Session) -> bool:
+    """Whether the session can take more output."""
+    return not session.slow and session.download is None
+
+
+def _is_echo(message: Message | None) -> bool:
+    return isinstance(message, Request) and message.method == "echo"
+
+
+def _is_probe(message: Message) -> bool:
+    """Whether a message is an inactivity probe or its reply. An `echo` with another id keeps its place, because it may be a barrier."""
+    return isinstance(message, Reply) or (isinstance(message, Request) and message.method == message.id == "echo")
 
 
 @dataclass(frozen=True, slots=True)

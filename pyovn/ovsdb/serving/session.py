@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
-from itertools import chain
 from typing import Any, NamedTuple
 
 from pyovn.core.coverage import counter
@@ -13,7 +12,7 @@ from pyovn.core.machine import NEVER
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.history import History, NetChanges, add_to
 from pyovn.ovsdb.protocol.jsonrpc import Framer, Reply
-from pyovn.ovsdb.serving.monitor import Modifications, View
+from pyovn.ovsdb.serving.monitor import CommitCache, View, unique_changes
 from pyovn.ovsdb.serving.rbac import ANYBODY, Actor
 
 UPDATES = counter("ovsdb_monitor_update")
@@ -21,13 +20,17 @@ UPDATES = counter("ovsdb_monitor_update")
 LARGEST_REQUEST = 256 * 1024 * 1024
 """The maximum size of a client's message in bytes, unless `rights.largest_request` allows more."""
 
+NOTIFICATION_END = b"]}"
+
 
 @dataclass(slots=True, eq=False)
 class Share:
-    """The changes of one commit for one monitor. All shares of the commit have the same `modifications`, which end with the last."""
+    """The changes of one commit for one monitor. With `is_checkpoint`, the commit's id is sent even if no change is visible."""
 
     changes: list[list[Change]]
-    modifications: Modifications
+    transaction_id: str
+    cache: CommitCache
+    is_checkpoint: bool = False
 
 
 @dataclass(slots=True, eq=False)
@@ -53,15 +56,7 @@ class Watch:
     def sum_up(self, end: int) -> None:
         """Merge the unsent changes of the commits before position `end` into `missed`."""
         while self.shares and (position := next(iter(self.shares))) < end:
-            add_to(self.missed, _unique_changes(self.shares.pop(position).changes))
-
-
-def _unique_changes(share: list[list[Change]]) -> Iterable[Change]:
-    """Iterate lazily over overlapping lists of changes, without duplicates."""
-    if len(share) == 1 or len({changes[0].table for changes in share}) == len(share):
-        yield from chain.from_iterable(share)
-    else:
-        yield from {(change.table, change.uuid): change for changes in share for change in changes}.values()
+            add_to(self.missed, unique_changes(self.shares.pop(position).changes))
 
 
 class Parked(NamedTuple):
@@ -112,6 +107,10 @@ class Session:
     """A relay source's replies to forwarded transactions. They are held until the updates that preceded them have been queued."""
     own_tables: Sequence[str] = ()
     """The tables that `omit_own_rows` has named for the next transaction."""
+    download: Iterator[bytes] | None = None
+    """The remaining parts of a message with many rows. `out` is sent after them."""
+    is_admitted: bool = False
+    """Whether the session has had its turn among the new clients."""
 
     def note_activity(self, now: float) -> None:
         """Record that the client is alive."""
@@ -137,30 +136,33 @@ def flush_watches(session: Session, histories: dict[str, History]) -> None:
         history = histories[watch.database]
         if watch.missed:
             watch.sum_up(history.end)
-            _queue(session, watch, history.told(watch.view.database.last_transaction_id), watch.view.compose(watch.missed.values()))
+            if update := watch.view.compose(watch.missed.values()):
+                _queue(session, watch, history.told(watch.view.database.last_transaction_id), [update])
             watch.missed.clear()
         for position, share in watch.shares.items():
-            ident = history.commits[position - history.start].transaction_id
-            changes, omitted = _unique_changes(share.changes), watch.omitted.get(position)
-            if omitted:
-                update = watch.view.compose(changes, omitted, share.modifications)
-            else:
-                update = watch.view.update(ident, changes, position, share.modifications)
-            _queue(session, watch, history.told(ident), update)
+            parts = watch.view.parts(share.changes, share.cache, watch.omitted.get(position, ()))
+            if parts or share.is_checkpoint:
+                _queue(session, watch, share.transaction_id, parts or [b"{}"])
         watch.shares.clear()
         watch.omitted.clear()
         watch.position = history.end
 
 
-def _queue(session: Session, watch: Watch, transaction_id: str, update: bytes) -> None:
-    if update:
-        UPDATES.count += 1
-        session.out.append(notification(watch, transaction_id, update))
+def _queue(session: Session, watch: Watch, transaction_id: str, parts: list[bytes]) -> None:
+    UPDATES.count += 1
+    session.out.append(notification_start(watch, transaction_id))
+    session.out.extend(parts)
+    session.out.append(NOTIFICATION_END)
+
+
+def notification_start(watch: Watch, transaction_id: str) -> bytes:
+    """The part of an update notification before its rows."""
+    form = watch.view.form
+    if form == "update3":
+        return b'{"id":null,"method":"update3","params":[%b,"%b",' % (watch.ident, transaction_id.encode())
+    return b'{"id":null,"method":"%b","params":[%b,' % (form.encode(), watch.ident)
 
 
 def notification(watch: Watch, transaction_id: str, update: bytes) -> bytes:
     """An update notification in the monitor's format, encoded."""
-    form = watch.view.form
-    if form == "update3":
-        return b'{"id":null,"method":"update3","params":[%b,"%b",%b]}' % (watch.ident, transaction_id.encode(), update)
-    return b'{"id":null,"method":"%b","params":[%b,%b]}' % (form.encode(), watch.ident, update)
+    return notification_start(watch, transaction_id) + update + NOTIFICATION_END

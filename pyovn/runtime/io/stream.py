@@ -36,10 +36,8 @@ BACKLOG_LIMIT = 1024 * 1024
 """The size of the output backlog, in bytes, above which a peer counts as slow."""
 
 WRITE_PARTS = 64
-ACCEPT_BATCH = 8
-"""The number of connections accepted in one loop iteration. It is small, because each new client may request a copy of a database while
-older sessions wait.
-"""
+ACCEPT_BATCH = 64
+"""The number of connections accepted in one loop iteration, which bounds the time for their TLS handshakes."""
 LISTEN_BACKLOG = 1024
 ACCEPT_AGAIN_S = 1.0
 """Seconds to wait after the system refused to accept a connection because of too many open files."""
