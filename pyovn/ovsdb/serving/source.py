@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from pyovn.core.machine import Close, Open
+from pyovn.core.machine import NEVER, Close, Open
 from pyovn.ovsdb.client.replica import Replica, Then
 from pyovn.ovsdb.data.schema import DatabaseSchema, canonical
 from pyovn.ovsdb.engine.database import Database
@@ -21,6 +21,9 @@ from pyovn.ovsdb.serving.remotes import RemoteOptions
 from pyovn.ovsdb.serving.server import Server
 
 PROBE_INTERVAL_S = 60.0
+
+GRACE_S = 30.0
+"""A relay that has lost its source reports that only after this time, so that its clients stay while it moves to another source."""
 
 CANCELED = Reply(None, None, "canceled")
 
@@ -34,6 +37,7 @@ class Source:
         self.replica = Replica(followed, remotes, probe_interval_s=PROBE_INTERVAL_S, not_server=not_server)
         self._server = server
         self._followed = followed
+        self._now = 0.0
 
     def set_options(self, options: RemoteOptions) -> None:
         """Apply the probe interval and maximum backoff from `options`."""
@@ -45,10 +49,12 @@ class Source:
         self.replica.set_remotes(())
 
     def receive(self, port: object, data: object, now: float) -> None:
+        self._now = now
         self.replica.receive(port, data, now)
         self._update_server()
 
     def tick(self, now: float) -> None:
+        self._now = now
         self.replica.tick(now)
         self._update_server()
 
@@ -107,6 +113,8 @@ class Relay(Source):
         self._new_database = new_database
         self._unsent: dict[_Forwarded, None] = {}
         self._is_connected = False
+        """The value of `connected` in `_Server`."""
+        self._grace_until = NEVER
         served = server.databases.get(name)
         if served is None:
             server.await_database(name)
@@ -123,9 +131,13 @@ class Relay(Source):
     def close(self) -> None:
         """Stop copying; forwarded transactions are canceled."""
         super().close()
+        self._grace_until = self._now
         self._update_server()
         for forwarded in tuple(self._unsent):
             self._cancel(forwarded)
+
+    def due(self) -> float:
+        return min(self.replica.due(), self._grace_until)
 
     def _cancel(self, forwarded: _Forwarded) -> None:
         if forwarded.ident is not None:
@@ -152,7 +164,9 @@ class Relay(Source):
                 self._server.add_database(database, forward=self.forward)
             elif served.database is not database:
                 self._server.replace_database(database)
-        if self.replica.connected != self._is_connected:
-            self._is_connected = self.replica.connected
+        has_lost_source = self._is_connected and not self.replica.connected
+        self._grace_until = min(self._grace_until, self._now + GRACE_S) if has_lost_source else NEVER
+        if self.replica.connected != self._is_connected and (self.replica.connected or self._now >= self._grace_until):
+            self._is_connected, self._grace_until = self.replica.connected, NEVER
             self._server.set_connected(name, self._is_connected)
         self._send()
