@@ -118,3 +118,9 @@ def test_stopping_a_group_waits_for_its_daemons_in_reverse_order():
     for group in {member.group for member in MEMBERS.values()}:
         members = [name for name, member in MEMBERS.items() if member.group == group]
         assert stop_commands(group) == [line for name in reversed(members) for line in stop_commands(name)]
+
+
+def test_only_a_standalone_southbound_server_is_told_to_keep_its_history():
+    assert "--keep-history" in ovn.server("sb", ovn_settings()).command
+    assert "--keep-history" not in ovn.server("nb", ovn_settings()).command
+    assert "--keep-history" not in ovn.server("sb", ovn_settings("--db-sb-cluster-local-addr=10.0.0.1")).command

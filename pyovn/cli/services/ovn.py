@@ -45,6 +45,7 @@ def server(name: str, settings: Settings) -> Daemon:
     command += [f"--config-file={get['config-file']}"] if get["config-file"] else [f"--remote=punix:{get['sock']}"]
     command += [f"--user={settings['ovn-user']}"] if settings["ovn-user"] else []
     command += [] if is_cluster else settings.rotation()
+    command += ["--keep-history"] if name == "sb" and not is_cluster else []
     command += ["--disable-file-column-diff"] if settings.is_on("ovsdb-disable-file-column-diff") else []
     if get["detach"] != "no":
         command += ["--detach", *(["--monitor"] if settings.is_monitored else [])]
