@@ -32,19 +32,21 @@ from pyovn.controller.needs import (
     NOBODY,
     PARTICULAR,
     READ,
+    REF_CHASSIS_NEEDS,
     RESTLESS,
     Clause,
     Restless,
     all_rows,
     names_sets,
-    own_groups,
     ports_of_group,
     wider,
 )
+from pyovn.controller.ref_chassis import IN_PARTS, PARTS, InParts, own_groups
 from pyovn.controller.sequence_numbers import without_sequence_numbers
 from pyovn.controller.subscription import Subscription
 from pyovn.core.machine import NEVER
 from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.client.replica import Replica
 from pyovn.ovsdb.store import Store
 from pyovn.query import Change as AnyChange
 from pyovn.query import Engine
@@ -80,7 +82,8 @@ class MonitorConditions:
         self._store = store
         self._db = Engine()
         self._db.feed([Fact(Process, PROCESS, None, process)])
-        self._subscription = Subscription(store)
+        self._has_parts = isinstance(store, Replica) and all(map(store.has_own_monitor, PARTS))
+        self._subscription = Subscription(store, (*PARTICULAR, *PARTS) if self._has_parts else PARTICULAR)
         self._held = HeldChanges(self._db)
         self._lookahead = Lookahead(store, self._db)
         self._everything = False
@@ -88,7 +91,7 @@ class MonitorConditions:
         self._has_host_rows = False
         self._is_conditional = False
         """Whether the fact `Conditional` has been passed to ovn-controller's queries."""
-        self._facts: list[Fact] = []
+        self._facts = [Fact(InParts, IN_PARTS, None, InParts())] if self._has_parts else []
         self._copied: set[str] = set()
         self._loading: dict[str, int | None] = {}
         """The datapaths that are needed but not in use yet, each with the reply count at which its own rows were complete, or None."""
@@ -155,7 +158,10 @@ class MonitorConditions:
             if arrived:
                 self._follow_configuration(is_consistent=True)
             return []
-        released = self._follow(changes, host_changes, now, is_answered=is_answered, has_update=bool(arrived))
+        # The parts of `ref_chassis` are never held. They have the table name and uuid of their group, which identify a held row.
+        parts = [change for change in changes if change.table in PARTS]
+        others = [change for change in changes if change.table not in PARTS] if parts else changes
+        released = [*parts, *self._follow(others, host_changes, now, is_answered=is_answered, has_update=bool(arrived))]
         restless = self._db.get(Restless, RESTLESS)
         self._quiet_until = min([restless.until if restless else NEVER, *self._wide_until.values()]) if is_quiet else 0.0
         return released
@@ -217,12 +223,15 @@ class MonitorConditions:
 
     def _follow_needs(self) -> bool:
         """Update the needed rows and datapaths; returns whether any have changed."""
-        is_switched = self._everything is not is_on(self._db, HostIds.ovn_monitor_all)
-        if is_switched:
+        is_news = self._everything is not is_on(self._db, HostIds.ovn_monitor_all)
+        if is_news:
             self._everything = not self._everything
             self._subscription.note(*((EVERYTHING, ()) if self._everything else ((), EVERYTHING)))
+        if self._has_parts and any(parts := self._db.take(REF_CHASSIS_NEEDS)):
+            self._subscription.note(*parts)
+            is_news = True
         if self._everything:
-            return is_switched
+            return is_news
         needs, local = self._db.take(NEEDS), self._db.take(LOCAL)
         self._subscription.note(*needs)
         self._loading.update((datapath, None) for datapath, _ in local.gained)
@@ -231,7 +240,7 @@ class MonitorConditions:
             if datapath in self._copied:
                 self._copied.remove(datapath)
                 self._facts.append(Fact(Copied, datapath, Copied(datapath), None))
-        return is_switched or any(needs)
+        return is_news or any(needs)
 
     def _follow_waits(self, now: float) -> None:
         """Request all rows of the missing kinds if a wait has lasted too long, and narrow the conditions again later."""

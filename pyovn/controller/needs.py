@@ -19,6 +19,7 @@ from pyovn.controller.host.settings import chassis_name
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
 from pyovn.controller.lflow.variables import expanded
+from pyovn.controller.ref_chassis import ListingGroup, OwnGroup, own_groups
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.query import Engine, each, index, some
 from pyovn.schemas import sb
@@ -65,7 +66,9 @@ WHOLE = (
     sb.SBGlobal, sb.Chassis, sb.Encap, sb.Meter, sb.MeterBand, sb.Mirror, sb.BFD, sb.ACLID, sb.DHCPOptions, sb.DHCPv6Options,
     sb.HAChassis, sb.HAChassisGroup,
 )  # fmt: skip
-"""The tables that every host monitors completely. They include all HA chassis groups, so that a failover never waits for a row."""
+"""The tables that every host monitors completely. They include all HA chassis groups, so that a failover never waits for a row.
+The groups' `ref_chassis` is monitored separately.
+"""
 
 PARTICULAR = tuple(table for table in tables_of(sb).values() if table not in WHOLE)
 """The tables from which a host monitors only the rows that it needs, possibly none."""
@@ -139,12 +142,6 @@ def _of_nested(db: Engine, ref: str) -> Iterator[Need]:
     row = db.get(sb.PortBinding, ref)
     if row and row.type == VIF and is_here(db, ref):
         yield _equal(NOBODY, sb.PortBinding, "parent_port", row.logical_port)
-
-
-def own_groups(db: Engine) -> Iterator[str]:
-    """The HA chassis groups that this host is a member of."""
-    for member in db.find(sb.HAChassis, "chassis", ours) if (ours := chassis_ref(db)) else ():
-        yield from db.find(sb.HAChassisGroup, "ha_chassis", member)
 
 
 def ports_of_group(group: str) -> Need:
@@ -282,3 +279,13 @@ NEEDS = each(
     (sb.AdvertisedRoute, _of_route),
 )
 """All monitor clauses that the host requires, each with its `Reason`, given the rows that it already has."""
+
+
+def _of_ref_chassis(db: Engine, _: str) -> Iterator[Need]:
+    if ours := chassis_ref(db):
+        yield _including(NOBODY, ListingGroup, "ref_chassis", ours)
+    yield from (_equal(NOBODY, OwnGroup, "_uuid", group) for group in own_groups(db))
+
+
+REF_CHASSIS_NEEDS = each((Process, _of_ref_chassis))
+"""The monitor clauses for `ref_chassis.py`, which apply with `ovn-monitor-all` too."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from pyovn.controller.needs import OF_ANY_GROUP, PARTICULAR, SMALL_ROWS, Clause, Need, all_rows, wider
 from pyovn.ovsdb.operation import Condition
@@ -21,20 +21,20 @@ class Subscription:
     Each request adds and removes clauses at once, so a row that passes from one clause to another stays in the replica.
     """
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: Store, tables: Sequence[type[Table]] = PARTICULAR) -> None:
         self.requests = 0
         self.answers = 0
         self.missing: dict[Need, None] = {}
         """The required clauses, each with its reason, whose rows are not in the replica yet."""
         self._store = store
-        self._needed: dict[type[Table], dict[Clause, int]] = {table: {} for table in PARTICULAR}
+        self._needed: dict[type[Table], dict[Clause, int]] = {table: {} for table in tables}
         """For each table and required clause, the number of reasons for it."""
-        self._asked: dict[type[Table], dict[Clause, None]] = {table: {} for table in PARTICULAR}
+        self._asked: dict[type[Table], dict[Clause, None]] = {table: {} for table in tables}
         self._awaited: set[Clause] = set()
         self._is_asking = True
         self._changed: dict[type[Table], None] = {}
         """The tables whose required clauses have changed since the last request."""
-        for table in PARTICULAR:
+        for table in tables:
             store.set_conditions(table, ())
 
     @property

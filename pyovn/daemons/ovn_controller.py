@@ -8,7 +8,7 @@ import logging
 from dataclasses import replace as with_fields
 
 from pyovn.cli.options import Option
-from pyovn.controller import stopwatches
+from pyovn.controller import ref_chassis, stopwatches
 from pyovn.controller.commands import register
 from pyovn.controller.controller import Controller
 from pyovn.controller.facts import CERTIFICATES, IPSEC_MONITOR, Expiring, IpsecMonitor
@@ -139,7 +139,8 @@ def southbound_interests() -> dict[type, Interest]:
     is in use. So every host names `_uuid` from the start, and leaves out an unused column in order to share its monitor only with hosts.
     """
     wanted: dict[type, Interest] = dict.fromkeys(tables_of(sb).values(), Interest())
-    return wanted | dict.fromkeys((sb.DatapathBinding, sb.PortBinding), Interest(by_uuid=True)) | {sb.RBACRole: Interest(columns=("name",))}
+    wanted |= dict.fromkeys((sb.DatapathBinding, sb.PortBinding), Interest(by_uuid=True))
+    return wanted | {sb.RBACRole: Interest(columns=("name",))} | ref_chassis.INTERESTS
 
 
 def interests() -> dict[type, Interest]:

@@ -25,6 +25,7 @@ from pyovn.controller.pinctrl import advertiser, bfd, garp, mcast_snooping, next
 from pyovn.controller.rules import take_rules
 from pyovn.controller.subscription import MAX_CLAUSES, Subscription
 from pyovn.controller.tables import OFTable
+from pyovn.daemons.ovn_controller import southbound_interests
 from pyovn.openflow.connection import channel_pair
 from pyovn.ovsdb.client.local import Local
 from pyovn.ovsdb.client.replica import Replica
@@ -50,7 +51,7 @@ class Remote:
 
     def start(self) -> None:
         """Start a new ovn-controller with a new replica and an empty bridge."""
-        self.replica = Replica(sb, ["tcp:central"])
+        self.replica = Replica(sb, ["tcp:central"], tables=southbound_interests())
         self.wire = Wire(self.replica, {"tcp:central": self.server}, port=1000 * (len(self.server.sessions) + 1))
         ours, theirs = channel_pair()
         self.switch = FakeSwitch(theirs)

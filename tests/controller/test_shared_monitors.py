@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from pyovn.controller.ref_chassis import PARTS
 from pyovn.daemons.ovn_controller import southbound_interests
 from pyovn.ovsdb.client.copy import Copy, Interest
 from pyovn.ovsdb.row import schema_of, tables_of
@@ -11,7 +12,7 @@ from pyovn.schemas import sb
 
 
 def requests(interests):
-    copy = Copy(sb.SCHEMA, tables_of(sb), {table.__table__: interest for table, interest in interests.items()})
+    copy = Copy(sb.SCHEMA, tables_of(sb), {table.__table__: interest for table, interest in interests.items() if table not in PARTS})
     return copy.requests(schema_of(sb), conditional=True)
 
 

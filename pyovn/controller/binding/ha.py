@@ -9,6 +9,7 @@ from pyovn.controller.facts import CONDITIONAL, SWITCH, Conditional, Fact, Lasti
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.interfaces import TUNNELS_TO, ofport, parse_tunnel_id
 from pyovn.controller.network import network_option
+from pyovn.controller.ref_chassis import DISAGREEING, lists_host, ref_chassis
 from pyovn.core.machine import NEVER
 from pyovn.logical.hosts import GATEWAY_TYPES, Member, by_preference
 from pyovn.ovsdb.operation import Operation, Update, by_uuid
@@ -39,7 +40,8 @@ def sessions_of(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     """The chassis with which this host needs a BFD session for an HA chassis group.
 
     These are the group's other members and, if this host is a member, the chassis that send packets to the group (`ref_chassis`).
-    Chassis of other availability zones are left out, because they do not know the group and would not answer.
+    Chassis of other availability zones are left out, because they do not know the group and would not answer. A new member waits
+    for `ref_chassis`, because its sessions with the other members make them hand over the group's ports.
     """
     group, ours = db.get(sb.HAChassisGroup, ref), chassis_ref(db)
     if group is None or ours is None:
@@ -47,9 +49,10 @@ def sessions_of(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     members = [member.chassis for member in (db.get(sb.HAChassis, member) for member in group.ha_chassis) if member and member.chassis]
     # Count members whose Chassis row is missing, too. Otherwise the group's BFD sessions would end, and the active gateway would
     # consider itself isolated when such a member returns.
-    if len(group.ha_chassis) < 2 or ours not in (*members, *group.ref_chassis):
+    listed = ref_chassis(db, ref) if ours in members else None
+    if len(group.ha_chassis) < 2 or (listed is None and not lists_host(db, ref)):
         return
-    for chassis in dict.fromkeys((*members, *(group.ref_chassis if ours in members else ()))):
+    for chassis in dict.fromkeys((*members, *(listed or ()))):
         if chassis != ours and (chassis in members or not _is_remote(db, chassis)):
             yield chassis, ref
 
@@ -83,6 +86,8 @@ def _tunnel_interfaces(db: Engine, ref: str) -> Iterator[tuple[vswitch.Interface
 def _wrong(db: Engine, ref: str) -> Iterator[Session]:
     for row, chassis in _tunnel_interfaces(db, ref):
         wanted = bfd_settings(db) if SESSIONS(db, chassis) else {}
+        if row.bfd and not wanted and DISAGREEING(db, ""):
+            continue
         if row.bfd != wanted and (row.bfd or db.get(Ready, row.uuid) is not None or not _taken_over(db, chassis)):
             yield Session(row.uuid, tuple(wanted.items()))
 
@@ -209,7 +214,8 @@ def members_of(db: Engine, group: str) -> tuple[Member, ...]:
 def leads(db: Engine, group: str) -> bool:
     """Whether this host is the active chassis of the HA chassis group: no member of higher priority has a BFD session that is up.
 
-    If the group has several members and all of its BFD sessions are down, this host is probably isolated, and is not active.
+    If the group has several members and all of its BFD sessions are down, this host is probably isolated, and is not active. Until
+    a new member has the group's `ref_chassis`, it only keeps the ports that it has.
     """
     row, ours = db.get(sb.HAChassisGroup, group), chassis_ref(db)
     members = members_of(db, group)
@@ -218,7 +224,9 @@ def leads(db: Engine, group: str) -> bool:
         return False
     if len(members) == 1:
         return True
-    peers = {member.chassis for member in members} | set(row.ref_chassis)
-    if not any(is_alive(db, chassis) for chassis in peers if chassis != ours):
-        return False
-    return not any(is_alive(db, member.chassis) for member in members[: ranks[0]])
+    listed = ref_chassis(db, group)
+    if listed is None:
+        is_able = any(port.chassis == ours for port in _ports_of(db, group))
+    else:
+        is_able = any(is_alive(db, chassis) for chassis in (*(member.chassis for member in members), *listed) if chassis != ours)
+    return is_able and not any(is_alive(db, member.chassis) for member in members[: ranks[0]])

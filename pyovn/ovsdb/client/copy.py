@@ -37,6 +37,8 @@ class Interest:
     where: tuple[Condition, ...] | None = None
     by_uuid: bool = False
     """Whether later conditions may test `_uuid`. The first request then does so too, so that the server never has to add that column."""
+    by_reference: str = ""
+    """The same for a column of references that is not monitored."""
 
     def where_for(self, theirs: TableSchema) -> tuple[Condition, ...] | None:
         """The conditions to send, given the server's schema of the table. None (all rows) if a condition uses a column that the server
@@ -124,6 +126,8 @@ class Copy:
                 request["where"] = self.conditions(name, where)
             if conditional and interest.by_uuid:
                 request["where"] = [*request.get("where", [True]), ["_uuid", "==", ["uuid", NO_UUID]]]
+            if conditional and interest.by_reference in theirs.columns:
+                request["where"] = [*request.get("where", [True]), [interest.by_reference, "includes", ["uuid", NO_UUID]]]
             requests[name] = [request]
         return requests
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace as with_fields
+from functools import partial
 from types import ModuleType
 from typing import Any, TypeVar, cast
 
@@ -20,6 +21,7 @@ from pyovn.core.machine import Close, Closed, Open, Opened, Progress
 from pyovn.ovsdb.bulk import LARGE, gc_paused
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import EVERYTHING, Copy, Copying, Interest
+from pyovn.ovsdb.client.monitor import FORM, METHODS, Monitor
 from pyovn.ovsdb.data.schema import DatabaseSchema, canonical
 from pyovn.ovsdb.data.schema_json import schema_from_json
 from pyovn.ovsdb.engine.history import NO_TRANSACTION
@@ -55,9 +57,6 @@ MAX_PATIENCE = 16
 interval is doubled, up to this factor, until the rows have arrived. Otherwise the client would ask for the rows again for ever.
 """
 
-METHODS = ("monitor_cond_since", "monitor_cond", "monitor")
-FORM = {"monitor_cond_since": "update3", "monitor_cond": "update2", "monitor": "update"}
-
 
 class Replica:
     """A live copy of a remote database. `schema` is the module that declares the database, or a `Copying` object that stores the rows.
@@ -66,6 +65,9 @@ class Replica:
     every transaction. With `leader_only`, servers that are not the cluster's leader are skipped. Servers that are cut off from their
     cluster, or whose data is older than this copy, are always skipped. `not_server` is a server id to refuse, so that a server does
     not replicate itself. `refusal` explains why copying is impossible: the server has that id, or its schema is incompatible.
+
+    A class in `tables` that is not the schema's own selects other rows and columns of the table that it names. It gets a monitor of its
+    own, whose updates arrive separately.
     """
 
     def __init__(
@@ -74,11 +76,10 @@ class Replica:
     ) -> None:  # fmt: skip
         self._copy: Copying = _copy_of(schema, tables) if isinstance(schema, ModuleType) else schema
         self.name = self._copy.name
-        self._monitor: list[Any] = ["monid", self.name]
-        self._former_monitor: list[Any] | None = None
-        """The monitor's previous id. Each change of conditions renames the monitor, and the old id stays valid until the first update under
-        the new id.
-        """
+        self._main = Monitor(self._copy, ["monid", self.name])
+        self._others = _other_monitors(schema, tables or {}) if isinstance(schema, ModuleType) else {}
+        self._monitors = [*self._others.values(), self._main]
+        """The main monitor is requested last, so that its reply shows that all have their rows."""
         self.refusal = ""
         self.synced = False
         self.lock = lock
@@ -93,16 +94,10 @@ class Replica:
         self._effects: list[bytes | Open | Close] = []
         self._framer = Framer(LARGEST_DATABASE)
         self._schema: DatabaseSchema | None = None
-        self._method = 0
-        self._last_transaction = NO_TRANSACTION
-        """The id of the transaction to resume from after a reconnection. The copy has exactly the rows that met the current conditions at
-        that transaction.
-        """
+        self._is_downloading = False
         self._watching = False
         self._known_index = 0
         self._offers: dict[str, dict[str, Any]] = {}
-        self._unapplied_conditions: set[str] = set()
-        self._conditions_in_flight = False
         self._replies: dict[int, Then] = {}
         self._in_flight: dict[int, tuple[Pending, list[Operation], int]] = {}
         """The transactions in flight, keyed by request id: the pending result, the operations, and the number of operations (the lock's
@@ -128,23 +123,28 @@ class Replica:
     @property
     def conditions_applied(self) -> bool:
         """Whether the copy reflects the latest conditions."""
-        waiting = self._unapplied_conditions or self._conditions_in_flight
-        # A server without conditional monitors sends every row, so there are no conditions to wait for.
-        return self._watching and (METHODS[self._method] == "monitor" or not waiting)
+        return self._watching and all(monitor.conditions_applied for monitor in self._monitors)
 
     @property
     def schema(self) -> DatabaseSchema | None:
         return self._schema
 
     def rows(self, table: type[T]) -> Mapping[Ref[T], T]:
-        return cast("Mapping[Ref[T], T]", self._copy.tables[table.__table__].rows)
+        return cast("Mapping[Ref[T], T]", self._monitor_of(table).copy.tables[table.__table__].rows)
 
     def find(self, table: type[T], column: str, value: Any) -> Iterable[T]:
-        data = self._copy.tables[table.__table__]
+        data = self._monitor_of(table).copy.tables[table.__table__]
         return cast("list[T]", [data.rows[uuid] for uuid in data.find(column, value)])
 
     def version(self, table: type[Table]) -> object:
-        return self._copy.tables[table.__table__].version()
+        return self._monitor_of(table).copy.tables[table.__table__].version()
+
+    def has_own_monitor(self, table: type[Table]) -> bool:
+        """Whether `tables` had this class in addition to those of the schema."""
+        return table in self._others
+
+    def _monitor_of(self, table: type[Table]) -> Monitor:
+        return self._others.get(table, self._main)
 
     def take_changes(self) -> list[Change]:
         taken, self._changes = self._changes, []
@@ -188,12 +188,12 @@ class Replica:
         """Restrict the copy to the rows of `table` that meet any of these conditions (None: all rows; empty: no rows). All changes before
         the next `take` are sent as one request.
         """
-        name = table.__table__
-        interest = self._copy.interests[name]
+        name, monitor = table.__table__, self._monitor_of(table)
+        interest = monitor.copy.interests[name]
         wanted = None if where is None else tuple(where)
         if interest.where != wanted:
-            self._copy.interests[name] = with_fields(interest, where=wanted)
-            self._unapplied_conditions.add(name)
+            monitor.copy.interests[name] = with_fields(interest, where=wanted)
+            monitor.unapplied.add(name)
 
     def want_lock(self, lock: str | None) -> None:
         """Request this lock from now on, and release any other lock. None requests no lock."""
@@ -248,8 +248,12 @@ class Replica:
         log.warning("%s: cannot monitor %s: %s", self.reconnect.remote, self.name, error, exc_info=not is_foreseen)
         is_disk = isinstance(error, OvsdbError) and error.tag == "I/O error"
         if not is_disk:
-            self._last_transaction = NO_TRANSACTION
+            self._forget_transactions()
         self._disconnect(str(error) if is_disk else f"protocol error: {error!r}")
+
+    def _forget_transactions(self) -> None:
+        for monitor in self._monitors:
+            monitor.last_transaction = NO_TRANSACTION
 
     def tick(self, now: float) -> None:
         self._now = now
@@ -270,7 +274,7 @@ class Replica:
             connection_log.warning("%s: %s after %g seconds, disconnecting", self.reconnect.remote, reason, seconds)
         else:
             connection_log.info("%s: %s", self.reconnect.remote, reason)
-        if self._on_monitor in self._replies.values():
+        if self._is_downloading:
             self.reconnect.patience = min(2 * self.reconnect.patience, MAX_PATIENCE)
         self._fail_requests(reason)
         self._effects.append(Close(reason))
@@ -290,7 +294,6 @@ class Replica:
         self._framer = Framer(LARGEST_DATABASE)
         self._replies.clear()
         self._offers.clear()
-        self._monitor, self._former_monitor = ["monid", self.name], None
         if self._not_server:
             self._ask("get_server_id", [], self._on_server_id)
         self._ask("monitor_cond", ["_Server", SERVER_MONITOR, {"Database": [{"columns": SERVER_COLUMNS}]}], self._on_server)
@@ -339,61 +342,51 @@ class Replica:
             return
         schema = schema_from_json(reply.result)
         if self._schema is not None and canonical(schema) != canonical(self._schema):
-            self._last_transaction = NO_TRANSACTION
+            self._forget_transactions()
         self._schema = schema
-        self._method = 0
         # Request the lock before monitoring, so that a client that sees rows already knows whether it holds the lock.
         self._sync_lock()
-        self._ask_monitor()
+        for monitor in self._monitors:
+            monitor.refusals = 0
+            self._ask_monitor(monitor)
         # Send `set_db_change_aware` last. Until then, the server disconnects on a schema conversion, so the schema just fetched cannot
         # become stale unnoticed.
         if self.reconnect.connected:
             self._ask("set_db_change_aware", [True], lambda reply: None)
 
-    def _ask_monitor(self) -> None:
+    def _ask_monitor(self, monitor: Monitor) -> None:
         assert self._schema is not None
-        method = METHODS[self._method]
         try:
-            requests = self._copy.requests(self._schema, conditional=method != "monitor")
+            params = monitor.request(self._schema)
         except OvsdbError as error:
             self.refusal = str(error)
             self._disconnect(self.refusal)
             return
-        params: list[Any] = [self.name, self._monitor, requests]
-        if self._unapplied_conditions:
-            # The last transaction id refers to the rows under the old conditions, so all rows must be fetched.
-            self._last_transaction = NO_TRANSACTION
-        self._unapplied_conditions.clear()
-        if method == "monitor_cond_since":
-            params.append(self._last_transaction)
-        self._ask(method, params, self._on_monitor)
+        self._is_downloading = True
+        self._ask(monitor.method, params, partial(self._on_monitor, monitor))
 
-    def _on_monitor(self, reply: Reply) -> None:
-        if reply.error is not None and self._method + 1 < len(METHODS):
-            self._method += 1
-            self._ask_monitor()
+    def _on_monitor(self, monitor: Monitor, reply: Reply) -> None:
+        if reply.error is not None and monitor.refusals + 1 < len(METHODS):
+            monitor.refusals += 1
+            self._ask_monitor(monitor)
             return
         if reply.error is not None:
             self._disconnect(f"monitor refused: {error_of(reply.error)}")
             return
-        form = FORM[METHODS[self._method]]
-        self._take_first(reply.result, form)
-        self.refusal, self.reconnect.patience = "", 1
-        self._watching = self.synced = True
+        self._take_first(monitor, reply.result)
+        if monitor is self._main:
+            self.refusal, self.reconnect.patience, self._is_downloading = "", 1, False
+            self._watching = self.synced = True
 
-    def _take_first(self, result: Any, form: str) -> None:
+    def _take_first(self, monitor: Monitor, result: Any) -> None:
         """Apply the reply to a monitor request: a complete copy, or the changes that were missed."""
-        found, transaction_id, updates = False, NO_TRANSACTION, result
+        found, transaction_id, updates, form = False, NO_TRANSACTION, result, FORM[monitor.method]
         if form == "update3":
             found, transaction_id = result[0], result[1]
             updates = result.part(2) if isinstance(result, Undecoded) and not found else result[2]
-        self._apply(updates, form, transaction_id, is_complete=not found)
-
-    def _apply(self, updates: Any, form: str, transaction_id: str, *, is_complete: bool = False) -> None:
-        """Apply an update atomically, and only then record its transaction id."""
-        apply = self._copy.replace_all if is_complete else self._copy.apply
+        apply = monitor.copy.apply if found else monitor.copy.replace_all
         self._changes += apply(updates, form=form, transaction_id=transaction_id)
-        self._last_transaction = transaction_id
+        monitor.last_transaction = transaction_id
 
     def _sync_lock(self) -> None:
         """Send `lock` and `unlock` requests, so that the lock requested on this connection is `self.lock`."""
@@ -417,9 +410,9 @@ class Replica:
         self._fail_requests(reason)
 
     def _fail_requests(self, reason: str) -> None:
-        if self._conditions_in_flight:
-            self._last_transaction = NO_TRANSACTION
-        self._watching = self._owns_lock = self._conditions_in_flight = False
+        for monitor in self._monitors:
+            monitor.lose_connection()
+        self._watching = self._owns_lock = self._is_downloading = False
         self._asked_lock = None
         self._replies.clear()
         under_way, self._in_flight = self._in_flight, {}
@@ -491,48 +484,44 @@ class Replica:
         if message.method in ("update", "update2", "update3"):
             if params[0] == SERVER_MONITOR:
                 self._apply_server_updates(params[-1])
-            elif self._is_our_monitor(params[0]):
-                if params[0] == self._monitor:
-                    self._former_monitor = None
-                self._update(message.method, params, params[1] if message.method == "update3" else NO_TRANSACTION)
+            elif (monitor := self._monitor_named(params[0])) is not None:
+                self._update(monitor, message.method, params)
         elif message.method in ("locked", "stolen") and params == [self.lock]:
             self._owns_lock = message.method == "locked"
-        elif message.method == "monitor_canceled" and any(map(self._is_our_monitor, params)):
+        elif message.method == "monitor_canceled" and any(map(self._monitor_named, params)):
             self._disconnect("the server has canceled the monitor")
 
-    def _is_our_monitor(self, ident: Any) -> bool:
-        return ident is not None and ident in (self._monitor, self._former_monitor)
+    def _monitor_named(self, ident: Any) -> Monitor | None:
+        for monitor in reversed(self._monitors):
+            if monitor.has_ident(ident):
+                return monitor
+        return None
 
-    def _update(self, form: str, params: Sequence[Any], transaction_id: str) -> None:
-        if isinstance(self._copy, Copy) and form != "update" and (isinstance(params, Undecoded) or self._omitting in self._in_flight):
+    def _update(self, monitor: Monitor, form: str, params: Sequence[Any]) -> None:
+        """Apply an update atomically, and only then record its transaction id."""
+        if params[0] == monitor.ident:
+            monitor.former_ident = None
+        copy, transaction_id = monitor.copy, params[1] if form == "update3" else NO_TRANSACTION
+        if isinstance(copy, Copy) and form != "update" and (isinstance(params, Undecoded) or self._omitting in self._in_flight):
             encoded = params.part(-1) if isinstance(params, Undecoded) else msgspec.Raw(encode_json(params[-1]))
-            self._changes += self._copy.apply_encoded(encoded, self._inserting())
-            self._last_transaction = transaction_id
+            self._changes += copy.apply_encoded(encoded, self._inserting())
         else:
-            self._apply(params[-1], form, transaction_id)
+            self._changes += copy.apply(params[-1], form=form, transaction_id=transaction_id)
+        monitor.last_transaction = transaction_id
 
     def _inserting(self) -> list[InsertRows]:
         return [each for _, operations, _ in self._in_flight.values() for each in operations if isinstance(each, InsertRows)]
 
     def _send_conditions(self) -> None:
-        if not self._watching or self._conditions_in_flight or not self._unapplied_conditions or METHODS[self._method] == "monitor":
+        if not self._watching or self._schema is None:
             return
-        assert self._schema is not None
-        theirs, names, self._unapplied_conditions = self._schema.tables, sorted(self._unapplied_conditions), set()
-        wanted = {name: self._copy.interests[name].where_for(theirs[name]) for name in names if name in theirs}
-        if wanted:
-            changed = {name: [{"where": [True] if where is None else self._copy.conditions(name, where)}] for name, where in wanted.items()}
-            self._conditions_in_flight = True
-            self._former_monitor, self._monitor = self._monitor, ["monid", self.name, self._next_id]
-            self._ask("monitor_cond_change", [self._former_monitor, self._monitor, changed], self._on_conditions)
+        for monitor in self._monitors:
+            if monitor.unapplied and (params := monitor.change(self._schema, self._next_id)):
+                self._ask("monitor_cond_change", params, partial(self._on_conditions, monitor))
 
-    def _on_conditions(self, reply: Reply) -> None:
+    def _on_conditions(self, monitor: Monitor, reply: Reply) -> None:
         if reply.error is None:
-            if self._former_monitor is not None:
-                # No update has arrived under the new conditions, so the last transaction id belongs to the old ones. Forget it, so
-                # that a reconnection fetches all rows.
-                self._last_transaction, self._former_monitor = NO_TRANSACTION, None
-            self._conditions_in_flight = False
+            monitor.end_change()
         else:
             # The replica would lack rows, so reconnect. The new monitor request carries the conditions. If the server refuses that
             # request too, all rows are monitored.
@@ -541,8 +530,22 @@ class Replica:
 
 def _copy_of(schema: ModuleType, tables: Mapping[type[Table], Interest] | None) -> Copy:
     classes = tables_of(schema)
-    wanted = dict.fromkeys(classes, EVERYTHING) if tables is None else {each.__table__: how for each, how in tables.items()}
-    return Copy(schema.SCHEMA, classes, wanted)
+    if tables is None:
+        return Copy(schema.SCHEMA, classes, dict.fromkeys(classes, EVERYTHING))
+    return Copy(schema.SCHEMA, classes, {table.__table__: how for table, how in tables.items() if not _is_other(classes, table)})
+
+
+def _is_other(classes: Mapping[str, type[Table]], table: type[Table]) -> bool:
+    return classes.get(table.__table__, table) is not table
+
+
+def _other_monitors(schema: ModuleType, tables: Mapping[type[Table], Interest]) -> dict[type[Table], Monitor]:
+    classes, monitors = tables_of(schema), {}
+    for table, interest in tables.items():
+        if _is_other(classes, table):
+            copy = Copy(schema.SCHEMA, {table.__table__: table}, {table.__table__: interest})
+            monitors[table] = Monitor(copy, ["monid", schema.SCHEMA, table.__name__])
+    return monitors
 
 
 def _settle(pending: Pending, operations: list[Operation], reply: Reply, *, skipped: int) -> None:
