@@ -92,8 +92,14 @@ def scratch(module: ModuleType, rows: Iterable[Change] = ()) -> Local:
     try:
         database.apply((database.tables[row.table.__table__], row.uuid, row.new) for row in rows)
     except OvsdbError:
-        database = _empty(module)
-        fill_unchecked(database, rows)
+        return unchecked(module, rows)
+    return Local(database)
+
+
+def unchecked(module: ModuleType, rows: Iterable[Change]) -> Local:
+    """Like `scratch`, for a database that is only read. No constraint is checked."""
+    database = _empty(module)
+    fill_unchecked(database, rows)
     return Local(database)
 
 

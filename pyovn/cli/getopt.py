@@ -102,7 +102,7 @@ def require_one_pair(given: Sequence[str]) -> None:
     """Raise `OptionError` if the names of the given options have `nb` or `sb` twice."""
     for name in ("nb", "sb"):
         if given.count(name) > 1:
-            raise OptionError(f"--{name} is given more than once; only the databases of one node or availability zone can be examined")
+            raise OptionError(f"--{name} is given more than once; this command examines only one node or availability zone")
 
 
 def getopt(

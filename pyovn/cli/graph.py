@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from pyovn.cli.client import CommandError
+from pyovn.cli.ctl.grammar import TLS
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, Options
+from pyovn.cli.why.invocation import QuestionRun, names_zones
 from pyovn.core.printable import printable
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.database.versions import newer_release_in, note_on
@@ -22,11 +25,13 @@ from pyovn.ovsdb.store import Store
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Writer
+    from pyovn.cli.zones import ZoneNetwork
+    from pyovn.diagnostics.picture.picture import Picture
 
 NAME = "pyovn graph"
 PARTS = ("network", "hosts", "all")
 OPTIONS = (
-    Option("nb", "required", metavar="REMOTE|FILE", help="remotes of the northbound database, or its file"),
+    Option("nb", "required", metavar="REMOTE|FILE", help="remotes of the northbound database, its file, a directory or an archive"),
     Option(
         "sb",
         "required",
@@ -61,6 +66,27 @@ def examined(program: str, stores: Sequence[Store], err: Writer) -> str:
 def drawn(stores: Sequence[Store], options: Options, err: Writer, *, color: bool = False) -> str:
     """Draw the northbound database and, if there is a second store, the southbound one. Returns SVG with `--output`, else text."""
     problems = Finder(*stores).find(examined(NAME, stores, err))
-    diagram, wanted = picture(stores[0], stores[1] if stores[1:] else None, problems), wanted_part(options)
+    return rendered(picture(stores[0], stores[1] if stores[1:] else None, problems), options, color=color)
+
+
+def all_zones(call: QuestionRun, options: Options) -> ZoneNetwork | None:
+    """The network of all zones, if the options name several, a directory or an archive. Raises `OptionError`."""
+    given = [(name, value) for name in ("nb", "sb", *TLS) for value in options.all(name)]
+    if not names_zones(given, call.host):
+        return None
+    from pyovn.cli.zones import ZoneNetwork
+
+    try:
+        with call.errors():
+            call.take_options(given)
+            network = call.network()
+    except CommandError as error:
+        raise OptionError(str(error)) from None
+    assert isinstance(network, ZoneNetwork)
+    return network
+
+
+def rendered(diagram: Picture, options: Options, *, color: bool) -> str:
+    wanted = wanted_part(options)
     diagram = diagram if wanted == "all" else part(diagram, hosts=wanted == "hosts")
     return svg(draw(diagram), PICTURE) if "output" in options else text(diagram, color=color)

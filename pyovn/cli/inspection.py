@@ -13,6 +13,8 @@ from pyovn.cli.ctl.program import Program, takes
 from pyovn.cli.getopt import SHORT, OptionError, getopt, require_one_pair
 from pyovn.cli.nbctl import PROGRAM
 from pyovn.cli.nbctl.problems import NAMED_SOUTHBOUND
+from pyovn.cli.packages import reach_packages
+from pyovn.cli.why.invocation import QuestionRun, names_zones
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Writer
@@ -39,6 +41,7 @@ OPTIONS
   --fail-on-error     exit with 1 if there is an error; warnings do not count
 {_COMMON_HELP}
 
+For several zones, repeat --nb and --sb, or name a directory or an archive. The zones are also compared.
 Without --fail-on-error, the exit status is 0 if the database was examined, even if it has problems.
 """
 
@@ -60,9 +63,13 @@ The exit status is 1 if the commands would fail or would break a line of the fil
 """
 
 
-def problems(words: Sequence[str], env: Mapping[str, str], out: Writer, err: Writer, run_ctl: RunCtl) -> int:
-    """Run `pyovn problems`; returns the exit status."""
+def problems(
+    words: Sequence[str], env: Mapping[str, str], out: Writer, err: Writer, run_ctl: RunCtl, *, call: QuestionRun | None = None
+) -> int:
+    """Run `pyovn problems`; returns the exit status. `call` gives access to directories, archives and several zones."""
     try:
+        if call is not None and names_zones(_given(words)[0], call.host):
+            return min(call.run("pyovn problems", "fail-on-error", words, _problems_of_zones), 1)
         options, variables, operands = _parse(words)
         if "--help" in options:
             out.write(PROBLEMS_USAGE)
@@ -74,6 +81,18 @@ def problems(words: Sequence[str], env: Mapping[str, str], out: Writer, err: Wri
         return 1
     # Pass --dry-run so that nothing is written: otherwise any ovn-nbctl command creates a missing NB_Global row.
     return run_ctl(_named("pyovn problems"), ["--dry-run", *options, "problems"], {**env, **variables})
+
+
+def _problems_of_zones(call: QuestionRun) -> int:
+    if "help" in call.options:
+        call.out.write(PROBLEMS_USAGE)
+        return 0
+    if call.words:
+        raise OptionError(f"'{call.words[0]}' is not understood; use --help for usage")
+    reach_packages()
+    from pyovn.cli.zone_problems import problems_of_zones
+
+    return problems_of_zones(call)
 
 
 def preview(words: Sequence[str], env: Mapping[str, str], out: Writer, err: Writer, run_ctl: RunCtl) -> int:
@@ -90,10 +109,17 @@ def preview(words: Sequence[str], env: Mapping[str, str], out: Writer, err: Writ
     return run_ctl(_named("pyovn preview"), ["--preview", *options, *operands], {**env, **variables})
 
 
+def _known() -> dict[str, bool | None]:
+    return PROGRAM.options | global_options(_named("")) | takes("nb= sb=")
+
+
+def _given(words: Sequence[str]) -> tuple[list[tuple[str, str]], list[str]]:
+    return getopt(_known(), SHORT, words, stop_at_operand=True)
+
+
 def _parse(words: Sequence[str]) -> tuple[list[str], dict[str, str], list[str]]:
     """Split the command line into options for `ovn-nbctl`, the environment variable that replaces --sb, and the commands."""
-    known = PROGRAM.options | global_options(_named("")) | takes("nb= sb=")
-    given, operands = getopt(known, SHORT, words, stop_at_operand=True)
+    known, (given, operands) = _known(), _given(words)
     require_one_pair([name for name, _ in given])
     given = [("db" if name == "nb" else name, value) for name, value in given]
     options = [f"--{name}={value}" if value or known[name] else f"--{name}" for name, value in given if name != "sb"]

@@ -108,8 +108,10 @@ def options_in_order(
     return getopt(takes, {option.short: option.name for option in known}, arguments, stop_at_operand=stop_at_operand)
 
 
-def parse_options(arguments: Sequence[str], known: Sequence[Option], *, stop_at_operand: bool = False) -> Options:
-    """Parse a command line without the program's name; options and operands can be mixed unless `stop_at_operand`."""
+def parse_options(arguments: Sequence[str], known: Sequence[Option], *, stop_at_operand: bool = False, zones: bool = False) -> Options:
+    """Parse a command line without the program's name; options and operands can be mixed unless `stop_at_operand`. Only with
+    `zones` may `--nb` and `--sb` be repeated.
+    """
     given, operands = options_in_order(arguments, known, stop_at_operand=stop_at_operand)
-    require_one_pair([name for name, _ in given])
+    require_one_pair([] if zones else [name for name, _ in given])
     return Options({name: tuple(value for other, value in given if other == name) for name, _ in given}, tuple(operands))

@@ -39,21 +39,36 @@ def problems(nb: Rows, *, json: bool = False, fail_on_error: bool = False) -> st
     from pyovn.cli.packages import reach_packages
 
     reach_packages()
-    from json import dumps
+    from pyovn.cli.copies import selected, whole_tables
+    from pyovn.schemas import nb as northbound
 
-    found, has_hosts = _examine(nb, is_for_people=not json)
-    found.sort(key=lambda each: each.severity != ERROR)
+    rows = selected(nb.client, northbound, whole_tables(nb.client, northbound))
+    prefix = next((row.new.options.get("mac_prefix") for row in rows if isinstance(row.new, northbound.NBGlobal)), None)
+    hosts = southbound_rows(nb, prefix, HOSTS)
+    found = [*_of_this_host(nb), *examined(rows, hosts, nb.notes, is_for_people=not json)]
     errors = sum(each.severity == ERROR for each in found)
     if fail_on_error and errors:
         nb.failure = f"{errors} error{'s' if errors > 1 else ''} found"
-    if not json:
+    return report(found, has_hosts=bool(hosts), is_json=json)
+
+
+def report(found: list[Finding], *, has_hosts: bool, is_json: bool) -> str:
+    """The output of the command."""
+    from json import dumps
+
+    found = sorted(found, key=lambda each: each.severity != ERROR)
+    if not is_json:
         return _summary(found)
-    report = {"errors": errors, "warnings": len(found) - errors, "hosts_examined": has_hosts, "problems": [vars(each) for each in found]}
-    return dumps(report, indent=2) + "\n"
+    errors = sum(each.severity == ERROR for each in found)
+    counts = {"errors": errors, "warnings": len(found) - errors, "hosts_examined": has_hosts}
+    return dumps({**counts, "problems": [vars(each) for each in found]}, indent=2) + "\n"
 
 
 class Finding:
     """One entry of the output. Its attributes are the keys of the JSON."""
+
+    zone = ""
+    """Set only if several availability zones are examined."""
 
     def __init__(self, text: str, problem: Problem | None = None) -> None:
         self.severity = WARNING if problem and problem.is_idle else ERROR
@@ -63,10 +78,14 @@ class Finding:
         self.uuid = (problem.uuid or None) if problem else None
         self.fix = (problem.remedy or None) if problem else None
 
+    def in_zone(self, zone: str) -> Finding:
+        self.zone = zone
+        return self
 
-def _examine(nb: Rows, *, is_for_people: bool) -> tuple[list[Finding], bool]:
-    """All findings, and whether the southbound database's rows of the hosts were examined too."""
-    from pyovn.cli.copies import scratch, selected, whole_tables
+
+def examined(rows: list[Change], southbound_changes: list[Change], notes: list[str], *, is_for_people: bool) -> list[Finding]:
+    """The findings for the rows of a northbound database, and for those of the southbound tables `HOSTS`, if there are any."""
+    from pyovn.cli.copies import scratch
     from pyovn.core.printable import printable
     from pyovn.diagnostics.database.fetch import fetch_in
     from pyovn.diagnostics.database.versions import newer_release_in, note_on
@@ -77,18 +96,16 @@ def _examine(nb: Rows, *, is_for_people: bool) -> tuple[list[Finding], bool]:
     from pyovn.schemas import nb as northbound
     from pyovn.schemas import sb as southbound
 
-    rows = selected(nb.client, northbound, whole_tables(nb.client, northbound))
     copy = scratch(northbound, rows)
     root = next(iter(copy.rows(northbound.NBGlobal).values()), None)
     # Read the problems that hosts have reported before ovn-northd runs on the copy. It has no Chassis rows, and would remove them.
     reported, left_out = (root.external_ids.get(key, "") if root else "" for key in ("ovn-problems", "ovn-left-out"))
-    southbound_changes = southbound_rows(nb, root.options.get("mac_prefix") if root else None, HOSTS)
     other_problems = shown([*rows, *southbound_changes])
     northd = Northd(copy, scratch(southbound))
     northd.tick(0.0)
     hosts = scratch(southbound, (row for row in southbound_changes if row.table in (southbound.Chassis, southbound.Encap, Origin)))
     if release := newer_release_in((fetch_in(copy), fetch_in(hosts))):
-        nb.notes.append(printable(note_on(release)))
+        notes.append(printable(note_on(release)))
 
     def findings(some: Iterable[Problem]) -> list[Finding]:
         safe = list(with_owners_fixes(in_release(some, release), copy, hosts))
@@ -99,7 +116,7 @@ def _examine(nb: Rows, *, is_for_people: bool) -> tuple[list[Finding], bool]:
     if not southbound_changes:
         found += (Finding(f"Chassis {fact}") for fact in reported.splitlines())
     found += findings(other_problems)
-    return [*_of_this_host(nb), *found], bool(southbound_changes)
+    return found
 
 
 def _of_this_host(nb: Rows) -> list[Finding]:
@@ -126,20 +143,22 @@ def _summary(found: list[Finding]) -> str:
         groups.setdefault((each.severity, each.table, pattern), []).append(each)
     lines = []
     for first, *others in groups.values():
-        lines.append(_lines(first.text, first.fix))
+        lines.append(_lines(first))
         if len(others) < MAX_ALIKE:
-            lines += (_lines(each.text, each.fix) for each in others)
+            lines += map(_lines, others)
         else:
-            rows = some_of(list(dict.fromkeys(each.row or "" for each in others)), MAX_ALIKE)
+            names = (f"{each.row or ''} in zone {each.zone}".lstrip() if each.zone else each.row or "" for each in others)
+            rows = some_of(list(dict.fromkeys(names)), MAX_ALIKE)
             lines.append(f"    # {len(others):,} more like this: {printable(rows)}; --json lists each\n")
     return "".join(lines)
 
 
-def _lines(text: str, fix: str | None) -> str:
+def _lines(finding: Finding) -> str:
     """A problem, and below it the command that fixes it."""
     from pyovn.core.printable import printable
 
-    return f"{printable(text)}\n" + (f"    {printable(fix)}\n" if fix else "")
+    text = f"zone {finding.zone}: {finding.text}" if finding.zone else finding.text
+    return f"{printable(text)}\n" + (f"    {printable(finding.fix)}\n" if finding.fix else "")
 
 
 def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -> list[Change]:

@@ -76,9 +76,14 @@ def _why(call: QuestionRun) -> int:
         raise CommandError("a source and a destination are required, for example: pyovn why vm1 vm2 tcp/443")
     if "pipeline" in options and "no-hosts" in options:
         raise CommandError("--pipeline needs the hosts of a southbound database")
+    if call.bundle:
+        return _across_zones(call, words)
     interfaces = [] if "no-hosts" in options else _interfaces(call)
-    if options.keys() & {"history", "backup"}:
-        return _history(call, words, interfaces)
+    return (_history if options.keys() & {"history", "backup"} else _in_one_zone)(call, words, interfaces)
+
+
+def _in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> int:
+    options = call.options
     request = "" if options.keys() & {"direct", "pipeline", "outside"} else _request(call, words, interfaces)
     reply = request and call.host.ask_compiler(request)
     result = value_at(reply)[0] if reply else None
@@ -116,6 +121,17 @@ def _why(call: QuestionRun) -> int:
         result = pair or result or about_groups(network, words, options)
     call.out.write(result[1].removeprefix(verdict))
     return int(result[0])
+
+
+def _across_zones(call: QuestionRun, words: list[str]) -> int:
+    if call.options.keys() & {"history", "backup"}:
+        raise CommandError("--history needs the files of one zone, not a directory, an archive or several zones")
+    reach_packages()
+    from pyovn.cli.why.across_zones import reply_across_zones
+
+    status, output = reply_across_zones(call, words)
+    call.out.write(output)
+    return status
 
 
 def _history(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> int:

@@ -11,6 +11,7 @@ from pyovn.cli.why.invocation import NO, NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, W
 from pyovn.cli.why.readable import readable_table
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_lines
+from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import typed
 from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.network import view
@@ -71,6 +72,8 @@ def _check(call: QuestionRun) -> int:
     report = CheckReport(call, parse_expectations(call.words[0], call.host.read(call.words[0])))
     if "watch" not in call.options:
         return report.update(call.network())
+    if call.bundle:
+        raise CommandError("--watch needs the database servers of one zone")
     if any(is_file(call.remote(database)) for database in (NORTHBOUND, SOUTHBOUND)):
         raise CommandError("--watch needs database servers, not files")
     while True:
@@ -136,6 +139,7 @@ class CheckReport:
         """Check, and print the results that are new; returns the exit status."""
         options, before = self._call.options, self.results
         self.results = [check(network, each, "no-hosts" not in options, "well-behaved" in options) for each in self._expectations]
+        self.results = [replace(each, example=each.example and self._call.localized(each.example)) for each in self.results]
         news = [new for at, new in enumerate(self.results) if not before or _gist(before[at]) != _gist(new)]
         holding = sum(each.result == OK for each in self.results)
         if news and "json" in options:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable, advice_for
 from pyovn.cli.ctl.grammar import MAX_TIMEOUT_S, TLS
 from pyovn.cli.ctl.program import takes
-from pyovn.cli.getopt import SHORT, getopt, require_one_pair
+from pyovn.cli.getopt import SHORT, getopt
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.tls_variable import tls_words
 from pyovn.cli.why.servers import ServedDatabase
@@ -19,11 +19,14 @@ if TYPE_CHECKING:
     from types import ModuleType
 
     from pyovn.cli.client import Client, Connect, Writer
+    from pyovn.cli.zones import ZoneNetwork, Zones
     from pyovn.diagnostics.database.fetch import Fetch
     from pyovn.diagnostics.doctor.system import System
+    from pyovn.diagnostics.explain.result import Answer
     from pyovn.diagnostics.network.outside_model import Outside
     from pyovn.diagnostics.network.view import ReadNetwork
     from pyovn.diagnostics.policy.preview import Preview
+    from pyovn.diagnostics.zones.catalog import Source
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.client.local import Local
     from pyovn.ovsdb.engine.database import Database
@@ -39,7 +42,8 @@ OPTIONS_HELP = """\
   --json              print the answer as JSON
   --no-hosts          check only the logical network, as if every port had a working host
   --nb=REMOTE|FILE    the northbound database (default: $OVN_NB_DB, or this machine's);
-                      a file without --sb is compiled here, and implies --no-hosts
+                      a file without --sb is compiled here, and implies --no-hosts.
+                      For several zones, repeat --nb and --sb, or name a directory or an archive
   --sb=REMOTE|FILE    the southbound database (default: $OVN_SB_DB, or this machine's)
   --outside=FILE      facts about physical routers, machines and guests; see `pyovn outside`
   --no-leader-only    accept any cluster member, not just the leader
@@ -66,6 +70,16 @@ class HostAccess:
         """The database of this name in a file, in the file's own schema, and the file's records. Raises `CommandError`."""
         raise CommandError(f"{name}: this invocation of the command has no access to files")
 
+    def is_bundle(self, name: str) -> bool:
+        """Whether this is a directory or an archive."""
+        return False
+
+    def sources(self, schema: ModuleType, name: str, note: Callable[[str], None]) -> list[Source]:
+        """The databases in a file, directory or archive. Raises `CommandError`."""
+        from pyovn.diagnostics.zones.catalog import LoadedSource
+
+        return [LoadedSource(name, schema.SCHEMA, self.database(schema, name).take_changes())]
+
     def progress(self, text: str) -> None:
         """Show the state of a long task on a terminal. The empty text erases it."""
 
@@ -90,6 +104,44 @@ class HostAccess:
         return None
 
 
+def names_zones(given: Sequence[tuple[str, str]], host: HostAccess) -> bool:
+    """Whether the options of a command line name more than one pair of databases, a directory or an archive."""
+    northbound, southbound = ({value for name, value in given if name == option} for option in ("nb", "sb"))
+    return len(northbound) > 1 or len(southbound) > 1 or any(is_file(name) and host.is_bundle(name) for name in northbound | southbound)
+
+
+class _Unmarked:
+    """A `Writer` that restores the names which were made unique to join several zones."""
+
+    def __init__(self, writer: Writer) -> None:
+        self._writer = writer
+
+    def write(self, text: str, /) -> None:
+        from pyovn.diagnostics.zones.join import unmarked
+
+        self._writer.write(unmarked(text))
+
+
+class _Errors:
+    def __init__(self, call: QuestionRun) -> None:
+        self._call = call
+
+    def __enter__(self) -> None: ...
+
+    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
+        self._call.close()
+        if isinstance(error, CommandError | Unclear | ServerError):
+            reason = str(error)
+        elif isinstance(error, Unreachable):
+            reason = f"{error.remote}: database connection failed ({error})"
+            reason += "".join(f"; {text}" for _, _, text in error.log) + advice_for(error.remote)
+        elif isinstance(error, TimedOut):
+            reason = "the database did not answer in time"
+        else:
+            return
+        raise CommandError(printable(reason)) from None
+
+
 class QuestionRun:
     """One run of `pyovn why` or `pyovn check`, with its options and database connections."""
 
@@ -97,6 +149,10 @@ class QuestionRun:
         self.env, self.out, self.err, self._connect, self.host = env, out, err, connect, host or HostAccess()
         self.options: dict[str, str] = {}
         self.words: list[str] = []
+        self.bundle: list[tuple[str, str]] = []
+        """The options `--nb` and `--sb`, if they name more than one pair of databases, a directory or an archive."""
+        self.localized: Callable[[Answer], Answer] = lambda answer: answer
+        """Adds the availability zones to an answer about the result of `network`."""
         self._clients: list[Client] = []
         self._files: dict[ModuleType, Local] = {}
         self._copy: Preview | None = None
@@ -105,25 +161,22 @@ class QuestionRun:
     def run(self, name: str, options: str, argv: Sequence[str], command: Callable[[QuestionRun], int]) -> int:
         """Parse a command line that has these options besides the common ones, and carry it out; returns the exit status."""
         try:
-            self._parse(takes(f"{OPTIONS} {options}"), [*tls_words(self.env), *argv])
-            return command(self)
-        except (CommandError, Unclear, ServerError) as error:
-            reason = str(error)
-        except Unreachable as error:
-            reason = f"{error.remote}: database connection failed ({error})"
-            reason += "".join(f"; {text}" for _, _, text in error.log) + advice_for(error.remote)
-        except TimedOut:
-            reason = "the database did not answer in time"
-        finally:
-            self.close()
-        self.err.write(f"{name}: {printable(reason)}\n")
+            with self.errors():
+                given, self.words = getopt(takes(f"{OPTIONS} {options}"), SHORT, [*tls_words(self.env), *argv])
+                self.take_options(given)
+                return command(self)
+        except CommandError as error:
+            self.err.write(f"{name}: {error}\n")
         return WRONG
 
-    def _parse(self, known: dict[str, bool | None], argv: list[str]) -> None:
-        given, self.words = getopt(known, SHORT, argv)
-        require_one_pair([name for name, _ in given])
+    def errors(self) -> _Errors:
+        """A context that closes the connections, and turns each error into a `CommandError` with one printable line."""
+        return _Errors(self)
+
+    def take_options(self, given: list[tuple[str, str]]) -> None:
         self.options = dict(given)
-        if self._is_compiled_here():
+        self.bundle = [each for each in given if each[0] in ("nb", "sb")] if names_zones(given, self.host) else []
+        if self._is_compiled_here() and not self.bundle:
             self.options["no-hosts"] = ""
 
     def seconds(self, option: str) -> int:
@@ -150,8 +203,12 @@ class QuestionRun:
         while self._clients:
             self._clients.pop().close()
 
-    def network(self) -> ReadNetwork:
-        """The network model, read from the northbound and southbound databases or their files."""
+    def network(self, ends: Sequence[str] = (), ask: Callable[[ZoneNetwork], object] = id) -> ReadNetwork:
+        """The network model, read from the northbound and southbound databases or their files. With the two ends of a question and a
+        function that asks it, only the availability zones that it needs are loaded.
+        """
+        if self.bundle:
+            return self.checked(self._of_zones(ends, ask))
         from pyovn.diagnostics.database.fetch import typed
         from pyovn.diagnostics.network.view import ReadNetwork
 
@@ -161,6 +218,35 @@ class QuestionRun:
         servers = {database: self.open(database) for database in both if not is_file(self.remote(database))}
         fetches = (typed(servers[database].fetch) if database in servers else self._of_file(database) for database in both)
         return self.checked(ReadNetwork(*fetches, outside=self.outside()))
+
+    def zones(self) -> Zones:
+        """The zones in the files, directories, archives and servers of the command line."""
+        reach_packages()
+        from pyovn.cli.copies import selected, whole_tables
+        from pyovn.cli.zones import Zones
+        from pyovn.diagnostics.zones.catalog import LoadedSource
+        from pyovn.schemas import nb, sb
+
+        sources: list[Source] = []
+        for option, name in dict.fromkeys(self.bundle):
+            module = nb if option == "nb" else sb
+            if is_file(name):
+                sources += self.host.sources(module, name, self.note)
+            else:
+                client = self.open(module.SCHEMA, name).client
+                sources.append(LoadedSource(name, module.SCHEMA, selected(client, module, whole_tables(client, module))))
+        return Zones(sources, self.note, self.host.progress)
+
+    def _of_zones(self, ends: Sequence[str], ask: Callable[[ZoneNetwork], object]) -> ReadNetwork:
+        network = self.zones().network_for(ends, ask, on_hosts="no-hosts" not in self.options, outside=self.outside())
+        if not network.on_hosts:
+            self.options["no-hosts"] = ""
+        self.out, self.err, self.localized = _Unmarked(self.out), _Unmarked(self.err), network.localized
+        return network
+
+    def note(self, text: str) -> None:
+        self.host.progress("")
+        self.err.write(printable(f"pyovn: note: {text}") + "\n")
 
     def outside(self) -> Outside:
         """The user's entries for the model of the outside."""
@@ -182,7 +268,7 @@ class QuestionRun:
 
         require_one_network(network.northbound.fetch, network.southbound.fetch)
         if network.newer_release:
-            self.err.write(printable(f"pyovn: note: {note_on(network.newer_release)}") + "\n")
+            self.note(note_on(network.newer_release))
         if "outside" in self.options:
             from pyovn.diagnostics.outside.file import unused_entries
 

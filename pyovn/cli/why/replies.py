@@ -104,6 +104,13 @@ def _tested(
     return tried(decision, preview, ask, on_hosts="no-hosts" not in options, max_steps=max_steps, max_names=max_names)
 
 
+def reply_for(
+    network: ReadNetwork, found: Answer, options: Collection[str], amend: Callable[[Answer], Answer] = lambda decision: decision
+) -> Reply:
+    found = amend(found if "json" in options else readable_answer(network, found, everything="all" in options))
+    return Reply(_status(found.verdict), as_json(found) if "json" in options else as_text(answer_lines(found)))
+
+
 def about_pair(
     network: ReadNetwork,
     words: Sequence[str],
@@ -119,8 +126,7 @@ def about_pair(
     """
 
     def reply(found: Answer) -> Reply:
-        found = amend(found if "json" in options else readable_answer(network, found, everything="all" in options))
-        return Reply(_status(found.verdict), as_json(found) if "json" in options else as_text(answer_lines(found)))
+        return reply_for(network, found, options, amend)
 
     interfaces = typed_rows(vswitch.Interface, local_rows)
     decision = answer_to(network, words, options, interfaces, may_use_twin=copy is not None)
@@ -140,7 +146,9 @@ def about_pair(
     return reply(tested)
 
 
-def about_groups(network: ReadNetwork, words: Sequence[str], options: Collection[str]) -> tuple[int, str]:
+def about_groups(
+    network: ReadNetwork, words: Sequence[str], options: Collection[str], amend: Callable[[Answer], Answer] = lambda example: example
+) -> tuple[int, str]:
     """Answer a question about groups with a table of the pairs that can reach each other. Returns (exit status, output)."""
     from pyovn.diagnostics.explain.listing import table_of
     from pyovn.diagnostics.explain.survey import SurveyTerms
@@ -148,6 +156,7 @@ def about_groups(network: ReadNetwork, words: Sequence[str], options: Collection
     if "pipeline" in options:
         raise Unclear("--pipeline needs two single endpoints and one kind of packet")
     table = table_of(network, words[0], words[1], SurveyTerms(traffic_of(words[2:]), "no-hosts" not in options, by_aliases=True))
+    table = replace(table, example=table.example and amend(table.example))
     lines = table_lines(
         table if "json" in options else readable_table(network, table), everything="all" in options, packets="packets" in options
     )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 
 from pyovn.core.listing import counted, some_of
@@ -74,13 +75,15 @@ def example_lines(answer: Answer) -> Iterator[str]:
 
 def _details(answer: Answer) -> Iterator[str]:
     is_mirrored = [(hop.kind, hop.name) for hop in answer.back] == [(hop.kind, hop.name) for hop in reversed(answer.way)]
+    notes = (note for note in answer.notes if note not in answer.incomplete)
     parts = {
-        "path": [" → ".join(map(_place, answer.way))],
-        "back": [] if is_mirrored else [" → ".join(map(_place, answer.back))],
+        "path": [_path(answer.way)],
+        "back": [] if is_mirrored else [_path(answer.back)],
         "hosts": answer.pipeline,
         "row": [f"{answer.row.table} {answer.row.name}, column {answer.row.column}"]
         if answer.row and (answer.advice or not answer.owner)
         else [],
+        "zone": [answer.zone],
         "packet": [answer.packet],
         "owner": answer.owner,
         "passes": [answer.passes],
@@ -91,10 +94,21 @@ def _details(answer: Answer) -> Iterator[str]:
         "closes": answer.closes,
         "missing": [f"{fact} (see `pyovn outside`)" for fact in answer.missing],
         "depends": answer.depends,
-        "note": answer.notes,
+        "note": [*(f"the path is incomplete: {gap}" for gap in answer.incomplete), *notes],
     }
     for title, lines in parts.items():
         yield from (f"  {'' if number else f'{title}:':8} {line}" for number, line in enumerate(lines) if line)
+
+
+def _path(hops: tuple[Hop, ...]) -> str:
+    """A path names each further zone that it enters. A switch that leads there is named once."""
+    places = list(map(_place, hops[:1]))
+    for before, hop in pairwise(hops):
+        if before.zone and hop.zone and before.zone != hop.zone:
+            places += [f"zone {hop.zone}"] if before.name == hop.name else [f"zone {hop.zone}", _place(hop)]
+        else:
+            places.append(_place(hop))
+    return " → ".join(places)
 
 
 def _place(hop: Hop) -> str:

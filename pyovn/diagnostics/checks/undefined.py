@@ -9,7 +9,7 @@ from pyovn.catalogue.evidence import Evidence, Fate, doubt
 from pyovn.catalogue.upstream import Difference, runs_upstream
 from pyovn.diagnostics.checks.contested import contested_addresses
 from pyovn.diagnostics.database.fetch import present
-from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.database.ports import GAP, JOINED, LogicalPort
 from pyovn.diagnostics.network.stages import ACL_EVAL, stage_named
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import place
@@ -38,7 +38,7 @@ _NEXT_HOP = re.compile(r"(?:xx)?reg0 = (?:ip[46]\.dst, outport = )?")
 
 
 def undefined_outcomes(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
-    for find in (contested_addresses, _ties, _contested_ports, _not_interconnected, _undefined_losses):
+    for find in (contested_addresses, _ties, _contested_ports, _not_interconnected, _leaving_zones, _undefined_losses):
         yield from find(network, journey)
 
 
@@ -94,13 +94,21 @@ def _subport_with_same_tag(network: ReadNetwork, port: LogicalPort) -> str:
     return min(set(twins) - {port.name}, default="")
 
 
+def _leaving_zones(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+    """Report the packets that come from or go to a zone which is not among several given ones."""
+    for step in journey.steps:
+        for port in map(network.port_at, (step.fields[INPORT], step.fields[OUTPORT])):
+            if port is not None and GAP in port.options:
+                yield doubt(port.options[GAP], step.boxes, fate=Fate.AT_RISK)
+
+
 def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     """Report hosts without `ovn-is-interconn` that exchange packets with another availability zone. Only pyovn's ovn-controller gives
     them the tunnels.
     """
-    steps = [each for each in journey.steps if not each.datapath.is_router and network.remote_ports(each.datapath.uuid)]
+    steps = [each for each in journey.steps if not each.datapath.is_router and network.ports(each.datapath.uuid, "remote")]
     ends = ((step, network.port_at(step.fields[at])) for step in steps for at in (INPORT, OUTPORT))
-    crossing = [box for step, port in ends if port and port.kind == "remote" for box in step.boxes]
+    crossing = [box for step, port in ends if port and port.kind in ("remote", JOINED) for box in step.boxes]
     if crossing:
         for step in steps:
             for host, boxes in cases(step.fields[HOST], intersect(step.boxes, crossing)):

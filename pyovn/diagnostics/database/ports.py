@@ -7,6 +7,13 @@ from collections.abc import Mapping
 from pyovn.core.value import Value
 from pyovn.schemas import sb
 
+HOME, GAP = "pyovn:home", "pyovn:gap"
+"""If several zones are examined together, each remote port has one of these options: the name of the real port, or a sentence that says
+why packets cannot be followed there.
+"""
+JOINED = "joined"
+"""The kind of a remote port that has a `HOME`."""
+
 
 class Datapath(Value, frozen=True, eq=False):
     """A logical switch or router."""
@@ -45,5 +52,6 @@ def named_datapath(uuid: str, key: int, ids: Mapping[str, str]) -> Datapath:
 
 
 def port_of(row: sb.PortBinding, addresses: tuple[str, ...]) -> LogicalPort:
-    identity = row.uuid, row.logical_port, row.external_ids.get("name", ""), row.type, row.tunnel_key, row.datapath
+    kind = JOINED if HOME in row.options and row.type == "remote" else row.type
+    identity = row.uuid, row.logical_port, row.external_ids.get("name", ""), kind, row.tunnel_key, row.datapath
     return LogicalPort(*identity, row.options, row.port_security, row.chassis or "", addresses)

@@ -9,7 +9,7 @@ from pyovn.core.listing import some_of
 from pyovn.diagnostics.clouds.cloud import Rank
 from pyovn.diagnostics.clouds.known import CLOUDS
 from pyovn.diagnostics.database.memory import remembered
-from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.database.ports import JOINED, LogicalPort
 from pyovn.diagnostics.endpoints.names import (
     Candidate,
     addresses_of_record,
@@ -116,7 +116,7 @@ def candidates(network: ReadNetwork, text: str) -> list[Candidate]:
         found = list(own_groups(network, text))
     elif text and "," not in text:
         named = [*map(network.port, sorted(ports_by_machine(network).get(text, ()))), *_ports_in_dns(network, text.lower())]
-        found = [Candidate(Rank.NAME, port.name, port=port) for port in named if port]
+        found = [Candidate(Rank.NAME, port.name, port=port) for port in named if port and port.kind != JOINED]
         for search in (ports_with_alias, own_groups, cloud_groups, cloud_addresses):
             found += search(network, text)
     else:
@@ -297,6 +297,8 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
         return Unclear(
             f"{text} is not in the southbound database; is ovn-northd running? `pyovn problems` shows whether it skipped the port"
         )
+    if in_zones := sorted(row.name for row in rows if row.type in MACHINES and row.name.startswith(f"{text}.")):
+        return Unclear(f"there is no port, VM or address {text}; did you mean {' or '.join(in_zones[:3])}?")
     if router := network.northbound.named(nb.LogicalRouter, text):
         ports = network.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)
         return Unclear(f"{text} is a router; name one of its ports: {some_of(sorted(row.name for row in ports))}")
@@ -310,5 +312,5 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
     advice = f"did you mean {' or '.join(near)}?" if near else "`pyovn graph` shows the names"
     if any(row.type == "remote" for row in rows):
         advice += " " if near else ". "
-        advice += "If it is in another availability zone or on another Kubernetes node, use the databases there"
+        advice += "If it is in another availability zone or on another Kubernetes node, add the databases there with --nb"
     return Unclear(f"there is no port, VM or address {text}; {advice}")

@@ -110,8 +110,9 @@ def own_groups(network: ReadNetwork, text: str) -> Iterator[Candidate]:
         word = f"switch:{name if len(switches) == 1 else switch.northbound}"
         yield Candidate(Rank.ID if is_id else Rank.NAME, word, switch=switch.uuid)
     name = text.removeprefix("@")
-    if row := network.northbound.named(nb.PortGroup, name):
-        names = [each.name for each in network.northbound.among(nb.LogicalSwitchPort, "_uuid", row.ports, columns="name")]
+    if rows := network.northbound.where(nb.PortGroup, "name", name):
+        members = [uuid for row in rows for uuid in row.ports]
+        names = [each.name for each in network.northbound.among(nb.LogicalSwitchPort, "_uuid", members, columns="name")]
         yield Candidate(Rank.ID if owner_of(name, {}) else Rank.NAME, f"@{name}", members=tuple(vm_ports(network, names)))
 
 

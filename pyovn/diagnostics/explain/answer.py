@@ -37,6 +37,7 @@ from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import as_ovn_sees
 from pyovn.diagnostics.outside.machines import ways_in
+from pyovn.diagnostics.outside.zones import gaps
 from pyovn.diagnostics.reach.parties import Party, member_of
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, TARGET, Box
 from pyovn.diagnostics.reach.traffic import BadTraffic, parse_traffic
@@ -153,7 +154,8 @@ def explain(question: Question) -> Answer:
     question = _by_best_entry([replace(question, goal=goal, entry=entry) for entry in entries or (None,)])
     attempts = _sent(question)
     answer = _by_flows(question, [Path(each, list(causes(each))) for each in attempts])
-    return _verified(attempts, answer)
+    ends = (port for attempt in attempts for leg in attempt.legs for port in (leg.port, leg.departed if leg.arrived else None))
+    return _verified(attempts, replace(answer, incomplete=gaps(network, ends)))
 
 
 class Path(NamedTuple):

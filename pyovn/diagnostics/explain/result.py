@@ -28,6 +28,8 @@ class Hop(Value, frozen=True):
     """The port by which the packet leaves. Empty where the path ends."""
     uuid: str = ""
     """The UUID of the northbound row, for a switch or router."""
+    zone: str = ""
+    """The availability zone of a switch or router, if several zones were given."""
 
 
 class Verdict(Enum):
@@ -93,6 +95,10 @@ class Answer(Value, frozen=True):
     """For a *yes*, whether it holds for every backend and route. None if that is unknown for some, and none is known to fail."""
     unchecked: str = ""
     """For a *yes*, a line about the hosts of the path for which nothing shows that they are alive."""
+    incomplete: tuple[str, ...] = ()
+    """A sentence for each availability zone that the path passes, and whose databases were not given."""
+    zone: str = ""
+    """If several availability zones were given, the one that has the row and needs the fix."""
     awaits_twin: bool = False
     """Whether the twin could decide the answer, but was not allowed to run. Not in the JSON output."""
 

@@ -18,7 +18,7 @@ from pyovn.diagnostics.network.view import OUTWARD, ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import bridged_sender, node_of
 from pyovn.diagnostics.outside.machines import beside_stated_router, is_on_internet, stated_ports, uplinks_of, ways_in
 from pyovn.diagnostics.outside.places import exits_toward
-from pyovn.diagnostics.outside.zones import ports_toward_zone
+from pyovn.diagnostics.outside.zones import gaps, ports_toward_zone
 from pyovn.diagnostics.reach.parties import Party, PartyMember, member_of
 from pyovn.diagnostics.reach.passage import Passage
 from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, SOURCE_PORT, TARGET, Box, divide, intersect, subtract, tidy, to_others
@@ -130,12 +130,11 @@ class Reachability:
         copy.at_risk = subtract(self.at_risk, passing)
         return copy
 
-    def crosses_zones(self) -> bool:
-        """Whether some of the traffic comes from or goes to another availability zone."""
+    def gaps(self) -> tuple[str, ...]:
+        """A sentence for each availability zone that some of the traffic passes, and whose databases were not given."""
         numbers = {each.fields[OUTPORT] for passage in self.passages for each in passage.arrivals}
         numbers |= {passage.context.sender.port for passage in self.passages}
-        ports = (self._network.port_at(number) for number in numbers if isinstance(number, int))
-        return any(port and port.kind == "remote" for port in ports)
+        return gaps(self._network, map(self._network.port_at, numbers))
 
     def landings(self) -> Iterator[tuple[Landing, list[Box]]]:
         """The ports that receive the traffic for targets without a port of their own, such as VIPs, each with its packets. Traffic that

@@ -25,7 +25,9 @@ KEPT_VIEWS = 16
 class View:
     """The picture of the network in a northbound and a southbound database. Without a southbound database, there are no hosts."""
 
-    def __init__(self, northbound: Store, southbound: Store | None, *, is_live: bool = True) -> None:
+    def __init__(self, northbound: Store, southbound: Store | None, *, is_live: bool = True, drawn: Picture | None = None) -> None:
+        """`drawn` is the picture, if the databases never change and it has already been made."""
+        self._drawn = drawn
         self.picture = Picture((), ())
         self.number = 0
         """The version number, which is incremented whenever the picture changes."""
@@ -46,12 +48,15 @@ class View:
     def look(self) -> int:
         """Rebuild the picture if the databases have changed, and return its version number."""
         connected = [store.connected for store in self.stores]
-        if self._finder.read_changes() or connected != self._connected:
-            current = picture(self.northbound, self.southbound, self._finder.find(newer_release_in(map(fetch_in, self.stores))))
+        if (not self._drawn and self._finder.read_changes()) or connected != self._connected:
+            current = self._drawn or self._draw()
             if current != self.picture or connected != self._connected:
                 self.number, self.picture, self._connected = self.number + 1, current, connected
                 self._parts, self._index, self._states = Parts(current), None, {}
         return self.number
+
+    def _draw(self) -> Picture:
+        return picture(self.northbound, self.southbound, self._finder.find(newer_release_in(map(fetch_in, self.stores))))
 
     def is_connected(self) -> bool:
         """Whether the rows of all databases are up to date."""
@@ -80,7 +85,8 @@ class View:
         """An answer of `pyovn why` with the boxes on its path, as JSON."""
         way = [{"title": hop.name, "kind": hop.kind, "host": hop.host} for hop in result.way]
         last = [] if result.reached else self._places(result.back or result.way)
-        notes = [note for note in (*result.advice, *result.notes, result.unchecked) if note]
+        zone = f"the row is in zone {result.zone}" if result.zone else ""
+        notes = [note for note in dict.fromkeys((zone, *result.advice, *result.incomplete, *result.notes, result.unchecked)) if note]
         return json.dumps({
             "reached": result.reached, "sentence": result.sentence, "way": way, "places": self._places(result.way),
             "back": self._places(result.back),

@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.memory import remembered
-from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.database.ports import HOME, LogicalPort
 from pyovn.diagnostics.network.addresses import addresses_in, parse_address
 from pyovn.diagnostics.network.view import PAIRED, ReadNetwork
 from pyovn.schemas import nb, sb
@@ -15,13 +15,16 @@ from pyovn.schemas.sb_settings import PortOptions
 
 @remembered
 def links(network: ReadNetwork) -> dict[str, set[str]]:
-    """Maps each datapath to its directly linked datapaths."""
-    rows = network.southbound.among(sb.PortBinding, "type", ("patch", "l3gateway"), columns="logical_port datapath options")
+    """Maps each datapath to its directly linked datapaths. The zones' copies of a switch count as linked."""
+    rows = network.southbound.among(sb.PortBinding, "type", (*PAIRED, "remote"), columns="logical_port datapath options")
     datapath_of = {row.logical_port: row.datapath for row in rows}
     linked: dict[str, set[str]] = {}
     for row in rows:
         if PortOptions.peer(row.options) in datapath_of:
             linked.setdefault(row.datapath, set()).add(datapath_of[PortOptions.peer(row.options)])
+        elif home := network.port(row.options.get(HOME, "")):
+            linked.setdefault(row.datapath, set()).add(home.datapath)
+            linked.setdefault(home.datapath, set()).add(row.datapath)
     return linked
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from pyovn.diagnostics.database.fetch import Fetch, present
 from pyovn.diagnostics.database.memory import ResultCache, RowListCache, remembered
-from pyovn.diagnostics.database.ports import Datapath, LogicalPort, named_datapath, port_of
+from pyovn.diagnostics.database.ports import HOME, JOINED, Datapath, LogicalPort, named_datapath, port_of
 from pyovn.diagnostics.database.rows import MANY, FetchedRows
 from pyovn.diagnostics.database.versions import newer_release_in
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, parse_address
@@ -135,6 +135,8 @@ class ReadNetwork:
         """A measure of work: the number of flows tried, with more weight for packet sets that consist of many `Box`es."""
         self.unreadable_tests = 0
         """How often packets have been tested against a text that does not parse."""
+        self.remote_exits: set[str] = set()
+        """The remote ports whose zones an answer lacks: unicast packets have been followed to them, or may come from them."""
         self.chores: list[Callable[[], None]] = []
         """Functions to call periodically during a long analysis, for example to answer the servers' inactivity probes."""
         self._paused_at = 0
@@ -240,6 +242,9 @@ class ReadNetwork:
             addresses += [(port, address) for address in addresses_in(port.addresses)]
             if not addresses_in(port.addresses) and port.datapath not in joined and not self.datapath(port.datapath).is_router:
                 joined.append(port.datapath)
+        for home in () if addresses else self.homes(switch).values():
+            if router := self.peer(home):
+                addresses += [(router, address) for address in addresses_in(router.addresses)]
         return sorted(addresses, key=lambda each: each[1].ip)
 
     def localnets(self, datapath: str) -> list[LogicalPort]:
@@ -247,8 +252,17 @@ class ReadNetwork:
         return self.ports(datapath, "localnet")
 
     def remote_ports(self, datapath: str) -> list[LogicalPort]:
-        """The ports of a datapath that belong to other availability zones."""
-        return self.ports(datapath, "remote")
+        """The ports of a datapath that belong to other availability zones, and at which paths end."""
+        return [port for port in self.ports(datapath, "remote") if port.kind != JOINED]
+
+    def home(self, port: LogicalPort) -> LogicalPort:
+        """The real port for a `JOINED` one, and else the port itself."""
+        return self.port(port.options[HOME]) or port if port.kind == JOINED else port
+
+    @remembered
+    def homes(self, switch: str) -> dict[LogicalPort, LogicalPort]:
+        """The real port for each `JOINED` port of a switch. It is on another zone's copy of the switch."""
+        return {port: self.home(port) for port in self.ports(switch, "remote") if port.kind == JOINED}
 
     def segment(self, localnet: LogicalPort) -> tuple[str, int]:
         """The physical network of a port, and its VLAN or 0."""

@@ -12,6 +12,7 @@ from pyovn.catalogue.fault import atom as atom
 from pyovn.core.listing import counted as counted
 from pyovn.core.listing import some_of as some_of
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
+from pyovn.schemas import sb
 
 CIDR = "CIDR"
 """The placeholder for the addresses that the user means by `internet`."""
@@ -88,3 +89,10 @@ def nearest(text: str, names: Iterable[str], likeness: float) -> list[str]:
 def in_order(names: Iterable[str]) -> list[str]:
     """Names in natural order, with vm2 before vm10."""
     return sorted(names, key=lambda name: (_DIGITS.sub(lambda found: found[0].zfill(12), name), name))
+
+
+def missing_zone(port: sb.PortBinding, chassis: sb.Chassis | None) -> str:
+    """The sentence for a path that passes a remote port whose zone was not given. A node of ovn-kubernetes is a zone of its own."""
+    host = port.external_ids.get("node") or (chassis.hostname or chassis.name if chassis else "")
+    zone = f"the availability zone of {host}" if host else "another availability zone"
+    return f"{port.logical_port} leads to {zone}; add that zone's ovnnb_db.db with --nb, and its ovnsb_db.db with --sb"

@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from itertools import chain
 
 from pyovn.diagnostics.database.memory import remembered
-from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.database.ports import GAP, HOME, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import INTERNET, End, ips_of
 from pyovn.diagnostics.endpoints.routes import best_hops, routes_by_router
 from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, parse_address
 from pyovn.diagnostics.network.links import links
 from pyovn.diagnostics.network.outside_model import Zone
 from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.network.words import missing_zone
 from pyovn.schemas import sb
 
 
@@ -36,10 +38,10 @@ def ports_on_route(network: ReadNetwork, router: str, address: PortAddress) -> l
 
 @remembered
 def all_remote_ports(network: ReadNetwork) -> list[LogicalPort]:
-    """The ports of other availability zones, on all switches and routers."""
+    """The ports of the availability zones that were not given, on all switches and routers."""
     rows = network.southbound.where(sb.PortBinding, "type", "remote")
     network.southbound.note(sb.PortBinding, "logical_port", rows)
-    return list(filter(None, map(network.port, sorted(row.logical_port for row in rows))))
+    return list(filter(None, map(network.port, sorted(row.logical_port for row in rows if HOME not in row.options))))
 
 
 def _remote_ports_for(network: ReadNetwork, text: str) -> list[LogicalPort]:
@@ -67,3 +69,12 @@ def default_zones(network: ReadNetwork) -> list[Zone]:
             if hop and prefix.mask and port in _remote_ports_for(network, hop):
                 prefixes.setdefault(port.name, set()).add(prefix.with_length)
     return [Zone(port, tuple(sorted(prefixes[port]))) for port in sorted(prefixes)]
+
+
+def gaps(network: ReadNetwork, ports: Iterable[LogicalPort | None]) -> tuple[str, ...]:
+    """For the remote ports among these, a sentence that names the zone and the databases that a complete answer needs."""
+    found = []
+    for port in ports:
+        if port and port.kind == "remote" and (row := network.southbound.one(sb.PortBinding, "logical_port", port.name)):
+            found.append(port.options.get(GAP) or missing_zone(row, network.chassis(network.host_of(port))))
+    return tuple(sorted(set(found)))

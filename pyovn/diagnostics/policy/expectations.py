@@ -85,6 +85,8 @@ class CheckResult(Value, frozen=True):
     only_ipv4: tuple[TrafficLine, ...] = ()
     only_ipv6: tuple[TrafficLine, ...] = ()
     """For `must`: traffic that passes in only one address family, although both endpoints have both."""
+    incomplete: tuple[str, ...] = ()
+    """For a `must` that is `ok`, a sentence for each availability zone on the paths whose databases were not given."""
 
 
 def parse_expectations(name: str, text: str) -> list[Expectation]:
@@ -160,10 +162,11 @@ def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], o
     only_ipv4, only_ipv6 = single_families(network, parts)
     limits = (SAMPLED,) if any(INTERNET in group.get(OUTSIDE, ()) for group in groups) else ()
     skipped = (NODE_PORTS,) if any(part.fails_from_node_ports for part in parts) else ()
-    zones: tuple[str, ...] = (OTHER_ZONES,) if any(part.crosses_zones() for part in parts) else ()
+    incomplete = tuple(sorted({gap for part in parts for gap in part.gaps()}))
+    zones: tuple[str, ...] = (f"{OTHER_ZONES}: {incomplete[0]}",) if incomplete else ()
     unchecked = unchecked_hosts(network, hosts_of_parts(parts)) if on_hosts else ""
     zones += (unchecked,) if unchecked else ()
-    return replace(found, not_examined=(*limits, *skipped, *zones), only_ipv4=only_ipv4, only_ipv6=only_ipv6)
+    return replace(found, not_examined=(*limits, *skipped, *zones), only_ipv4=only_ipv4, only_ipv6=only_ipv6, incomplete=incomplete)
 
 
 def _address_pairs(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> Iterator[str]:

@@ -60,7 +60,7 @@ def outward_ports(network: ReadNetwork) -> list[LogicalPort]:
     """The ports to physical networks and to other availability zones."""
     rows = network.southbound.among(sb.PortBinding, "type", OUTWARD, columns="logical_port")
     physical_ports(network)
-    return list(filter(None, map(network.port, sorted(row.logical_port for row in rows))))
+    return [port for name in sorted(row.logical_port for row in rows) if (port := network.port(name)) and port.kind in OUTWARD]
 
 
 @remembered
@@ -219,6 +219,7 @@ def _near(network: ReadNetwork, ports: Iterable[LogicalPort]) -> frozenset[str]:
     for switch in switches:
         joined = {peer.datapath for peer in network.peers(switch) if not network.datapath(peer.datapath).is_router}
         joined |= {other.datapath for port in network.localnets(switch) for other in ports_on_segment(network, network.segment(port))}
+        joined |= {home.datapath for home in network.homes(switch).values()}
         switches += joined - seen
         seen |= joined
     return frozenset(seen)

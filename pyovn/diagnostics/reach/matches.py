@@ -8,6 +8,7 @@ from functools import lru_cache, partial
 
 from pyovn.catalogue.upstream import optional_groups
 from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import JOINED
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.hosts import may_run_upstream
 from pyovn.diagnostics.network.view import ANY_HOST, NO_HOST, ReadNetwork
@@ -128,7 +129,7 @@ def _ports_for_host(network: ReadNetwork, group: sb.PortGroup, host: int) -> Seq
         return names
     network.southbound.prefetch(sb.PortBinding, "logical_port", names)
     ports = filter(None, map(network.port, names))
-    return [port.name for port in ports if port.kind == "remote" or network.host_of(port) in (ANY_HOST, NO_HOST, host)]
+    return [port.name for port in ports if port.kind in ("remote", JOINED) or network.host_of(port) in (ANY_HOST, NO_HOST, host)]
 
 
 def groups_of(network: ReadNetwork, packets: PacketSet, at: int, flows: Mapping[str, list[sb.LogicalFlow]]) -> Collection[str]:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.database.ports import JOINED, LogicalPort
+from pyovn.diagnostics.network.addresses import MULTICAST_BIT
 from pyovn.diagnostics.network.hosts import is_linked, is_mapped
-from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, PAIRED
+from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, PAIRED, ReadNetwork
 from pyovn.diagnostics.outside.segments import segments_of
 from pyovn.diagnostics.reach.assignments import symbolic
 from pyovn.diagnostics.reach.connections import CT_SLOTS
@@ -105,8 +107,9 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
     walk.lost.append(packets)
     for port in network.multicast_group(packets.datapath.uuid, network.port_number.names[outport]):
         # Deliver a flooded packet to a VM only if the VM owns the destination address, because it would ignore the others.
-        is_known = port.kind in MACHINES and "unknown" not in port.addresses and port.name not in (context.watched or ())
-        boxes = owned(context, port, packets)[0] if is_known else packets.boxes
+        real = network.home(port)
+        is_known = real.kind in MACHINES and "unknown" not in real.addresses and real.name not in (context.watched or ())
+        boxes = owned(context, real, packets)[0] if is_known else packets.boxes
         if boxes:
             member = symbolic(network.port_number(_egress_port(port)), context.receiver.port, boxes)
             further, host = packets.copy(boxes), network.host_of(port) if isinstance(member, int) else context.receiver.host
@@ -169,6 +172,9 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
     fields[OUTPORT], fields[HOST] = outport, near if host == ANY_HOST else host
     fields[slot.REG0 : slot.REG0 + 10] = [0] * 10
     packets.pipeline, packets.table = Pipeline.EGRESS, 0
+    if (port := walk.network.port_at(outport)) and port.kind == JOINED:
+        _to_other_zone(walk, packets, walk.network.home(port), by_vxlan)
+        return
     if by_vxlan:
         further, packets.boxes = on_wire(_cleared(packets.copy(tidy(by_vxlan)))), subtract(packets.boxes, by_vxlan)
         further.fields[INPORT] = 0
@@ -181,6 +187,26 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
             walk.send(on_wire(_cleared(packets.copy(far))))
     if packets.boxes:
         walk.send(packets)
+
+
+def _to_other_zone(walk: SetWalk, packets: PacketSet, home: LogicalPort, by_vxlan: list[Box]) -> None:
+    """Start the egress pipeline of a port in its own zone. There, the input port is a remote one."""
+    network = walk.network
+    known = _remote_numbers(network, home.datapath)
+    parts = [(known.get(number, 0), boxes) for number, boxes in cases(packets.fields[INPORT], subtract(packets.boxes, by_vxlan))]
+    for inport, boxes in (*parts, (0, by_vxlan)):
+        if boxes:
+            further = on_wire(_cleared(packets.copy(tidy(boxes))))
+            further.datapath, further.hops = network.datapath(home.datapath), packets.hops + 1
+            further.fields[INPORT], further.fields[OUTPORT] = inport, network.port_number(home.name)
+            further.fields[HOST] = network.host_of(home) or further.fields[HOST]
+            walk.send(further)
+
+
+@remembered
+def _remote_numbers(network: ReadNetwork, switch: str) -> dict[int, int]:
+    """For the number of each port in another zone, that of its remote port on a switch."""
+    return {network.port_number(home.name): network.port_number(port.name) for port, home in network.homes(switch).items()}
 
 
 def _lose(walk: SetWalk, packets: PacketSet, boxes: list[Box]) -> None:
@@ -213,6 +239,8 @@ def _leave(walk: SetWalk, packets: PacketSet) -> None:
     port = network.port_at(outport)
     if port is not None and port.kind == "localnet":
         _to_physical(walk, packets, port)
+    elif port is not None and port.kind == "remote" and cut(packets.fields[slot.ETH_DST], MULTICAST_BIT, 1) != 1:
+        network.remote_exits.add(port.name)
     if not isinstance(outport, int) or (port is not None and (port.kind not in PAIRED or walk.exits(packets))):
         walk.delivered += [packets] if packets.boxes else []
     elif port is None or (peer := network.peer(port)) is None:
@@ -234,7 +262,7 @@ def _placed(walk: SetWalk, packets: PacketSet, peer: LogicalPort) -> list[Packet
     moving, others = having(packets.fields[HOST], NO_HOST, -1, packets.boxes)
     if moving and network.localnets(packets.datapath.uuid):
         moving, others = [], packets.boxes
-    for port in network.remote_ports(packets.datapath.uuid):
+    for port in network.ports(packets.datapath.uuid, "remote"):
         more, others = equal(packets.fields[INPORT], network.port_number(port.name), others)
         moving = moving + more
     gateway = network.port(name) if moving else None

@@ -38,6 +38,13 @@ def shown(changes: Iterable[Change]) -> list[Problem]:
     return ordered(db.items(SHOWN))
 
 
+def problems_of(changes: Iterable[Change], newer_release: str) -> list[Problem]:
+    """Like `Finder.find`, for databases that contain the rows in `changes`."""
+    db = Engine()
+    db.feed(changes)
+    return in_release((*db.items(PROBLEMS), *db.items(SHOWN)), newer_release)
+
+
 class Finder:
     """Incrementally finds the problems in the databases of `stores`."""
 

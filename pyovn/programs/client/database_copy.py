@@ -6,15 +6,18 @@ import os
 import re
 import sys
 import zlib
-from collections.abc import Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import replace
 from types import ModuleType
+from typing import TYPE_CHECKING
 
 import msgspec
 
 from pyovn.core.paths import ovs_paths
 from pyovn.daemons.link import Link, remotes_of
 from pyovn.diagnostics.database.versions import origin_of, recorded, root_of
+from pyovn.diagnostics.network.errors import Unclear
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import EVERYTHING, Interest
 from pyovn.ovsdb.client.local import Local
@@ -32,6 +35,9 @@ from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.storage import disk_world, new_uuid
 from pyovn.runtime.io.tls import Tls
 from pyovn.schemas import nb, sb
+
+if TYPE_CHECKING:
+    from pyovn.diagnostics.zones.outline import Outline
 
 SCHEMES = ("unix:", "tcp:", "ssl:")
 PATIENCE_S = 30.0
@@ -68,8 +74,41 @@ def read_for_queries(module: ModuleType, path: str) -> Database:
     return found if _origin(module, found) else _of_this_release(module, found).database
 
 
-def _read(module: ModuleType, path: str) -> Database:
-    found, contents = read_records(module.SCHEMA, path)
+class FileSource:
+    """A database in a directory or archive, as a `Source` of a zone. It is read again for each use, so that it needs no memory."""
+
+    def __init__(self, name: str, database: str, read: Callable[[], bytes]) -> None:
+        self.name, self.database, self._read = name, database, read
+
+    @contextmanager
+    def _reading(self) -> Iterator[bytes]:
+        try:
+            with _as_copy_error(self.name):
+                yield self._read()
+        except CopyError as error:
+            raise Unclear(str(error)) from None
+
+    def rows(self) -> list[Change]:
+        module = nb if self.database == nb.SCHEMA else sb
+        with self._reading() as data:
+            return _of_this_release(module, _read(module, self.name, data)).take_changes()
+
+    def outline(self) -> Outline:
+        from pyovn.diagnostics.zones.outline import outline_of_records
+
+        with self._reading() as data:
+            try:
+                return outline_of_records(_whole_records(disk_world(tables_for), data, self.name).records[1:])
+            except ValueError as error:
+                raise CopyError(f"{self.name}: {error}") from None
+
+    def refers_to(self, uuids: Collection[str]) -> bool:
+        with self._reading() as data:
+            return any(uuid.encode() in data for uuid in uuids)
+
+
+def _read(module: ModuleType, path: str, data: bytes | None = None) -> Database:
+    found, contents = read_records(module.SCHEMA, path, data)
     if contents.warning:
         sys.stderr.write(f"warning: {contents.warning}. The latest changes may be missing\n")
     return found
@@ -95,21 +134,34 @@ def _origin(module: ModuleType, found: Database) -> list[Change]:
     return recorded(module.SCHEMA, origin_of(found.schema.version, options))
 
 
-def read_records(name: str, path: str) -> tuple[Database, Contents]:
-    """The database of this name in a standalone or clustered file, which may be gzipped, and its records; `CopyError` if there is none."""
+def read_records(name: str, path: str, data: bytes | None = None) -> tuple[Database, Contents]:
+    """The database of this name in a standalone or clustered file, which may be gzipped, and its records; `CopyError` if there is none.
+    `data` is the file's content, if it has already been read.
+    """
     world = disk_world(tables_for)
-    try:
-        contents = _contents(world, world.storage.read(path), path)
-        if len(contents.records) < 2 and contents.warning:
-            raise CopyError(f"{path}: the file is cut off in its first record of rows")
+    with _as_copy_error(path):
+        contents = _whole_records(world, world.storage.read(path) if data is None else data, path)
         database = database_of(world, contents, path)
-        if database.schema.name != name:
-            raise CopyError(f"{path} is a database {database.schema.name}; {name} is needed here")
-        return database, contents
+    if database.schema.name != name:
+        raise CopyError(f"{path} is a database {database.schema.name}; {name} is needed here")
+    return database, contents
+
+
+@contextmanager
+def _as_copy_error(path: str) -> Iterator[None]:
+    try:
+        yield
     except OSError as error:
         raise CopyError(f"{path}: {error.strerror}") from None
     except OvsdbError as error:
         raise CopyError(error.details or str(error)) from None
+
+
+def _whole_records(world: World, data: bytes, path: str) -> Contents:
+    contents = _contents(world, data, path)
+    if len(contents.records) < 2 and contents.warning:
+        raise CopyError(f"{path}: the file is cut off in its first record of rows")
+    return contents
 
 
 def _contents(world: World, data: bytes, path: str) -> Contents:

@@ -7,7 +7,7 @@ import sys
 from collections.abc import Sequence
 
 from pyovn.cli.getopt import OptionError
-from pyovn.cli.graph import NAME, OPTIONS, PARTS, drawn, wanted_part
+from pyovn.cli.graph import NAME, OPTIONS, PARTS, all_zones, drawn, rendered, wanted_part
 from pyovn.cli.options import COMMON, TLS, Options, parse_options
 from pyovn.cli.tls_variable import tls_words
 from pyovn.core.paths import default_nb_db, default_sb_db
@@ -15,6 +15,7 @@ from pyovn.core.tls_settings import settings_from
 from pyovn.daemons.real.program import shown
 from pyovn.northd.problems.finder import SB_TABLES
 from pyovn.programs.client.database_copy import CopyError, fetch, is_remote, only
+from pyovn.programs.subcommands.why import question_run
 from pyovn.runtime.io.tls import Tls
 from pyovn.schemas import nb, sb
 
@@ -27,7 +28,7 @@ def usage() -> str:
 def main(words: Sequence[str]) -> int:
     """Run a command line; returns the exit status."""
     try:
-        options = parse_options([*tls_words(os.environ), *words], (*COMMON, *OPTIONS, *TLS))
+        options = parse_options([*tls_words(os.environ), *words], (*COMMON, *OPTIONS, *TLS), zones=True)
         if "help" in options:
             sys.stdout.write(usage())
             return 0
@@ -39,13 +40,19 @@ def main(words: Sequence[str]) -> int:
     return 0
 
 
-def _draw(options: Options) -> None:
+def _image(options: Options, *, color: bool) -> str:
+    if network := all_zones(question_run(), options):
+        return rendered(network.drawn()[0], options, color=color)
     tls = Tls(settings_from(options))
     northbound = options.last("nb", default_nb_db(os.environ))
     # With a northbound file, do not default to this machine's southbound database, which may be unrelated to it.
     southbound = options.last("sb", default_sb_db(os.environ) if is_remote(northbound) else "")
     stores = [fetch(nb, northbound, None, tls), *([fetch(sb, southbound, only(*SB_TABLES), tls)] if southbound else [])]
-    image = drawn(stores, options, sys.stderr, color=sys.stdout.isatty() and not os.environ.get("NO_COLOR"))
+    return drawn(stores, options, sys.stderr, color=color)
+
+
+def _draw(options: Options) -> None:
+    image = _image(options, color=sys.stdout.isatty() and not os.environ.get("NO_COLOR"))
     file = options.last("output", "-")
     if file == "-":
         sys.stdout.write(image)

@@ -6,16 +6,18 @@ import gc
 import os
 import sys
 from collections.abc import Callable
+from functools import partial
 
 from pyovn.cli import inspection
 from pyovn.programs.client.ctl import run_here
+from pyovn.programs.subcommands.why import question_run
 
 INTERRUPTED = 130
 
 
 def problems(words: list[str]) -> int:
     """Run `pyovn problems`; returns the exit status."""
-    return _run(inspection.problems, words)
+    return _run(partial(inspection.problems, call=question_run()), words)
 
 
 def preview(words: list[str]) -> int:

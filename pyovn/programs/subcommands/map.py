@@ -13,15 +13,18 @@ from types import ModuleType
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable, advice_for
 from pyovn.cli.copies import ReadOnlyClient, copy_of, rows_of, scratch, without_flows
 from pyovn.cli.getopt import OptionError
-from pyovn.cli.graph import examined
+from pyovn.cli.graph import all_zones, examined
 from pyovn.cli.options import COMMON, TLS, Option, Options, parse_options
 from pyovn.cli.tls_variable import tls_words
+from pyovn.cli.why.across_zones import answer_across
 from pyovn.cli.why.readable import readable_answer
 from pyovn.cli.why.remedy import tried
 from pyovn.cli.why.servers import fetch_through
+from pyovn.cli.zones import ZoneNetwork
 from pyovn.core.paths import default_nb_db, default_ovs_db, default_sb_db, ovs_paths
 from pyovn.core.remote import RemoteError, format_address
 from pyovn.core.tls_settings import settings_from
+from pyovn.core.value import replace
 from pyovn.daemons.link import Link, Service, listen_on, remotes_of
 from pyovn.daemons.real.program import shown
 from pyovn.diagnostics.database.fetch import Fetch, fetch_in
@@ -34,6 +37,7 @@ from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import is_complete
 from pyovn.diagnostics.policy.preview import Preview
+from pyovn.diagnostics.zones.join import unmarked
 from pyovn.northd.problems.finder import SB_TABLES
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import Interest
@@ -43,6 +47,7 @@ from pyovn.ovsdb.store import Store
 from pyovn.programs.client.ctl import connect
 from pyovn.programs.client.ctl_client import time_of_day
 from pyovn.programs.client.database_copy import CopyError, is_remote, only, read_database
+from pyovn.programs.subcommands.why import question_run
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.storage import new_uuid
@@ -52,7 +57,7 @@ from pyovn.schemas import nb, sb, vswitch
 NAME = "pyovn map"
 PORT, LOOPBACK = "8642", "127.0.0.1"
 OPTIONS = (
-    Option("nb", "required", metavar="REMOTE|FILE", help="remotes of the northbound database, or its file"),
+    Option("nb", "required", metavar="REMOTE|FILE", help="remotes of the northbound database, its file, a directory or an archive"),
     Option("sb", "required", metavar="REMOTE|FILE", help="remotes of the southbound database, or its file"),
     Option("ovs", "required", metavar="REMOTE", help="the host's database, for its traffic in /metrics"),
     Option("port", "required", metavar="PORT", help=f"the TCP port to listen on (default: {PORT})"),
@@ -146,10 +151,29 @@ class Questions:
         then(found)
 
 
+class ZoneQuestions(Questions):
+    """Answers questions about a directory, an archive or several zones, whose rows never change."""
+
+    def __init__(self, loop: Loop, view: View, network: ZoneNetwork, boxes: Mapping[str, str]) -> None:
+        super().__init__(loop, view, (), {})
+        self._network, self._boxes = network, boxes
+
+    def _answer(self, words: Sequence[str], rows: list[Change], *, tests_fix: bool) -> Answer:
+        options = ["no-hosts"] * (not self._network.on_hosts) + ["no-preview"] * (not tests_fix)
+        found = answer_across(self._network, words, options)
+        if found is None:
+            raise Unclear("name two ports, VMs or addresses that exist, and one protocol and port")
+        way, back = (tuple(replace(hop, uuid=self._boxes.get(hop.uuid, hop.uuid)) for hop in hops) for hops in (found.way, found.back))
+        return readable_answer(self._network, replace(found, way=way, back=back), everything=True)
+
+    def _finish(self, then: Then, found: bytes) -> None:
+        super()._finish(then, unmarked(found.decode()).encode())
+
+
 def main(words: Sequence[str]) -> int:
     """Serve until a signal arrives; returns the exit status."""
     try:
-        options = parse_options([*tls_words(os.environ), *words], (*COMMON, *OPTIONS, *TLS))
+        options = parse_options([*tls_words(os.environ), *words], (*COMMON, *OPTIONS, *TLS), zones=True)
         if "help" in options:
             sys.stdout.write(usage())
             return 0
@@ -169,13 +193,18 @@ def _serve(options: Options) -> int:
     northbound = options.last("nb", default_nb_db(os.environ))
     # With a northbound file, do not default to this machine's southbound database, which may be unrelated to it.
     southbound = options.last("sb", default_sb_db(os.environ) if is_remote(northbound) else "")
-    stores = [_store(network, nb, northbound)]
-    stores += [_store(network, sb, southbound, only(*SB_TABLES))] if southbound else []
-    view = View(stores[0], stores[1] if southbound else None, is_live=is_remote(northbound))
+    if zones := all_zones(question_run(), options):
+        drawn, boxes = zones.drawn()
+        view = View(zones.stores[0], zones.stores[1] if zones.on_hosts else None, is_live=False, drawn=drawn)
+        questions: Questions = ZoneQuestions(loop, view, zones, boxes)
+    else:
+        hosts = partial(_store, network, sb, southbound, only(*SB_TABLES))
+        view = View(_store(network, nb, northbound), hosts() if southbound else None, is_live=is_remote(northbound))
+        tls = {name: options.last(name, "") for name in ("private-key", "certificate", "ca-cert") if name in options}
+        questions = Questions(loop, view, (northbound, southbound), tls)
+    stores = view.stores
     host = _store(network, vswitch, options.last("ovs", default_ovs_db(os.environ)), only(vswitch.Interface))
     databases = dict(zip((nb.SCHEMA, sb.SCHEMA), stores)) | {vswitch.SCHEMA: host}
-    tls = {name: options.last(name, "") for name in ("private-key", "certificate", "ca-cert") if name in options}
-    questions = Questions(loop, view, (northbound, southbound), tls)
     site = Site(view, questions.ask, lambda: metrics(databases, view.seen()), options.all("name"), questions.ask_briefly)
     service = Service(network, site)
     address = options.last("listen", LOOPBACK)
@@ -190,7 +219,7 @@ def _serve(options: Options) -> int:
         sys.stderr.write(f"{NAME}: waiting for the database at {remote}{advice_for(remote)}\n")
         loop.run(until=view.is_connected)
     if loop.stopped_by is None:
-        examined(NAME, stores, sys.stderr)
+        examined(NAME, [] if zones else stores, sys.stderr)
         view.look()
         loop.run()
     return 0

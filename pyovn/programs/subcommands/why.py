@@ -7,7 +7,8 @@ import os
 import sys
 
 from pyovn.cli.client import CommandError
-from pyovn.cli.why.invocation import HostAccess
+from pyovn.cli.packages import reach_packages
+from pyovn.cli.why.invocation import HostAccess, QuestionRun
 from pyovn.core.printable import printable
 from pyovn.programs.client import blocking, compiler
 from pyovn.programs.client.ctl import connect, read_file
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
     from types import ModuleType
 
     from pyovn.diagnostics.doctor.system import System
+    from pyovn.diagnostics.zones.catalog import Source
     from pyovn.ovsdb.client.local import Local
     from pyovn.ovsdb.engine.database import Database
     from pyovn.ovsdb.storage.log import Contents
@@ -54,13 +56,31 @@ class ThisHost(HostAccess):
         except CopyError as error:
             raise CommandError(str(error)) from None
 
+    def is_bundle(self, name: str) -> bool:
+        reach_packages()
+        from pyovn.programs.client.archives import is_bundle
+
+        return is_bundle(name)
+
+    def sources(self, schema: ModuleType, name: str, note: Callable[[str], None]) -> list[Source]:
+        from pyovn.programs.client.archives import ArchiveError, Search
+        from pyovn.programs.client.database_copy import FileSource
+
+        if not self.is_bundle(name):
+            return super().sources(schema, name, note)
+        try:
+            search = Search(name, self.progress)
+        except ArchiveError as error:
+            raise CommandError(str(error)) from None
+        for text in search.notes:
+            note(text)
+        return [FileSource(*file) for file in search.found]
+
     def progress(self, text: str) -> None:
         if sys.stderr.isatty():
             print(f"\r{printable(text)[:MAX_PROGRESS]}\x1b[K", end="", file=sys.stderr, flush=True)
 
     def system(self) -> System:
-        from pyovn.cli.packages import reach_packages
-
         reach_packages()
         from pyovn.programs.client.local_system import LocalSystem
 
@@ -85,6 +105,11 @@ class ThisHost(HostAccess):
 
     def have_fix_tested(self, request: str) -> str | None:
         return compiler.ask("pyovn/test-fix", request, is_long=True)
+
+
+def question_run() -> QuestionRun:
+    """The access of other commands to directories, archives and several zones."""
+    return QuestionRun(os.environ, sys.stdout, sys.stderr, connect, ThisHost())
 
 
 def main(words: list[str]) -> int:

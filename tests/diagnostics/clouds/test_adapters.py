@@ -12,8 +12,8 @@ from pyovn.diagnostics.network.liveness import CHECK_COMMAND
 from pyovn.northd.flow import Problem
 from pyovn.programs.subcommands import graph
 from pyovn.schemas import nb
-from tests.clouds import answers
-from tests.clouds.answers import Zone
+from tests.diagnostics.clouds import recorded_zone
+from tests.diagnostics.clouds.recorded_zone import Zone, rows_in
 
 RECORDINGS = Path(__file__).with_name("recordings")
 NEUTRON = Zone(RECORDINGS / "openstack/databases/14", "central")
@@ -94,15 +94,15 @@ def test_json_has_the_command_of_the_cloud_in_owner_too():
 @pytest.mark.parametrize(("zone", "name"), [(NEUTRON, "db1"), (KUBERNETES, "shop/web-n1"), (LXD, "backup")])
 def test_problems_name_instances_but_keep_the_ids_in_settings(zone, name):
     problems = [Problem("Logical_Switch_Port", row.name, f"iface-id={row.name}") for row in zone.rows(nb.LogicalSwitchPort)]
-    shown = with_readable_names(problems, scratch(nb, answers._read(nb, zone.file("nb"))))
+    shown = with_readable_names(problems, scratch(nb, rows_in(nb, zone.file("nb"))))
     assert name in [each.row for each in shown] and [each.fact for each in shown] == [each.fact for each in problems]
 
 
 def edit_northbound(monkeypatch, table, edit):
     """Change the recorded rows of a table, and leave the southbound database as it is."""
-    read = answers._read
+    read = recorded_zone.rows_in
     monkeypatch.setattr(
-        answers, "_read", lambda *file: [each._replace(new=edit(each.new)) if each.table is table else each for each in read(*file)]
+        recorded_zone, "rows_in", lambda *file: [each._replace(new=edit(each.new)) if each.table is table else each for each in read(*file)]
     )
 
 

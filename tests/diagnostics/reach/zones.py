@@ -2,19 +2,29 @@
 
 python -m tests.diagnostics.reach.zones 0:100 [QUESTIONS_FOR_EACH_SEED]
 
-`ovn-ic` joins the zones by the transit switch s7. As the manual advises, a question about two VMs is asked in the zones of both.
+`ovn-ic` joins the zones by the transit switch s7. Each question is asked twice: with the databases of all zones, and in the
+zones of its two ends, each by itself.
 """
 
 from __future__ import annotations
 
 import re
 from collections import Counter
+from contextlib import closing
 from dataclasses import replace
 from ipaddress import ip_address
 from random import Random
 
+from pyovn.cli.why.across_zones import answer_across
 from pyovn.cli.why.invocation import NO, YES
+from pyovn.cli.why.replies import answer_to
+from pyovn.cli.zones import Zones
+from pyovn.diagnostics.network.outside_model import DEFAULTS
+from pyovn.diagnostics.policy.expectations import FAILED, OK, check, parse_expectations
+from pyovn.diagnostics.zones.catalog import LoadedSource
+from pyovn.ovsdb.client.local import Local
 from pyovn.packet.flow import ICMP
+from pyovn.schemas import nb, sb
 from tests.diagnostics.reach import clouds
 from tests.diagnostics.reach.cloud_options import add_options
 from tests.diagnostics.reach.cloud_questions import KINDS, OUTSIDE, CloudWires
@@ -37,6 +47,8 @@ def kubernetes(cloud):
         clouds.kubernetes_nodes(zone)
         zone.run(f"lrp-add cluster transit{number} 02:00:00:02:07:0{number} {cloud.networks(TRANSIT, number)}")
         zone.run(f"lsp-add-router-port s{TRANSIT} to-node{number} transit{number}")
+        # ovn-ic announces only the ports that have a host.
+        zone.run(f"lrp-set-gateway-chassis transit{number} {zone.hosts[0]}")
         for other in sorted({1, 2, 3} - {number}):
             subnets = (f"10.0.{other}.0/24", f"fd00:{other}::/64")[:families]
             for subnet, join, hop in zip(subnets, cloud.both_addresses(8, 10 + other), cloud.both_addresses(TRANSIT, other)):
@@ -47,7 +59,15 @@ def kubernetes(cloud):
         of_other_node = re.compile(rf"(?:-lb-add s|-lb-add gr|nodeport)(?!{number})\d")
         zone.run(*(command for command in shared.commands if not of_other_node.search(command)))
         clouds.network_policies(zone)
+    _egress_ip(*zones[:2])
     return zones
+
+
+def _egress_ip(first, second):
+    """A pod of the first node reaches the outside through the second one."""
+    match = "'ip4.src == 10.0.1.10 && ip4.dst != 10.0.0.0/16'"
+    first.run(f"lr-policy-add cluster 100 {match} reroute 10.0.{TRANSIT}.2")
+    second.run(f"lr-policy-add cluster 100 {match} reroute 10.0.8.12", f"lr-nat-add gr2 snat {PUBLIC}77 10.0.1.10")
 
 
 def neutron(cloud):
@@ -101,6 +121,37 @@ def _answer(lab, zone, question):
     return "no" if why.status == NO else "unknown", line
 
 
+class AllZones:
+    """A copy of the databases of all zones."""
+
+    def __init__(self, lab, zones):
+        sources = []
+        for host, module in ((zone.hosts[0], module) for zone in zones for module in (nb, sb)):
+            database = lab.nodes[host].reach(f"unix:/var/run/ovn/ovn{module.__name__[-2:]}_db.sock", module.SCHEMA).named(module.SCHEMA)
+            with closing(Local(database)) as store:
+                sources.append(LoadedSource(f"{host}-{module.SCHEMA}", module.SCHEMA, store.take_changes()))
+        self._zones = Zones(sources, print, lambda text: None)
+        self._whole = self._zones.network()
+
+    def compare(self, question, arrives, is_answered):
+        """The result for a question, given the fate of real packets, and a description. `why` loads only the zones that it needs."""
+        words = question.split()
+        network = self._zones.network_for(words[:2], lambda some: answer_to(some, words, ["no-hosts"], ()), on_hosts=True, outside=DEFAULTS)
+        why = answer_across(network, words, ["no-preview"])
+        must, never = (check(self._whole, line, True) for line in parse_expectations("-", f"must {question}\nnever {question}"))
+        line = f"{question}: {why.verdict.name}, {why.sentence}; must is {must.result}, never is {never.result}"
+        if why.incomplete or must.incomplete:
+            return "wrong: half a path", line
+        if (never.result == OK and arrives) or (must.result == OK and not is_answered):
+            return "wrong check", line
+        if must.result == FAILED and why.certain and why.reached and why.always:
+            return "wrong: must fails", line
+        if not why.certain:
+            return "unknown together", line
+        result = f"{'yes' if why.reached else 'no'} {'across zones' if len({hop.zone for hop in why.way} - {''}) > 1 else 'together'}"
+        return result if why.reached == is_answered else f"wrong {result}", line
+
+
 def _text(machine, *, ipv6):
     return str(ip_address(machine.v6 if ipv6 else machine.v4))
 
@@ -117,15 +168,23 @@ def _is_fair(zone, sender, receiver, address):
     return receiver is not sender if receiver else _has_address(zone, address) or any(" snat " in each for each in zone.commands)
 
 
-def _compare(wires, zones, sender, target, kind):
-    """The result for one question, and its description. `target` is a VM or the internet with an address, or None with an address."""
+def _compare(wires, zones, together, question):
+    """The results for one question, each with its description."""
+    sender, (receiver, address), kind = question
+    source = _text(sender, ipv6=":" in address)
+    packet = Packet(int(ip_address(source)), int(ip_address(address)), kind.number, kind.source_port, kind.port)
+    fates = [wires.exchange(sender, packet, receiver) for _ in range(wires.attempts)]
+    arrives, real = any(fate[0] for fate in fates), any(fate[1] for fate in fates)
+    return _one_by_one(wires, zones, *question, real=real), together.compare(f"{source} {address} {kind}", arrives, real)
+
+
+def _one_by_one(wires, zones, sender, target, kind, *, real):
+    """The result of asking single zones. `target` is a VM or the internet with an address, or None with an address."""
     (receiver, address), home = target, {machine.name: zone for zone in zones for machine in zone.machines}
     source = _text(sender, ipv6=":" in address)
     asked = [home[each.name] for each in (sender, receiver) if each and each.name in home]
     asked = asked or [zone for zone in zones if _has_address(zone, address)][:1]
     answers = [_answer(wires.network, zone, f"{source} {address} {kind}") for zone in zones if any(zone is each for each in asked)]
-    packet = Packet(int(ip_address(source)), int(ip_address(address)), kind.number, kind.source_port, kind.port)
-    real = any(wires.exchange(sender, packet, receiver)[1] for _ in range(wires.attempts))
     said, line = {word for word, _ in answers}, f"{source} → {address} {kind}: {answers}"
     if "wrong: must holds" in said or ("no" in said and real):
         return "wrong no", line
@@ -139,7 +198,7 @@ def ask(seed, count, is_wanted=lambda sender, address, kind: True):
     """Ask random questions in the cloud for `seed`. Returns the number of each kind of result, and a line for each wrong answer."""
     cloud, zones = plan_zones(seed)
     wires, results, wrong = CloudWires(bring_up(zones), cloud), Counter(), []
-    machines = [*cloud.machines, OUTSIDE]
+    machines, together = [*cloud.machines, OUTSIDE], AllZones(wires.network, zones)
     targets = [(each, _text(each, ipv6=ipv6)) for each in machines for ipv6 in (False, True)[: 1 + cloud.has_ipv6]]
     targets += [(None, address) for address in cloud.addresses]
     pairs = [(sender, end) for zone in zones for sender in zone.machines for end in targets if _is_fair(zone, sender, *end)]
@@ -149,11 +208,11 @@ def ask(seed, count, is_wanted=lambda sender, address, kind: True):
     kinds = [kind for kind in KINDS if kind.number != ICMP or not has_port_range]
     questions = [(sender, target, kind) for sender, target in pairs for kind in kinds if is_wanted(sender, target[1], kind)]
     for question in cloud.random.choices(questions, k=count):
-        result, line = _compare(wires, zones, *question)
-        results[result] += 1
-        wrong += [f"seed {seed}: {result}: {line}"] if result.startswith("wrong") else []
+        for result, line in _compare(wires, zones, together, question):
+            results[result] += 1
+            wrong += [f"seed {seed}: {result}: {line}"] if result.startswith("wrong") else []
     return results, wrong
 
 
 if __name__ == "__main__":
-    raise SystemExit(run_seeds(ask, 100, "questions"))
+    raise SystemExit(run_seeds(ask, 100, "answers"))

@@ -253,7 +253,6 @@ def test_the_databases_of_two_networks_are_refused(files, tool, tmp_path, capsys
 
 
 @pytest.mark.parametrize("option", ["nb", "sb"])
-@pytest.mark.parametrize("tool", TOOLS)
-def test_a_repeated_database_is_refused(files, tool, option, capsys):
-    assert TOOLS[tool]([f"--nb={files[0]}", f"--sb={files[1]}", f"--{option}={files[0]}"], files[2]) != 0
+def test_a_preview_refuses_a_repeated_database(files, option, capsys):
+    assert TOOLS["preview"]([f"--nb={files[0]}", f"--sb={files[1]}", f"--{option}={files[0]}"], files[2]) != 0
     assert f"--{option} is given more than once" in "".join(capsys.readouterr())

@@ -81,6 +81,7 @@ def unknown_entry(question: Question) -> Iterator[Evidence]:
     elif question.entry is None and (zones := all_remote_ports(network)):
         linked = distances(network, goal.port.datapath) if goal.port else None
         if port := next((each for each in zones if linked is None or each.datapath in linked), None):
+            network.remote_exits.add(port.name)
             fact = f"no physical network leads to {goal.name}, but the availability zone behind {port.name} may forward the packets"
             yield Evidence(f"{fact}; ask in that zone", fate=Fate.PERHAPS_LOST)
 

@@ -8,7 +8,7 @@ from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
 from pyovn.catalogue.uplinks import bfd_without_host
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
-from pyovn.diagnostics.database.ports import Datapath, LogicalPort
+from pyovn.diagnostics.database.ports import GAP, Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes import route_commands as commands
 from pyovn.diagnostics.explain.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
@@ -128,6 +128,8 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
     receiver, routed = question.receiver(leg), [table for table in leg.tables if table.stage == Stage.LR_IN_IP_ROUTING]
     if found := next(port_faults(question, receiver), None):
         return found
+    if GAP in port.options:
+        return next(port_faults(question, port), None) or Evidence(port.options[GAP], fate=Fate.PERHAPS_LOST)
     where = f"the physical network {segment_name(question.network.segment(port))}" if port.kind == "localnet" else called(port)
     decided = Row("Logical_Switch_Port", port.name, "addresses")
     missing = (missing_routes if port.kind in PHYSICAL else missing_guest)(question.network, port)

@@ -1,0 +1,53 @@
+"""`pyovn why` for a directory, an archive or several zones. A fix is for one zone, and is tested on a copy of that zone."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Collection, Sequence
+
+from pyovn.cli.why.invocation import QuestionRun
+from pyovn.cli.why.preview import MAX_STEPS
+from pyovn.cli.why.remedy import tried
+from pyovn.cli.why.replies import about_groups, answer_to, reply_for
+from pyovn.cli.why.text import MAX_NAMES
+from pyovn.cli.zones import ZoneNetwork
+from pyovn.core.value import replace
+from pyovn.diagnostics.explain.result import Answer
+from pyovn.diagnostics.network.words import is_complete
+
+
+def reply_across_zones(call: QuestionRun, words: Sequence[str]) -> tuple[int, str]:
+    """The exit status and the output."""
+
+    def ask(network: ZoneNetwork) -> None:
+        if answer_to(network, words, ["no-hosts"], (), may_use_twin=False) is None:
+            about_groups(network, words, ["no-hosts"])
+
+    network = call.network(words[:2], ask)
+    assert isinstance(network, ZoneNetwork)
+    found = answer_across(network, words, call.options)
+    if found is None:
+        return about_groups(network, words, call.options, network.localized)
+    return reply_for(network, found, call.options)[:2]
+
+
+def answer_across(network: ZoneNetwork, words: Sequence[str], options: Collection[str]) -> Answer | None:
+    """The answer to a question about one packet or one service, with its fix tested. None if the question is broader."""
+    found = answer_to(network, words, options, ())
+    if found is None:
+        return None
+    zone, first = network.zone_of(found), network.localized(found)
+    if not is_complete(first.remedy) or "no-preview" in options:
+        return first
+    copy = network.copy_of(zone)
+
+    def ask(on_hosts: bool) -> Answer:
+        changed = network.after(zone, copy)
+        again = answer_to(changed, words, [] if on_hosts else ["no-hosts"], (), needs_every_path=bool(copy.rows) and not on_hosts)
+        again = changed.localized(again) if again else first
+        return again if again.zone in ("", first.zone) else replace(again, sentence=f"in zone {again.zone}, {again.sentence}", remedy=())
+
+    limits = None if "preview" in options else MAX_STEPS, sys.maxsize if "all" in options else MAX_NAMES
+    tested = tried(first, copy, ask, on_hosts="no-hosts" not in options, max_steps=limits[0], max_names=limits[1])
+    scope = f"; other traffic was compared only in zone {zone.name}" if network.joined and tested.effect else ""
+    return replace(tested, effect=tested.effect + scope)

@@ -1,0 +1,150 @@
+"""Loads the availability zones that `--nb` and `--sb` name, each when it is first needed, and joins them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING
+
+from pyovn.cli.copies import scratch, unchecked
+from pyovn.core.value import replace
+from pyovn.diagnostics.database.fetch import fetch_in
+from pyovn.diagnostics.endpoints.groups import single_end
+from pyovn.diagnostics.endpoints.lookup import ADDRESS, INTERNET
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.picture.network import picture
+from pyovn.diagnostics.policy.preview import Preview
+from pyovn.diagnostics.zones.catalog import Catalog, Source, Zone
+from pyovn.diagnostics.zones.drawing import Drawing, without_marks
+from pyovn.diagnostics.zones.join import Joined, unmarked
+from pyovn.diagnostics.zones.rows import ZoneRows, insertions
+from pyovn.northd.problems.finder import Finder
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.foreign import RECORD
+from pyovn.ovsdb.row import tables_of
+from pyovn.schemas import nb, sb
+
+if TYPE_CHECKING:
+    from types import ModuleType
+
+    from pyovn.diagnostics.database.fetch import Fetch
+    from pyovn.diagnostics.explain.result import Answer, Hop
+    from pyovn.diagnostics.picture.picture import Picture
+    from pyovn.ovsdb.change import Change
+
+
+class ZoneNetwork(ReadNetwork):
+    """The network of some zones. `joined` is None if only one zone was given, whose rows are then unchanged."""
+
+    def __init__(self, zones: Sequence[ZoneRows], *, is_joined: bool, on_hosts: bool, outside: Outside) -> None:
+        self.zones, self.on_hosts = zones, on_hosts and all(zone.has_hosts for zone in zones)
+        self.joined = Joined(zones, on_hosts=self.on_hosts) if is_joined else None
+        rows = self.joined or zones[0]
+        self.stores: tuple[Local, Local] = unchecked(nb, rows.northbound), unchecked(sb, rows.southbound)
+        super().__init__(*map(fetch_in, self.stores), outside=outside)
+
+    def zone_of(self, answer: Answer) -> ZoneRows:
+        """The zone that has the row of an answer, or else that in which its path ends."""
+        if self.joined is None:
+            return self.zones[0]
+        uuids = [hop.uuid for hop in reversed((*answer.way, *answer.back))]
+        if answer.row:
+            table = tables_of(nb).get(answer.row.table)
+            named = self.northbound.where(table, "name", answer.row.name, columns="") if table and "name" in table.__columns__ else []
+            uuids = [answer.row.uuid, *(row.uuid for row in named if len(named) == 1), *uuids]
+        return next(filter(None, map(self.joined.zone_of, uuids)), self.zones[0])
+
+    def localized(self, answer: Answer) -> Answer:
+        """An answer that names the zones of its path and its row, and whose fix has the names of that zone."""
+        if self.joined is None:
+            return answer
+        zone_of = self.joined.zone_of
+
+        def placed(hops: tuple[Hop, ...]) -> tuple[Hop, ...]:
+            return tuple(replace(hop, zone=own.name) if (own := zone_of(hop.uuid)) else hop for hop in hops)
+
+        answer = replace(answer, way=placed(answer.way), back=placed(answer.back))
+        if not (answer.row or answer.remedy):
+            return answer
+        zone = self.zone_of(answer)
+        return replace(answer, zone=zone.name, remedy=tuple(self.joined.in_zone(zone, each) for each in answer.remedy))
+
+    def drawn(self) -> tuple[Picture, dict[str, str]]:
+        """The picture of all zones, and the box of each switch that shares one with its copies."""
+        southbound = self.stores[1] if self.on_hosts else None
+        if self.joined is None:
+            return picture(self.stores[0], southbound, Finder(*self.stores[: 1 + self.on_hosts]).find(self.newer_release)), {}
+        drawing = Drawing(self.joined, self.newer_release)
+        return without_marks(picture(unchecked(nb, drawing.northbound), southbound, drawing.problems)), drawing.boxes
+
+    def copy_of(self, zone: ZoneRows) -> Preview:
+        """A copy of one zone, on which changes can be tried."""
+        hosts = [row for row in zone.southbound if row.table is not sb.LogicalFlow] if zone.has_hosts else []
+        return Preview(scratch(nb, zone.northbound), scratch(sb, hosts), outside=self.outside)
+
+    def after(self, zone: ZoneRows, copy: Preview) -> ZoneNetwork:
+        """The network in which a zone is replaced by its copy."""
+        changed = ZoneRows(zone.name, *map(_all_rows, (nb, sb), copy.fetches), has_hosts=zone.has_hosts)
+        zones = [changed if each is zone else each for each in self.zones]
+        return ZoneNetwork(zones, is_joined=self.joined is not None, on_hosts=self.on_hosts, outside=self.outside)
+
+
+def _all_rows(module: ModuleType, fetch: Fetch) -> list[Change]:
+    return insertions(row for table in (*tables_of(module).values(), *RECORD.values()) for row in fetch(table, [[]], table.__columns__)[0])
+
+
+class Zones:
+    """The zones of some databases. The methods raise `Unclear`."""
+
+    def __init__(self, sources: Sequence[Source], note: Callable[[str], None], progress: Callable[[str], None]) -> None:
+        self._progress = progress
+        self.catalog = Catalog(sources, note, progress)
+        self._loaded: dict[str, ZoneRows] = {}
+
+    def load(self, zones: Sequence[Zone]) -> list[ZoneRows]:
+        for number, zone in enumerate(zones, 1):
+            if zone.name not in self._loaded:
+                self._progress(f"loading zone {number} of {len(zones)}: {zone.name}")
+                self._loaded[zone.name] = self.read(zone)
+        self._progress("")
+        return [self._loaded[zone.name] for zone in zones]
+
+    def read(self, zone: Zone) -> ZoneRows:
+        """Load a zone without keeping it. It is compiled here if it has no southbound database."""
+        northbound, southbound = zone.northbound.rows(), self.catalog.southbound_rows(zone)
+        if southbound is not None:
+            return ZoneRows(zone.name, northbound, southbound, has_hosts=True)
+        compiled = Preview(scratch(nb, northbound), scratch(sb))
+        return ZoneRows(zone.name, *map(_all_rows, (nb, sb), compiled.fetches), has_hosts=False)
+
+    def network(self, zones: Iterable[Zone] = (), *, on_hosts: bool = True, outside: Outside = DEFAULTS) -> ZoneNetwork:
+        """The network of some zones, or else of all."""
+        names = {zone.name for zone in zones}
+        chosen = [zone for zone in self.catalog.zones if zone.name in names or not names]
+        return ZoneNetwork(self.load(chosen), is_joined=len(self.catalog.zones) > 1, on_hosts=on_hosts, outside=outside)
+
+    def network_for(self, ends: Sequence[str], ask: Callable[[ZoneNetwork], object], *, on_hosts: bool, outside: Outside) -> ZoneNetwork:
+        """The network of the zones that a question needs: those of its two ends, and those to which `ask` sends packets. A question
+        about a group needs all.
+        """
+        zones = [zone for end in ends for word in {end, *end.removeprefix(ADDRESS).split("@")} for zone in self.catalog.naming(word)]
+        network = self.network(zones, on_hosts=on_hosts, outside=outside)
+        while len(network.zones) < len(self.catalog.zones):
+            if all(end == INTERNET.key or end in ("dhcp", "dns", "metadata") or _is_single(network, end) for end in ends):
+                ask(network)
+                more = [zone for zone in self.catalog.homes(map(unmarked, network.remote_exits)) if zone not in zones]
+                if not more:
+                    break
+                zones += more
+            else:
+                zones = self.catalog.zones
+            network = self.network(zones, on_hosts=on_hosts, outside=outside)
+        return network
+
+
+def _is_single(network: ReadNetwork, word: str) -> bool:
+    try:
+        return single_end(network, word) is not None
+    except Unclear:
+        return True

@@ -1,0 +1,115 @@
+"""Sorts databases into zones by their content, without loading them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from typing import NamedTuple, Protocol
+
+from pyovn.core.listing import some_of
+from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.zones.outline import Outline, canonical, outline_of_rows
+from pyovn.ovsdb.change import Change
+from pyovn.schemas import nb, sb
+
+SAMPLE = 3
+"""The number of a zone's switches and routers by which its southbound database is recognized."""
+
+
+class Source(Protocol):
+    """A northbound or southbound database. The methods raise `Unclear` if it is damaged."""
+
+    name: str
+    database: str
+    """The name of its schema."""
+
+    def rows(self) -> list[Change]:
+        """All rows, as insertions."""
+
+    def outline(self) -> Outline:
+        """The outline of a northbound database."""
+
+    def refers_to(self, uuids: Collection[str]) -> bool:
+        """Whether a southbound database has a datapath for one of these northbound rows."""
+
+
+class LoadedSource:
+    """A `Source` whose rows are in memory."""
+
+    def __init__(self, name: str, database: str, rows: list[Change]) -> None:
+        self.name, self.database, self._rows = name, database, rows
+
+    def rows(self) -> list[Change]:
+        return self._rows
+
+    def outline(self) -> Outline:
+        return outline_of_rows(self._rows)
+
+    def refers_to(self, uuids: Collection[str]) -> bool:
+        datapaths = (row.new for row in self._rows if isinstance(row.new, sb.DatapathBinding))
+        return any(value in uuids for row in datapaths for value in row.external_ids.values())
+
+
+class Zone(NamedTuple):
+    name: str
+    northbound: Source
+    outline: Outline
+
+
+class Catalog:
+    """The zones of some databases. Of several copies of a zone, the one with the latest change is used."""
+
+    def __init__(self, sources: Sequence[Source], note: Callable[[str], None], progress: Callable[[str], None]) -> None:
+        """Raises `Unclear` if no northbound database can be read."""
+        self._note = note
+        self._southbounds = [each for each in sources if each.database == sb.SCHEMA]
+        copies: dict[str, list[Zone]] = {}
+        for zone in self._outlined([each for each in sources if each.database == nb.SCHEMA], progress):
+            copies.setdefault(zone.outline.name or zone.outline.root or zone.name, []).append(zone)
+        if not copies:
+            others = f", only the southbound {some_of([each.name for each in self._southbounds])}" if self._southbounds else ""
+            raise Unclear(f"there is no usable northbound database{others}; `ovsdb-client backup` on its server makes a copy")
+        self.zones = sorted((max(some, key=lambda zone: zone.outline.time_ms) for some in copies.values()), key=lambda zone: zone.name)
+        if repeated := [some for some in copies.values() if len({(each.outline.root, each.outline.time_ms) for each in some}) > 1]:
+            used = [max(some, key=lambda zone: zone.outline.time_ms).northbound.name for some in repeated]
+            note(f"of several copies of a zone, the latest is used: {some_of(used, 2)}; --nb=PATH#TEXT reads only the files with TEXT")
+        self._uses = Counter(uuid for zone in self.zones for uuid in zone.outline.datapaths)
+
+    def _outlined(self, sources: Sequence[Source], progress: Callable[[str], None]) -> Iterator[Zone]:
+        for number, source in enumerate(sources, 1):
+            progress(f"reading northbound database {number} of {len(sources)}")
+            try:
+                outline = source.outline()
+                yield Zone(outline.name or source.name, source, outline)
+            except Unclear as error:
+                self._note(f"{error}; its zone is left out")
+        progress("")
+
+    def naming(self, word: str) -> list[Zone]:
+        """The zones that have a port with this name or address, or a NAT rule for it."""
+        wanted = canonical(word)
+        return [zone for zone in self.zones if wanted in zone.outline.words]
+
+    def homes(self, ports: Iterable[str]) -> list[Zone]:
+        """The zones in which some of these switch ports are not remote."""
+        names = set(ports)
+        return [zone for zone in self.zones if not names.isdisjoint(zone.outline.ports)]
+
+    def southbound_rows(self, zone: Zone) -> list[Change] | None:
+        """The rows of a zone's southbound database; None if it has no usable one. Files with similar names are tried first."""
+        sample = sorted(zone.outline.datapaths, key=lambda uuid: (self._uses[uuid], uuid))[:SAMPLE]
+        sample = [uuid for uuid in sample if self._uses[uuid] == self._uses[sample[0]]]
+        for source in sorted(self._southbounds, key=lambda each: -_common_length(each.name, zone.northbound.name)):
+            try:
+                if source.refers_to(sample):
+                    return source.rows()
+            except Unclear as error:
+                self._southbounds.remove(source)
+                self._note(str(error))
+        if self._southbounds and sample:
+            self._note(f"no southbound database belongs to {zone.northbound.name}, so it is compiled here, and hosts are not examined")
+        return None
+
+
+def _common_length(one: str, other: str) -> int:
+    return next((at for at, (left, right) in enumerate(zip(one, other)) if left != right), min(len(one), len(other)))

@@ -1,0 +1,108 @@
+"""The little that must be known of every zone to choose among them. It is read from a few tables of the northbound database."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, NamedTuple, TypeAlias
+
+import msgspec
+
+from pyovn.diagnostics.clouds.known import aliases
+from pyovn.diagnostics.endpoints.lookup import plain_address
+from pyovn.diagnostics.endpoints.names import machine_names
+from pyovn.ovsdb.change import Change
+from pyovn.ovsdb.data.plain import plain
+
+Tables: TypeAlias = dict[str, dict[str, dict[str, Any]]]
+"""For each table and UUID, some columns of the row as Python values."""
+
+_COLUMNS = {
+    "NB_Global": ("name", "options"),
+    "Logical_Switch": (),
+    "Logical_Router": (),
+    "Logical_Switch_Port": ("name", "type", "addresses", "dynamic_addresses", "external_ids", "options"),
+    "Logical_Router_Port": ("name", "networks"),
+    "NAT": ("external_ip",),
+}
+_SETS = ("addresses", "dynamic_addresses", "networks")
+
+
+class Outline(NamedTuple):
+    name: str
+    """The zone's name; empty if it has none."""
+    root: str
+    """The UUID of its NB_Global row."""
+    datapaths: frozenset[str]
+    """The UUIDs of its switches and routers."""
+    words: frozenset[str]
+    """The names and addresses of its own ports and NAT rules. Some may be former ones."""
+    ports: frozenset[str]
+    """The names of its own switch ports."""
+    time_ms: int
+    """The time of its latest change; 0 if that is not known."""
+
+
+def outline_of_rows(rows: Iterable[Change]) -> Outline:
+    tables: Tables = {name: {} for name in _COLUMNS}
+    for row in rows:
+        if row.table.__table__ in tables:
+            tables[row.table.__table__][row.uuid] = {column: getattr(row.new, column) for column in _COLUMNS[row.table.__table__]}
+    return _outline(tables, 0)
+
+
+def outline_of_records(records: Iterable[Mapping[str, Any]]) -> Outline:
+    """The outline of a file's transactions, whose members are still encoded. Raises `ValueError` if they are malformed."""
+    tables: Tables = {name: {} for name in _COLUMNS}
+    time_ms = 0
+    try:
+        for record in records:
+            time_ms = msgspec.json.decode(record["_date"], type=int) if "_date" in record else time_ms
+            for name in record.keys() & tables.keys():
+                _apply(tables[name], _COLUMNS[name], msgspec.json.decode(record[name]))
+        return _outline(tables, time_ms)
+    except (msgspec.DecodeError, AttributeError, LookupError, TypeError, RecursionError) as error:
+        raise ValueError(f"a record is malformed ({error})") from None
+
+
+def _apply(rows: dict[str, dict[str, Any]], columns: tuple[str, ...], changes: dict[str, Any]) -> None:
+    """Apply a record to a table. It has either the new values of sets and maps or their differences, so their old members stay."""
+    for uuid, change in changes.items():
+        if change is None:
+            rows.pop(uuid, None)
+            continue
+        row = rows.setdefault(uuid, {})
+        for column in change.keys() & columns:
+            value = plain(change[column])
+            if column in _SETS:
+                value = (*row.get(column, ()), *_texts(value))
+            elif isinstance(value, dict):
+                value = row.get(column, {}) | value
+            row[column] = value
+
+
+def _texts(value: Any) -> Iterable[str]:
+    return [value] if isinstance(value, str) else value or ()
+
+
+def _outline(tables: Tables, time_ms: int) -> Outline:
+    root, settings = next(iter(tables["NB_Global"].items()), ("", {}))
+    own = [row for row in tables["Logical_Switch_Port"].values() if row.get("type") != "remote"]
+    words = {word for row in (*own, *tables["Logical_Router_Port"].values(), *tables["NAT"].values()) for word in _words(row)}
+    return Outline(
+        str(settings.get("name") or settings.get("options", {}).get("name", "")), root,
+        frozenset((*tables["Logical_Switch"], *tables["Logical_Router"])), frozenset(words - {""}),
+        frozenset(row.get("name", "") for row in own), time_ms,
+    )  # fmt: skip
+
+
+def _words(row: Mapping[str, Any]) -> Iterator[str]:
+    name, ids = row.get("name", ""), row.get("external_ids", {})
+    yield from (name, *aliases(name, ids), *machine_names(name, ids, row.get("options", {})))
+    for column in (*_SETS, "external_ip"):
+        for word in " ".join(_texts(row.get(column))).split():
+            yield canonical(word.partition("/")[0])
+
+
+def canonical(word: str) -> str:
+    """The spelling that a word has in an outline. Only an IPv6 address has several."""
+    return plain_address(word) or word if "::" in word or word.count(":") == 7 else word

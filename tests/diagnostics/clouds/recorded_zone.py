@@ -1,0 +1,51 @@
+"""Questions about one machine's databases in a recording."""
+
+import gzip
+import tempfile
+from functools import lru_cache
+from io import StringIO
+from pathlib import Path
+from typing import NamedTuple
+
+from pyovn.cli.copies import scratch
+from pyovn.cli.why import ask
+from pyovn.cli.why.invocation import HostAccess
+from pyovn.programs.client.database_copy import read_database
+from pyovn.schemas import nb
+from tests.clouds.answers import refuse
+
+
+class Reply(NamedTuple):
+    status: int
+    text: str
+
+
+@lru_cache(maxsize=8)
+def rows_in(schema, path):
+    with tempfile.NamedTemporaryFile() as file:
+        file.write(gzip.decompress(Path(path).read_bytes()))
+        file.flush()
+        return read_database(schema, file.name).take_changes()
+
+
+class _CompressedFiles(HostAccess):
+    def database(self, schema, name):
+        return scratch(schema, rows_in(schema, name))
+
+
+class Zone(NamedTuple):
+    """The copies of one machine's databases. Each node of Kubernetes has its own."""
+
+    directory: Path
+    machine: str
+
+    def file(self, database):
+        return str(self.directory / f"{self.machine}-ovn{database}_db.db.gz")
+
+    def rows(self, table):
+        return [change.new for change in rows_in(nb, self.file("nb")) if change.table is table]
+
+    def why(self, words):
+        output, files = StringIO(), [f"--{database}={self.file(database)}" for database in ("nb", "sb")]
+        status = ask.run([*files, *words.split()], {}, out=output, err=output, connect=refuse, host=_CompressedFiles())
+        return Reply(status, output.getvalue())

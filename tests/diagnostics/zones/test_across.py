@@ -1,0 +1,145 @@
+"""The tools on the databases of several availability zones."""
+
+import json
+from functools import cache
+
+import pytest
+
+from pyovn.programs.client.database_copy import FileSource
+from tests.diagnostics.zones.nodes import node_files, run, write
+
+POLICY = (
+    "create Address_Set name=friends addresses=10.244.3.3 -- pg-add guarded shop_pod2",
+    "acl-add guarded to-lport 1000 'outport == @guarded && tcp.dst == 22 && ip4.src != $friends' drop",
+)
+OTHER_SET = ("create Address_Set name=friends addresses=10.244.1.3 -- pg-add guarded shop_pod1",)
+SERVICE = "lb-add web 10.96.0.1:80 10.244.2.3:22 -- ls-lb-add n1 web"
+files = cache(node_files)
+
+
+def cluster(directory, *changes):
+    """Nodes with their further northbound and southbound commands."""
+    for me, commands in enumerate(changes, 1):
+        write(directory, me, files(me, tuple(range(1, len(changes) + 1)), *commands))
+    return directory
+
+
+@pytest.fixture(scope="module")
+def three(tmp_path_factory):
+    return cluster(tmp_path_factory.mktemp("three"), [(*OTHER_SET, SERVICE)], [POLICY], [])
+
+
+def test_path_continues_in_the_zone_of_a_remote_port(three, capsys):
+    status, text = run(capsys, f"why --nb={three} shop_pod1 shop_pod2 tcp/80")
+    assert (status, text.splitlines()[0]) == (0, "yes: shop_pod1 reaches shop_pod2")
+    assert "switch transit → zone n2 → router cluster → switch n2 → shop_pod2" in text
+
+
+def test_only_the_zones_on_the_path_are_loaded(three, capsys, monkeypatch):
+    loaded, rows = [], FileSource.rows
+    monkeypatch.setattr(FileSource, "rows", lambda source: loaded.append(source.name[-7:]) or rows(source))
+    status, text = run(capsys, f"why --nb={three} --no-preview shop_pod1 10.96.0.1 tcp/80")
+    assert (status, loaded) == (1, ["x1_nbdb", "x1_sbdb", "x2_nbdb", "x2_sbdb"])
+    assert "ip4.src != $friends\n" in text
+
+
+def test_fix_names_its_zone_and_is_tested_across_zones(three, capsys):
+    found = json.loads(run(capsys, f"why --nb={three} --json shop_pod1 shop_pod2 tcp/22")[1])
+    assert (found["reached"], found["zone"], found["incomplete"]) == (False, "n2", [])
+    assert found["effect"].startswith("the traffic passes") and found["effect"].endswith("compared only in zone n2")
+
+
+def test_each_zone_uses_its_own_address_sets(three, capsys):
+    assert run(capsys, f"why --nb={three} shop_pod3 shop_pod2 tcp/22")[0] == 0
+
+
+def test_tables_and_checks_span_zones(three, tmp_path, capsys):
+    assert "blocked  shop_pod1  → shop_pod2" in run(capsys, f"why --nb={three} any,-internet @guarded tcp/22")[1]
+    (tmp_path / "lines").write_text("must shop_pod1 shop_pod2,shop_pod3 tcp/80\nnever shop_pod1 shop_pod2 tcp/22")
+    assert run(capsys, f"check --nb={three} --well-behaved {tmp_path}/lines")[0] == 0
+    status, text = run(capsys, f"check --nb={three} {tmp_path}/lines")
+    assert (status, "1 of 2 hold" in text, "zone:    n2" in text or "zone n2" in text) == (1, True, True)
+
+
+def test_path_that_leaves_several_zones_is_unknown_and_one_zone_keeps_its_status(three, tmp_path, capsys):
+    one, two = (f"--nb={three}/ovnkube-node-x{me}_nbdb --sb={three}/ovnkube-node-x{me}_sbdb" for me in (1, 2))
+    (tmp_path / "lines").write_text("must shop_pod1 10.244.3.3")
+    for given, expected in ((f"{two} {one}", 2), (one, 0)):
+        status, text = run(capsys, f"why {given} --json shop_pod1 10.244.3.3")
+        assert status == expected and "zone of n3; add that zone's ovnnb_db.db" in json.loads(text)["incomplete"][0]
+        status, text = run(capsys, f"check {given} {tmp_path}/lines")
+        assert status == expected and "zone of n3" in text
+
+
+@pytest.mark.long
+def test_northbound_files_alone_are_compiled(three, capsys):
+    given = " ".join(f"--nb={three}/ovnkube-node-x{me}_nbdb" for me in (2, 1))
+    assert [run(capsys, f"why {given} shop_pod1 shop_pod2 tcp/{port}")[0] for port in (80, 22)] == [0, 1]
+
+
+def test_picture_has_one_box_for_a_shared_switch(three, capsys):
+    status, text = run(capsys, f"graph --nb={three}")
+    assert (status, text.count("└ switch transit") + text.count("├ switch transit")) == (0, 1)
+    assert all(f"router cluster (n{me})" in text for me in (1, 2, 3)) and "in_zone" not in text
+
+
+def test_zones_that_agree_have_no_errors(three, capsys):
+    assert run(capsys, f"problems --nb={three} --fail-on-error")[0] == 0
+
+
+SET = "create Address_Set name=shop external_ids:k8s.ovn.org/owner-type=Namespace addresses=10.244.1.3"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("northbound", "southbound", "status", "problem"),
+    [
+        ("lsp-del tstor-n1", "", 1, "zone n2: Logical_Switch transit: it has no remote port for tstor-n1 of zone n1"),
+        ("set Logical_Switch_Port tstor-n1 options:requested-tnl-key=9", "", 2, "it has the tunnel key 9, but 1 in zone n1"),
+        ("set Logical_Switch transit other_config:requested-tnl-key=16711684", "", 2, "its switch has the tunnel key 16711684"),
+        ("lsp-set-addresses tstor-n1 '0a:58:64:58:00:09 100.88.0.1/16'", "", 1, "it has the addresses 0a:58:64:58:00:09"),
+        ("lsp-set-options tstor-n1 requested-tnl-key=1", "", 1, "it is not bound to a host"),
+        ("set Address_Set shop addresses=[]", "", 0, "zone n2: Address_Set shop: unlike in zone n1, this set for shop lacks 10.244.1.3"),
+        ("", "--id=@e create Encap type=geneve ip=192.168.0.7 chassis_name=n1 -- set Chassis n1 encaps=@e", 2, "endpoint 192.168.0.7, but"),
+    ],
+)  # fmt: skip
+def test_zones_that_disagree_are_reported(tmp_path, capsys, *, northbound, southbound, status, problem):
+    write(tmp_path, 1, files(1, (1, 2), (SET,)))
+    write(tmp_path, 2, node_files(2, (1, 2), filter(None, [SET, northbound]), filter(None, [southbound])))
+    found, text = run(capsys, f"problems --nb={tmp_path} --fail-on-error")
+    assert (found, problem in text) == (1, True), text
+    assert run(capsys, f"why --nb={tmp_path} --no-preview shop_pod1 shop_pod2")[0] == status
+
+
+def layer2(me, other):
+    """A switch with a pod on each node."""
+    own, remote = (f"lsp-add flat vm{n} -- lsp-set-addresses vm{n} '02:00:00:00:00:0{n} 10.9.0.{n}'" for n in (me, other))
+    return (
+        "ls-add flat -- set Logical_Switch flat other_config:requested-tnl-key=16711690",
+        own, f"lsp-set-options vm{me} requested-tnl-key={me}",
+        remote, f"lsp-set-type vm{other} remote -- lsp-set-options vm{other} requested-tnl-key={other} requested-chassis=n{other}",
+    )  # fmt: skip
+
+
+@pytest.mark.long
+def test_switch_that_spans_zones_applies_the_rules_of_each_port_in_its_own_zone(tmp_path, capsys):
+    rule = "acl-add flat {} 1 'inport == \"vm1\" && tcp.dst == {}' drop".format
+    first, second = (rule("from-lport", 1), rule("to-lport", 2)), (rule("from-lport", 3), rule("to-lport", 4))
+    cluster(tmp_path, [(*layer2(1, 2), *first)], [(*layer2(2, 1), *second)])
+    assert [run(capsys, f"why --nb={tmp_path} vm1 vm2 tcp/{port}")[0] for port in (1, 2, 3, 4)] == [1, 0, 0, 1]
+    assert "tcp/2,3\n" in run(capsys, f"why --nb={tmp_path} vm1 vm2 tcp/1-4")[1].replace("2-3", "2,3")
+    for port, status in ((2, 1), (4, 0)):
+        (tmp_path / "lines").write_text(f"never vm1 vm2 tcp/{port}")
+        assert run(capsys, f"check --nb={tmp_path} --well-behaved {tmp_path}/lines")[0] == status
+    (tmp_path / "lines").write_text("never vm1 vm2 tcp/4")
+    assert run(capsys, f"check --nb={tmp_path} {tmp_path}/lines")[0] == 1, "a fragment has no port"
+
+
+@pytest.mark.long
+def test_vms_with_one_name_are_told_apart_by_their_zones(tmp_path, capsys):
+    machine = "lsp-add n{0} db -- lsp-set-addresses db '02:00:00:00:0{0}:09 10.244.{0}.9'".format
+    cluster(tmp_path, [(machine(1),)], [(machine(2), "acl-add n2 to-lport 1 'outport == \"db\" && ip' drop")])
+    assert "did you mean db.n" in run(capsys, f"why --nb={tmp_path} shop_pod1 db")[1]
+    assert run(capsys, f"why --nb={tmp_path} shop_pod2 db.n1")[0] == 0
+    found = json.loads(run(capsys, f"why --nb={tmp_path} --json db.n1 db.n2")[1])
+    assert 'outport == "db" ' in found["remedy"][0] and found["effect"].startswith("the traffic passes")

@@ -1,0 +1,167 @@
+"""Directories and archives as their collectors make them, and hostile ones."""
+
+import gzip
+import io
+import lzma
+import os
+import tarfile
+import zipfile
+from functools import cache
+
+import pytest
+
+from pyovn.programs.client.archives import ArchiveError, Limits, Search
+from tests.diagnostics.zones.nodes import node_files, run
+
+DROP = "acl-add n2 to-lport 1 'tcp.dst == 22' drop"
+
+
+@cache
+def node(me, *commands, time_ms=2):
+    return node_files(me, northbound=commands, time_ms=time_ms)
+
+
+def tar(members, compress=bytes):
+    """A tar file of a dict of contents, which may be links."""
+    data = io.BytesIO()
+    with tarfile.open(fileobj=data, mode="w") as archive:
+        for name, content in members.items():
+            info = tarfile.TarInfo(name)
+            if isinstance(content, bytes):
+                info.size = len(content)
+            else:
+                info.type, info.linkname, content = tarfile.SYMTYPE, str(content), b""
+            archive.addfile(info, io.BytesIO(content))
+    return compress(data.getvalue())
+
+
+def zipped(members):
+    data = io.BytesIO()
+    with zipfile.ZipFile(data, "w", zipfile.ZIP_DEFLATED) as archive:
+        for name, content in members.items():
+            archive.writestr(name, content)
+    return data.getvalue()
+
+
+def xz(data):
+    return lzma.compress(data, preset=0)
+
+
+def both(pattern, *nodes):
+    return {pattern.format(me=me, db=db): data for me, files in enumerate(nodes, 1) for db, data in zip(("nb", "sb"), files)}
+
+
+def openshift():
+    store = tar(both("ovnk_database_store/ovnkube-node-{me}_{db}db", node(1), node(2, DROP)), gzip.compress)
+    return tar({"must-gather.local.1/image/network_logs/ovnk_database_store.tar.gz": store, "timestamp": b"1"}, gzip.compress)
+
+
+def continuous_integration():
+    """Each failed test leaves a copy of every node's databases."""
+    earlier = both("node{me}/e2e-dbs/first-test/node{me}-ovn{db}_db.db", node(1, time_ms=1), node(2, time_ms=1))
+    return zipped(both("node{me}/e2e-dbs/second-test/node{me}-ovn{db}_db.db", node(1), node(2, DROP)) | earlier)
+
+
+def sosreports():
+    """OpenStack's must-gather appends one compressed tar file to another."""
+    logs = tar({"podlogs/0.log": b"text"}, xz)
+    reports = [tar(both("sosreport/var/lib/ovn/ovn{db}_db.db", files), xz) for files in (node(1), node(2, DROP))]
+    return tar({f"sos-reports/sosreport-{me}-UntarWithArg-i.tar.xz": logs + report for me, report in enumerate(reports)})
+
+
+@pytest.mark.sampled(step=3)
+@pytest.mark.parametrize("collector", [openshift, continuous_integration, sosreports])
+def test_archive_is_read_as_it_is(collector, tmp_path, capsys):
+    (tmp_path / "archive").write_bytes(collector())
+    status, text = run(capsys, f"why --nb={tmp_path}/archive --no-preview shop_pod1 shop_pod2 tcp/22")
+    assert (status, "ACL to-lport 1 of switch n2 drops it" in text, "shop_pod1 on n1" in text) == (1, True, True), text
+
+
+@pytest.mark.long
+def test_text_selects_one_of_several_copies(tmp_path, capsys):
+    (tmp_path / "logs.zip").write_bytes(continuous_integration())
+    assert "the latest is used" in run(capsys, f"why --nb={tmp_path}/logs.zip shop_pod1 shop_pod2")[1]
+    assert run(capsys, f"why '--nb={tmp_path}/logs.zip#first-test' shop_pod1 shop_pod2 tcp/22")[0] == 0
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "members",
+    [
+        lambda files: {"must-gather.tar": tar({"rhoso-data.tar.xz": tar(both("ovn/ovn{db}_db.db", files), xz)})},
+        lambda files: {name: gzip.compress(data) for name, data in both("leader_{db}db.gz", files).items()},
+        lambda files: both("ovn{db}_db.0101120000.backup", files),
+    ],
+    ids=["OpenStack", "OpenShift with one zone", "Kube-OVN"],
+)
+def test_directory_with_one_zone_is_answered_like_its_files(members, tmp_path, capsys):
+    for name, data in members(node(1)).items():
+        (tmp_path / name).write_bytes(data)
+    status, text = run(capsys, f"why --nb={tmp_path} shop_pod1 10.244.2.3")
+    assert (status, "shop_pod1 on n1" in text, "the path is incomplete" in text) == (0, True, True), text
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("cut", "said"), [(slice(500, None), "lacks its beginning"), (slice(-500), "is cut off")])
+def test_zone_whose_southbound_database_is_cut_is_compiled(cut, said, tmp_path, capsys):
+    (tmp_path / "sos.tar").write_bytes(tar({"ovnnb_db.db": node(1)[0], "ovnsb_db.db.tailed": node(1)[1][cut]}))
+    status, text = run(capsys, f"why --nb={tmp_path}/sos.tar shop_pod1 10.244.2.3")
+    assert (status, said in text, " on n1" in text) == (0, True, False), text
+
+
+@pytest.mark.parametrize(
+    ("members", "said"),
+    [
+        ({"sos_commands/ovn_central/ovn-nbctl_list_ACL": b"_uuid : 1"}, "1 files have the output of ovn-nbctl"),
+        ({"ovnnb_db.db.tailed": b"rest"}, "ovnnb_db.db.tailed lacks its beginning"),
+        ({"store.tar.gz": gzip.compress(tar({"a": os.urandom(9000)}))[:5000]}, "store.tar.gz is cut off or damaged"),
+        ({"a\x1b[2J_nbdb": b""}, "_nbdb is empty"),
+        ({"notes": b"text"}, "it has 1 other files"),
+    ],
+)
+def test_archive_without_databases_is_described(members, said, tmp_path, capsys):
+    (tmp_path / "a.tar").write_bytes(tar(members))
+    status, text = run(capsys, f"why --nb={tmp_path}/a.tar a b")
+    assert (status, text.count("\n"), "\x1b" in text) == (2, 1, False)
+    assert said in text and "ovsdb-client backup" in text
+
+
+def test_names_and_links_in_an_archive_or_directory_are_never_used(tmp_path):
+    (tmp_path / "secret").write_bytes(node(2, DROP)[0])
+    (inner := tmp_path / "inner").mkdir()
+    members = {
+        "link": tmp_path / "secret",
+        "../escaped": node(1)[0],
+        f"{tmp_path}/absolute": b"text",
+        "up": tmp_path,
+        "up/through": b"text",
+    }
+    (inner / "a.tar").write_bytes(tar(members))
+    (inner / "link").symlink_to(tmp_path / "secret")
+    (inner / "loop").symlink_to(tmp_path)
+    os.mkfifo(inner / "pipe")
+    assert [file.read() for file in Search(str(inner), len).found] == [node(1)[0]]
+    assert sorted(os.listdir(tmp_path)) == ["inner", "secret"]
+
+
+def nested(depth):
+    return tar({"a": nested(depth - 1)}) if depth else b"text"
+
+
+@pytest.mark.parametrize(
+    ("archive", "limits", "said"),
+    [
+        (lambda: tar({"zeros": bytes(1 << 20)}, gzip.compress), Limits(unpacked=1 << 19), "unpacks to more than"),
+        (lambda: gzip.compress(tar({"a": b""}) + bytes(1 << 20)), Limits(unpacked=1 << 19), "unpacks to more than"),
+        (lambda: zipped({"zeros": bytes(1 << 20)}), Limits(unpacked=1 << 19), "unpacks to more than"),
+        (lambda: tar(dict.fromkeys("abcd", b"")), Limits(members=3), "more than 3 members"),
+        (lambda: nested(10), Limits(), "nested more than 8 deep"),
+        (lambda: tar({"a": node(1)[0]}), Limits(database=1000), "a is larger than 1,000 bytes"),
+        (lambda: tar({"a": node(1)[0]}), Limits(kept=1000), "of temporary files"),
+        (lambda: tar({"a" * (2 << 20): b""}, gzip.compress), Limits(), "a header is too large"),
+    ],
+)
+def test_archive_beyond_a_limit_is_refused(archive, limits, said, tmp_path):
+    (tmp_path / "a").write_bytes(archive())
+    with pytest.raises(ArchiveError, match=said):
+        Search(str(tmp_path / "a"), len, limits)
