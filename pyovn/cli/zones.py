@@ -133,7 +133,8 @@ class Zones:
         while len(network.zones) < len(self.catalog.zones):
             if all(end == INTERNET.key or end in ("dhcp", "dns", "metadata") or _is_single(network, end) for end in ends):
                 ask(network)
-                more = [zone for zone in self.catalog.homes(map(unmarked, network.remote_exits)) if zone not in zones]
+                reached = self.catalog.homes(map(unmarked, network.remote_exits)) + self.catalog.serving(network.physical_exits, zones)
+                more = [zone for zone in reached if zone not in zones]
                 if not more:
                     break
                 zones += more

@@ -92,6 +92,8 @@ class Allocators(Struct, frozen=True, eq=False):
 
     groups: Numbers[GroupSpec] = field(default_factory=Numbers)
     meters: Numbers[str] = field(default_factory=Numbers)
+    unusable: dict[str, str] = field(default_factory=dict)
+    """The error for each logical flow that did not parse when it was last compiled. Like the log, no query reads it."""
 
 
 ALLOCATORS = "allocators"

@@ -24,6 +24,7 @@ after a persistent failure.
 """
 CHASSIS_UNREGISTERED = f"{CHASSIS_FAILED}not registered: "
 FLOW_COUNTS = "debug/flow-counts"
+UNUSABLE_FLOWS = "debug/unusable-flows"
 COMPARE_FLOWS, FLOW_DIFFERENCES, COMPARISON_S = "debug/compare-flows", "debug/flow-differences", 60
 """The commands that begin a comparison of ovn-controller's flows with the switch's and print its result, and its time limit."""
 FLOWS_STATUS, FLOWS_INSTALLED = "flows-status", "installed"

@@ -15,9 +15,10 @@ from pyovn.controller.facts import CERTIFICATES, IPSEC_MONITOR, Expiring, IpsecM
 from pyovn.controller.facts import Process as Facts
 from pyovn.controller.host.settings import bridge_name, integration_bridge, is_on, setting
 from pyovn.controller.injection import injected
+from pyovn.controller.lflow.logical_flows import unusable_flows
 from pyovn.controller.network import is_encrypted
 from pyovn.core.machine import NEVER
-from pyovn.core.management import CommandError
+from pyovn.core.management import UNUSABLE_FLOWS, CommandError
 from pyovn.core.tls_settings import TlsSettings
 from pyovn.daemons.expiry import ExpiryWatch
 from pyovn.daemons.flow_comparison import FlowComparer
@@ -168,6 +169,7 @@ def setup(process: DaemonProcess) -> Controller:
     offer_cluster_reset(process.commands, {"sb": southbound})
     offer_left_out(process.commands, lambda: (*machine.sb.left_out, *machine.ovs.left_out))
     process.commands.register("inject-pkt", lambda words: _inject(machine, words[0]), min_args=1, max_args=1, usage="MICROFLOW")
+    process.commands.register(UNUSABLE_FLOWS, lambda _: "".join(f"{line}\n" for line in unusable_flows(machine.db)))
     offer_observe(process, machine)
     FlowComparer(process, machine.switch, lambda: agent.bridge_remote).register()
     return machine

@@ -14,6 +14,7 @@ from pyovn.daemons.expiry import ExpiryWatch
 from pyovn.daemons.problem_log import ProblemLog
 from pyovn.daemons.process import DaemonProcess
 from pyovn.daemons.standby import follow_lock, offer_left_out, offer_standby
+from pyovn.daemons.take_over import OVERRIDE, refusal
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.northd import chassis_features, stopwatches
 from pyovn.northd.northd import LOCK, Northd
@@ -28,6 +29,7 @@ OPTIONS = (
     Option("ovnnb-db", "required", metavar="REMOTES", help="remotes of the northbound database, separated by commas"),
     Option("ovnsb-db", "required", metavar="REMOTES", help="remotes of the southbound database"),
     Option("dry-run", help="start paused, and write nothing until the command resume"),
+    Option(OVERRIDE, help="compile a database of a newer OVN release even if it uses features that are unknown here"),
 )
 
 LOOP = "ovn-northd-loop"
@@ -48,11 +50,15 @@ class NorthdTask:
     memory to the system after bulk work.
     """
 
-    def __init__(self, machine: Northd, replicas: Sequence[Replica], trim: Callable[[], None] = lambda: None) -> None:
+    def __init__(
+        self, machine: Northd, replicas: Sequence[Replica], trim: Callable[[], None] = lambda: None, *, is_guarded: bool = False
+    ) -> None:
+        """With `is_guarded`, the instance pauses instead of taking over a database with features that it lacks."""
+        self._is_guarded = is_guarded
         self._machine = machine
         self._replicas = replicas
         self._trim = trim
-        self._was_active = False
+        self._was_active = self._is_leading = False
         self._problem_log = ProblemLog()
         self._is_checked = True
         """Whether the configuration problems have been logged since the last recomputation (`Northd.rounds`)."""
@@ -62,6 +68,10 @@ class NorthdTask:
         are known before the next recomputation reports its progress.
         """
         machine = self._machine
+        if self._is_guarded and machine.is_active and not machine.paused and not self._is_leading and (reason := refusal(machine.nb)):
+            log.error("%s", reason)
+            machine.paused = True
+        self._is_leading = machine.is_active and not machine.paused
         asks = bool(self._replicas) and follow_lock(machine, LOCK, self._replicas[1], [machine.nb])
         has_more = machine.is_waiting and not machine.work_ahead()
         if not has_more:
@@ -166,7 +176,7 @@ def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: C
     machine = Northd(nb_store, sb_store, process.world.now_ms() / 1000 - process.loop.now())
     machine.paused = "dry-run" in process.options
     replicas = [store for store in (nb_store, sb_store) if isinstance(store, Replica)]
-    process.add_timed(LOOP, NorthdTask(machine, replicas, process.trim), *stopwatches.ALL)
+    process.add_timed(LOOP, NorthdTask(machine, replicas, process.trim, is_guarded=OVERRIDE not in process.options), *stopwatches.ALL)
     # Log this only once the loop runs, because callers treat console output during start-up as an error.
     process.loop.post(lambda: log.info("OVN internal version is : [%s]", INTERNAL_VERSION))
     register(process, machine, want_lock)

@@ -6,7 +6,7 @@ from enum import IntEnum
 
 
 class Table(IntEnum):
-    """The OpenFlow tables of the integration bridge. Logical table N of a pipeline is OpenFlow table `INGRESS + N` or `EGRESS + N`."""
+    """The OpenFlow tables of the integration bridge. `Pipeline.openflow_table` places the logical tables."""
 
     PHYSICAL_TO_LOGICAL = 0
     INGRESS = 8
@@ -42,12 +42,15 @@ class Table(IntEnum):
     CT_ORIG_PROTO_LOAD = 86
     GET_REMOTE_FDB = 87
     LEARN_REMOTE_FDB = 88
+    MORE_INGRESS = 128
+    MORE_EGRESS = 192
 
 
 INGRESS_LENGTH = 34
-"""The number of OpenFlow tables reserved for the logical ingress pipeline."""
-
 EGRESS_LENGTH = 16
+"""The lengths of the pipelines in OVN 26.03, for which there is room after `Table.INGRESS` and `Table.EGRESS`."""
+LONGEST = 64
+"""The longest pipeline that a newer ovn-northd may use."""
 
 
 class Pipeline(IntEnum):
@@ -60,3 +63,17 @@ class Pipeline(IntEnum):
     def word(self) -> str:
         """The pipeline's name in actions and in the database."""
         return self.name.lower()
+
+    def openflow_table(self, table: int) -> int:
+        """The OpenFlow table of a logical one. Those that only a newer release has are placed apart, so that no other table moves when
+        ovn-northd is upgraded.
+        """
+        length, more = (INGRESS_LENGTH, Table.MORE_INGRESS) if self is Pipeline.INGRESS else (EGRESS_LENGTH, Table.MORE_EGRESS)
+        return self + table if table < length else more + table - length
+
+
+def pipeline_of(table: int) -> Pipeline | None:
+    """The pipeline whose logical flows an OpenFlow table holds, if any."""
+    if Table.INGRESS <= table < Table.INGRESS + INGRESS_LENGTH or Table.MORE_INGRESS <= table < Table.MORE_EGRESS:
+        return Pipeline.INGRESS
+    return Pipeline.EGRESS if Table.EGRESS <= table < Table.EGRESS + EGRESS_LENGTH or table >= Table.MORE_EGRESS else None

@@ -127,7 +127,7 @@ def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, up:
     failing = list(gate.newly_failing(expectations))
     blocking = {each.line for each in failing}
     partly = gate.partly_protected([each for each in expectations if each.line not in blocking])
-    newer = [note_on(preview.newer_release)] if preview.newer_release else []
+    newer = [f"{note_on(preview.newer_release)}, and has compiled the copy with its rules"] if preview.newer_release else []
     not_examined = (*newer, *([] if up is None else [NO_HOSTS]), *partly, *gate.no_longer_covered(expectations))
     refusal = f"{counted(len(failing), 'line')} of {trial.check} would newly fail; nothing was committed" if failing else ""
     if not trial.preview:

@@ -18,6 +18,7 @@ from pyovn.cli.why.preview import MAX_STEPS
 from pyovn.cli.why.text import MAX_NAMES
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
+from pyovn.diagnostics.database.versions import KNOWN
 from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, owners
 from pyovn.diagnostics.explain.listing import TrafficLine
 from pyovn.diagnostics.explain.outdated import NOT_COMPILED
@@ -98,6 +99,8 @@ def tried(
         effect = (
             f"not verified; the logical network of a test copy allows the traffic, but with the hosts as they are now, {hosted.sentence}"
         )
+    if preview.newer_release:
+        effect += f"; the copy was compiled with the rules of OVN {KNOWN}"
     return _with_other_traffic(replace(found, effect=effect), original, after, preview, max_steps=max_steps, max_names=max_names)
 
 

@@ -46,7 +46,7 @@ from pyovn.logical.match_cache import compile_alike
 from pyovn.logical.parser import NO_SCOPE, Scope
 from pyovn.logical.placeholders import Gap, are_apart, gaps_of
 from pyovn.logical.symbols import TRACKED_SYMBOLS
-from pyovn.logical.tables import Pipeline
+from pyovn.logical.tables import LONGEST, Pipeline
 from pyovn.openflow.action import Actions, Conjunction
 from pyovn.openflow.fields import FIELDS
 from pyovn.openflow.match import Match
@@ -67,6 +67,8 @@ _PARTICULAR = re.compile(r'["@^]|sample\(|_in_czone')
 """Matches the parts of a logical flow that compile differently on each datapath: names of ports and port groups, template variables,
 samples, and actions that use the router's common conntrack zone.
 """
+MAX_UNUSABLE = 10_000
+"""Only this many of the latest flows that do not parse are remembered."""
 
 
 class LocalDatapath(NamedTuple):
@@ -239,6 +241,8 @@ def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tup
         return (), ()
     if "@" in match and has_empty_port_group(db, match, where.datapath):
         return (), ()
+    if row.table_id >= LONGEST:
+        raise LogicalError(f"a pipeline may have at most {LONGEST} tables")
     COMPILED.count += 1
     names: dict[int | None, str] = {}
     pipeline = _PIPELINES[row.pipeline]
@@ -262,16 +266,36 @@ def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tup
     if not matches:
         return (), ()
     actions = encode_statements(statements, pipeline, row.table_id, key_of, partial(encode_environment, db, row, where, pipeline))
-    return _rules(row, pipeline + row.table_id, matches, compiled.conjunctions, actions), gaps
+    return _rules(row, pipeline.openflow_table(row.table_id), matches, compiled.conjunctions, actions), gaps
 
 
 def _flow_rules(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]) -> Iterable[Rule]:
     """The OpenFlow flows of a logical flow, except those for members of large address sets; none, and a warning, if it does not parse."""
+    unusable = allocators(db).unusable
     try:
-        return whole_rules(*_compile(db, row, where, besides))
+        rules = whole_rules(*_compile(db, row, where, besides))
     except LogicalError as error:
         log.warning("error parsing flow %s: match %s, actions %s: %s", row.uuid, row.match, row.actions, error)
+        unusable[row.uuid] = str(error)
+        if len(unusable) > MAX_UNUSABLE:
+            del unusable[next(iter(unusable))]
         return ()
+    if unusable:
+        unusable.pop(row.uuid, None)
+    return rules
+
+
+def unusable_flows(db: Engine) -> list[str]:
+    """A line for each logical flow that this host has had to leave out. A host need not have the template variables of the others."""
+    unusable, lines = allocators(db).unusable, []
+    for ref, error in list(unusable.items()):
+        row = db.get(sb.LogicalFlow, ref)
+        if row is None:
+            del unusable[ref]
+        elif "^" not in row.match + row.actions:
+            stage = row.external_ids.get("stage-name") or f"{row.pipeline} table {row.table_id}"
+            lines.append(" ".join(f"{ref[:8]} in {stage}: match {row.match}, actions {row.actions}: {error}".splitlines()))
+    return sorted(lines)
 
 
 def own_rules(db: Engine, ref: str) -> Iterable[Rule]:

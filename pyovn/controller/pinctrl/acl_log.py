@@ -7,7 +7,7 @@ import logging
 
 from pyovn.controller.pinctrl.request import Request
 from pyovn.logical.actions.services import SEVERITY_CODES, VERDICTS
-from pyovn.logical.tables import Table
+from pyovn.logical.tables import Pipeline, pipeline_of
 from pyovn.openflow.text.match_text import format_flow
 from pyovn.packet.flow import parse_flow
 
@@ -23,7 +23,7 @@ def line(request: Request) -> str | None:
         return None
     verdict = VERDICTS[payload[0]] if payload[0] < len(VERDICTS) else "<unknown>"
     severity = _SEVERITIES.get(payload[1], "<unknown>")
-    direction = "from-lport" if request.packet.table < Table.EGRESS else "to-lport"
+    direction = "to-lport" if pipeline_of(request.packet.table) is Pipeline.EGRESS else "from-lport"
     name = json.dumps(payload[2:].decode(errors="replace") or "<unnamed>")
     return f"name={name}, verdict={verdict}, severity={severity}, direction={direction}: {format_flow(parse_flow(request.frame))}"
 

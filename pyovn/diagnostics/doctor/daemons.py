@@ -73,11 +73,21 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
 def controller(node: Node) -> Iterator[Finding]:
     """Check `ovn-controller`, and its connections to the southbound database and the integration bridge."""
     yield from _daemon_faults(node)
+    yield from _unusable_flows(node)
     if node.locks_out_controller:
         bridge = node.integration_bridge
         evidence = f"its protocols are {','.join(node.protocols[bridge])}, and ovn-controller needs {CONTROLLER_PROTOCOL}"
         fix = vsctl("add", "Bridge", bridge, "protocols", CONTROLLER_PROTOCOL)
         yield Finding(f"ovn-controller cannot connect to {bridge}, which refuses its OpenFlow version", evidence, fix)
+
+
+def _unusable_flows(node: Node) -> Iterator[Finding]:
+    """The finding for the logical flows that ovn-controller cannot parse. Upstream's has no command that lists them."""
+    from pyovn.core.management import UNUSABLE_FLOWS
+
+    if lines := node.reply("ovn-controller", UNUSABLE_FLOWS).splitlines():
+        fix = f"ovn-appctl -t ovn-controller {UNUSABLE_FLOWS}  # lists them; `pyovn problems` finds mistyped rules, else upgrade this host"
+        yield Finding(f"ovn-controller leaves out {counted(len(lines), 'logical flow')} that it cannot parse", lines[0], fix)
 
 
 def _daemon_faults(node: Node) -> Iterator[Finding]:

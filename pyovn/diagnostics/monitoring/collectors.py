@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
 
-from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, IPSEC_PROBLEMS, LEFT_OUT
+from pyovn.core.management import CHASSIS_READY, CHASSIS_STATUS, IPSEC_PROBLEMS, LEFT_OUT, UNUSABLE_FLOWS
 from pyovn.diagnostics.doctor.daemons import certificate_files, free_bytes
 from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
 from pyovn.diagnostics.doctor.node import NORTHBOUND, RELAY, ROOTS, SOUTHBOUND, SWITCH, Node
@@ -64,6 +64,8 @@ def daemons(node: Node) -> Iterator[Metric]:
     refused = _replies(node, LEFT_OUT).items()
     samples = [({"daemon": name}, len(reply.splitlines())) for name, reply in refused if name != "ovn-northd" or not node.is_backup]
     yield Metric("ovn_daemon_refused_rows", "gauge", "Rows that the daemon cannot write, because a database refuses them.", samples)
+    samples = [({"daemon": name}, len(reply.splitlines())) for name, reply in _replies(node, UNUSABLE_FLOWS).items()]
+    yield Metric("ovn_daemon_unusable_flows", "gauge", "Logical flows that ovn-controller leaves out, because they do not parse.", samples)
 
 
 def databases(node: Node) -> Iterator[Metric]:

@@ -137,6 +137,8 @@ class ReadNetwork:
         """How often packets have been tested against a text that does not parse."""
         self.remote_exits: set[str] = set()
         """The remote ports whose zones an answer lacks: unicast packets have been followed to them, or may come from them."""
+        self.physical_exits: set[str] = set()
+        """The single addresses to which packets have been followed on a physical network. Another zone may have them."""
         self.chores: list[Callable[[], None]] = []
         """Functions to call periodically during a long analysis, for example to answer the servers' inactivity probes."""
         self._paused_at = 0

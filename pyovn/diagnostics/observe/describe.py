@@ -15,7 +15,7 @@ from pyovn.diagnostics.network.stages import is_refusal
 from pyovn.diagnostics.observe.causes import TraceStep, cause_of
 from pyovn.diagnostics.observe.ends import Directory, name_of
 from pyovn.diagnostics.observe.event import Described, DescribeReply, DescribeRequest, End, Explanation, Sampled
-from pyovn.logical.tables import Table
+from pyovn.logical.tables import pipeline_of
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMPV6
 from pyovn.query import Engine
 from pyovn.schemas import sb
@@ -133,4 +133,4 @@ def _answers_too_big(last: TraceStep) -> bool:
 
 
 def _is_logical(table: int) -> bool:
-    return Table.INGRESS <= table < Table.OUTPUT_LARGE_PACKET_DETECT or Table.EGRESS <= table < Table.SAVE_INPORT
+    return pipeline_of(table) is not None

@@ -99,9 +99,11 @@ def check(walk: SetWalk, packets: PacketSet, action: checks.Check) -> Sequence[P
     return [chosen, packets.copy(tidy(others))] if others else [chosen]
 
 
-@effect(checks.CheckPktLarger, checks.DnsLookup)
+@effect(checks.CheckPktLarger, checks.DnsLookup, checks.CheckEvpnArp)
 def no(walk: SetWalk, packets: PacketSet, action: checks.CheckPktLarger) -> None:
-    """`check_pkt_larger` and `dns_lookup` return 0: packets are assumed to be small, and to query no name that OVN knows."""
+    """`check_pkt_larger` and `dns_lookup` return 0: packets are assumed to be small, and to query no name that OVN knows. So does
+    `chk_evpn_arp`.
+    """
     write(packets.fields, subfield_of(action.target), 0)
 
 

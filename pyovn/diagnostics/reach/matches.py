@@ -219,7 +219,7 @@ def _range_of(text: str, version: str) -> Range | None:
 def actions_of(text: str, pipeline: Pipeline, table: int) -> tuple[tuple[Action, ...], Predicate]:
     """A flow's actions and the predicate for their prerequisites. Actions that do not parse apply to no packet."""
     try:
-        actions, needs = parse_actions(_IN_LABEL.sub(r"ct_mark.\1", text), ActionContext(pipeline, table))
+        actions, needs = parse_actions(_IN_LABEL.sub(r"ct_mark.\1", text), ActionContext(pipeline, table).of_any_release())
         return actions, ALWAYS if needs is None else predicate_of(annotate(needs))
     except LogicalError:
         return (), _unreadable

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import JOINED, LogicalPort
-from pyovn.diagnostics.network.addresses import MULTICAST_BIT
+from pyovn.diagnostics.network.addresses import MULTICAST_BIT, text_of
 from pyovn.diagnostics.network.hosts import is_linked, is_mapped
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, PAIRED, ReadNetwork
 from pyovn.diagnostics.outside.segments import segments_of
@@ -33,7 +33,7 @@ def to_table(walk: SetWalk, packets: PacketSet, action: flow.Next) -> None:
     """`next;`, in this or the other pipeline."""
     further = packets.onward()
     further.pipeline, further.table = action.pipeline, action.table
-    further.hops += action.pipeline + action.table <= packets.pipeline + packets.table
+    further.hops += (action.pipeline, action.table) <= (packets.pipeline, packets.table)
     walk.send(further)
 
 
@@ -276,6 +276,8 @@ def _placed(walk: SetWalk, packets: PacketSet, peer: LogicalPort) -> list[Packet
 def _to_physical(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
     """Send packets to a physical network, from hosts with a bridge mapping. Packets that enter OVN again are removed from the set."""
     network = walk.network
+    if isinstance(target := packets.fields[slot.ND_TARGET] or packets.destination, int):
+        network.physical_exits.add(text_of(target, ipv6=packets.ipv6))
     if walk.context.on_hosts:
         hosts = cases(packets.fields[HOST], packets.boxes)
         _lose(walk, packets, [box for host, some in hosts if not is_mapped(network, host, port) for box in some])

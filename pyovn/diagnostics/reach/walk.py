@@ -31,7 +31,7 @@ from pyovn.diagnostics.reach.ties import Rivals, Tie
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, number_at, within
 from pyovn.logical.actions.environment import Action
 from pyovn.logical.sets import Range, merge
-from pyovn.logical.tables import Pipeline
+from pyovn.logical.tables import LONGEST, Pipeline
 from pyovn.logical.templates import expand_templates
 from pyovn.ovsdb.row import replace as row_with
 from pyovn.packet import slot
@@ -180,7 +180,7 @@ class SetWalk:
             self.lost.append(packets)
             return
         packets = self._skip_register_tables(packets)
-        place = packets.hops, packets.pipeline + packets.table, packets.datapath.uuid
+        place = packets.hops, packets.pipeline * LONGEST + packets.table, packets.datapath.uuid
         if place in self._waiting:
             self._waiting[place].append(packets)
         else:

@@ -173,7 +173,7 @@ def _expression(step: Step, flow: LogicalFlow) -> Expression | None:
 
 def _parse(step: Step, flow: LogicalFlow) -> Parsed:
     options = _dhcp_options(step.trace.network) if "put_dhcp" in flow.actions else (DHCPV4_OPTIONS, DHCPV6_OPTIONS)
-    return parse_actions(flow.actions, ActionContext(step.pipeline, flow.table, step.scope(), *options))
+    return parse_actions(flow.actions, ActionContext(step.pipeline, flow.table, step.scope(), *options).of_any_release())
 
 
 def _dhcp_options(network: Network) -> tuple[dict[str, Option], dict[str, Option]]:

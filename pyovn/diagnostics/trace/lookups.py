@@ -111,9 +111,9 @@ def ct_original(step: Step, action: checks.CtOriginal) -> None:
     assign_result(step, action.target, read(step.flow, FIELDS[_ORIGINAL_SOURCES[action.keyword]]))
 
 
-@simulates(checks.CheckPktLarger)
+@simulates(checks.CheckPktLarger, checks.CheckEvpnArp)
 def check_pkt_larger(step: Step, action: checks.CheckPktLarger) -> None:
-    """`R = check_pkt_larger(BYTES);`; a traced packet is assumed to be small."""
+    """`R = check_pkt_larger(BYTES);`; a traced packet is assumed to be small. `chk_evpn_arp` finds nothing."""
     assign(step, action.target, 0, "0")
 
 

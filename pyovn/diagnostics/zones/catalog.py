@@ -90,6 +90,11 @@ class Catalog:
         wanted = canonical(word)
         return [zone for zone in self.zones if wanted in zone.outline.words]
 
+    def serving(self, addresses: Iterable[str], loaded: Collection[Zone]) -> list[Zone]:
+        """The zones that may answer for some of these addresses on a physical network, unless a loaded zone has the address too."""
+        foreign = {address for address in addresses if not any(address in zone.outline.served for zone in loaded)}
+        return [zone for zone in self.zones if not foreign.isdisjoint(zone.outline.served)]
+
     def homes(self, ports: Iterable[str]) -> list[Zone]:
         """The zones in which some of these switch ports are not remote."""
         names = set(ports)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
+from functools import lru_cache
 from typing import Any, NamedTuple, TypeAlias
 
 import msgspec
@@ -10,6 +11,7 @@ import msgspec
 from pyovn.diagnostics.clouds.known import aliases
 from pyovn.diagnostics.endpoints.lookup import plain_address
 from pyovn.diagnostics.endpoints.names import machine_names
+from pyovn.diagnostics.network.balancers import without_port
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.data.plain import plain
 
@@ -23,6 +25,7 @@ _COLUMNS = {
     "Logical_Switch_Port": ("name", "type", "addresses", "dynamic_addresses", "external_ids", "options"),
     "Logical_Router_Port": ("name", "networks"),
     "NAT": ("external_ip",),
+    "Load_Balancer": ("vips",),
 }
 _SETS = ("addresses", "dynamic_addresses", "networks")
 
@@ -36,6 +39,8 @@ class Outline(NamedTuple):
     """The UUIDs of its switches and routers."""
     words: frozenset[str]
     """The names and addresses of its own ports and NAT rules. Some may be former ones."""
+    served: frozenset[str]
+    """Its VIPs and `words`, without the addresses of its routers. It may answer for them on a physical network."""
     ports: frozenset[str]
     """The names of its own switch ports."""
     time_ms: int
@@ -88,9 +93,12 @@ def _outline(tables: Tables, time_ms: int) -> Outline:
     root, settings = next(iter(tables["NB_Global"].items()), ("", {}))
     own = [row for row in tables["Logical_Switch_Port"].values() if row.get("type") != "remote"]
     words = {word for row in (*own, *tables["Logical_Router_Port"].values(), *tables["NAT"].values()) for word in _words(row)}
+    vips = {vip for row in tables["Load_Balancer"].values() for vip in row.get("vips", ())}
+    of_routers = {word for row in tables["Logical_Router_Port"].values() for word in _words(row)}
     return Outline(
         str(settings.get("name") or settings.get("options", {}).get("name", "")), root,
         frozenset((*tables["Logical_Switch"], *tables["Logical_Router"])), frozenset(words - {""}),
+        frozenset({*words, *map(_address_of, vips)} - of_routers),
         frozenset(row.get("name", "") for row in own), time_ms,
     )  # fmt: skip
 
@@ -101,6 +109,12 @@ def _words(row: Mapping[str, Any]) -> Iterator[str]:
     for column in (*_SETS, "external_ip"):
         for word in " ".join(_texts(row.get(column))).split():
             yield canonical(word.partition("/")[0])
+
+
+@lru_cache(maxsize=1 << 16)
+def _address_of(vip: str) -> str:
+    """The nodes of a cluster have the same VIPs, so each is parsed and stored once."""
+    return without_port(vip)
 
 
 def canonical(word: str) -> str:

@@ -116,6 +116,31 @@ class DnsLookup(Value, frozen=True):
         return [controller(Opcode.DNS_LOOKUP, environment, result_bit(subfield_of(self.target)), pause=True)]
 
 
+class CheckEvpnArp(Value, frozen=True):
+    """`R = chk_evpn_arp(IP);` of a newer ovn-northd: may the switch answer ARP or ND for an address behind another VTEP? The result is
+    always 0, so the request is flooded as in OVN 26.03.
+    """
+
+    target: FieldRef
+    address: FieldRef
+
+    def format(self) -> str:
+        return f"{format_ref(self.target)} = chk_evpn_arp({format_ref(self.address)});"
+
+    def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
+        target = subfield_of(self.target)
+        return [openflow.SetField(target.field, 0, target.mask)]
+
+
+def read_check_evpn_arp(reader: Reader, target: FieldRef) -> CheckEvpnArp:
+    reader.cursor.at += 1
+    reader.result(target)
+    reader.cursor.expect("(")
+    address = reader.field()
+    reader.cursor.expect(")")
+    return CheckEvpnArp(target, address)
+
+
 def read_check(reader: Reader, target: FieldRef) -> Check:
     """Parse an action that is listed in `QUESTIONS`, such as `check_in_port_sec()`."""
     keyword = reader.cursor.token.name

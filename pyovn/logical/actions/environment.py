@@ -75,7 +75,7 @@ class EncodeEnvironment(Value, frozen=True):
     @property
     def next_table(self) -> int:
         """The OpenFlow table of the next logical table."""
-        return self.pipeline + self.table + 1
+        return self.pipeline.openflow_table(self.table + 1)
 
     def zone(self, router_zone: Subfield) -> Subfield:
         """The register with the conntrack zone to use: the logical port's zone in a logical switch, `router_zone` in a logical router."""

@@ -38,7 +38,7 @@ class Next(Value, frozen=True):
         return "next;" if self.table == self.own_table + 1 else f"next({self.table});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        return [openflow.Resubmit(table=self.pipeline + self.table)]
+        return [openflow.Resubmit(table=self.pipeline.openflow_table(self.table))]
 
 
 class Clone(Value, frozen=True):

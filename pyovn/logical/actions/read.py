@@ -106,6 +106,7 @@ _RESULTS: Mapping[str, Callable[[Reader, FieldRef], Action]] = {
     "put_dhcpv6_opts": dhcp.read_put_dhcpv6_options,
     "put_nd_ra_opts": read_put_ra_options,
     "dns_lookup": checks.read_dns_lookup,
+    "chk_evpn_arp": checks.read_check_evpn_arp,
     "check_pkt_larger": checks.read_check_pkt_larger,
     "select": balance.read_select,
     "lookup_arp": neighbors.read_lookup_mac,

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 
 from pyovn import forward
-from pyovn.core.value import Value
+from pyovn.core.value import Value, replace
 from pyovn.logical.actions.options import DHCPV4_OPTIONS, DHCPV6_OPTIONS, Option
 from pyovn.logical.annotate import field_needs
 from pyovn.logical.constants import Constant, Format
@@ -14,7 +14,7 @@ from pyovn.logical.expression import Expression
 from pyovn.logical.lexer import Cursor, LogicalError
 from pyovn.logical.parser import NO_SCOPE, FieldRef, Scope, bit_range, parse, parse_field
 from pyovn.logical.symbols import SYMBOLS
-from pyovn.logical.tables import EGRESS_LENGTH, INGRESS_LENGTH, Pipeline
+from pyovn.logical.tables import EGRESS_LENGTH, INGRESS_LENGTH, LONGEST, Pipeline
 from pyovn.openflow.fields import Subfield, whole
 
 
@@ -33,6 +33,10 @@ class ActionContext(Value, frozen=True):
     def length(self, pipeline: Pipeline) -> int:
         """The number of logical tables in a pipeline."""
         return self.ingress_length if pipeline is Pipeline.INGRESS else self.egress_length
+
+    def of_any_release(self) -> ActionContext:
+        """The context for a flow in a database, whose ovn-northd may have longer pipelines."""
+        return replace(self, ingress_length=LONGEST, egress_length=LONGEST)
 
 
 COMMITTED = ("ct_mark", "ct_label")

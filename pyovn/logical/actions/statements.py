@@ -102,7 +102,7 @@ def _read(text: str, pipeline: Pipeline, table: int) -> Statement:
     load = _load(text)
     if load is not None:
         return load
-    parsed = parse_actions(f"{text};", ActionContext(pipeline, table))
+    parsed = parse_actions(f"{text};", ActionContext(pipeline, table).of_any_release())
     return Statement(_one(parsed.needs), text, parsed.actions)
 
 
@@ -146,14 +146,14 @@ def read_with_options(text: str, pipeline: Pipeline, table: int, published: Publ
     """Like `read_statements`, but also accepts the DHCP options that a newer ovn-northd has published."""
     dhcpv4, dhcpv6 = ({option.name: option for option in options} for options in published)
     context = ActionContext(pipeline, table, dhcpv4_options=DHCPV4_OPTIONS | dhcpv4, dhcpv6_options=DHCPV6_OPTIONS | dhcpv6)
-    parsed = parse_actions(text, context)
+    parsed = parse_actions(text, context.of_any_release())
     return Statements((Statement(_one(parsed.needs), text, parsed.actions),), _one(parsed.needs))
 
 
 @clearable_cache(_KEPT)
 def parse_whole(text: str, pipeline: Pipeline, table: int) -> Parsed:
     """Parse the whole text with the general parser, without splitting it into statements."""
-    parsed = parse_actions(text, ActionContext(pipeline, table))
+    parsed = parse_actions(text, ActionContext(pipeline, table).of_any_release())
     return parsed._replace(needs=_one(parsed.needs))
 
 

@@ -85,6 +85,7 @@ _NORTHD = {
 _CONTROLLER = {
     "exit [--restart]": "End the daemon, and remove its chassis. With `--restart`, the chassis, tunnels and flows stay.",
     "connection-status": "Print whether the southbound database is connected.",
+    "debug/unusable-flows": "List the logical flows that this host leaves out because they do not parse.",
     "debug/compare-flows": "Begin to compare the flows of the integration bridge with the expected ones, in the background.",
     "debug/flow-differences": "Print the result of debug/compare-flows as JSON, or nothing while it runs.",
     "debug/flow-counts": "Print each OpenFlow table with the number of flows that it needs, or nothing while flows are being installed.",

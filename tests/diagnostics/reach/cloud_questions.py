@@ -191,14 +191,16 @@ class CloudWires(Wires):
         return super()._hops(sender, target)
 
 
-def ask(seed, count, is_wanted=lambda source, target, kind: True, *, has_servers=False, is_described=False):
-    """Ask random reachability questions in the network for `seed`, and compare each answer with simulated packets.
+def ask(seed, count, is_wanted=lambda source, target, kind: True, *, has_servers=False, is_described=False, prepare=id):
+    """Ask random reachability questions in the network for `seed`, and compare each answer with simulated packets. `prepare` may
+    change the lab first.
 
     Returns the number of each kind of result, a line for each wrong answer, and the northbound settings that the network uses.
     """
     cloud = plan_cloud(seed)
     add_options(cloud)
     lab, random = bring_up(cloud), cloud.random
+    prepare(lab)
     wires, results, wrong = CloudWires(lab, cloud, has_servers=has_servers, is_described=is_described), Counter(), []
     network = read(lab, wires.description() if is_described else model.DEFAULTS)
     questions, is_centralized = [], any("reside-on-redirect-chassis=true" in command for command in cloud.commands)

@@ -12,6 +12,7 @@ import re
 from collections import Counter
 from contextlib import closing
 from dataclasses import replace
+from functools import partial
 from ipaddress import ip_address
 from random import Random
 
@@ -133,8 +134,10 @@ class AllZones:
         self._zones = Zones(sources, print, lambda text: None)
         self._whole = self._zones.network()
 
-    def compare(self, question, arrives, is_answered):
-        """The result for a question, given the fate of real packets, and a description. `why` loads only the zones that it needs."""
+    def compare(self, question, arrives, is_answered, retry):
+        """The result for a question, given the fate of real packets, and a description. `why` loads only the zones that it needs.
+        `retry` tries other source ports, which choose other backends.
+        """
         words = question.split()
         network = self._zones.network_for(words[:2], lambda some: answer_to(some, words, ["no-hosts"], ()), on_hosts=True, outside=DEFAULTS)
         why = answer_across(network, words, ["no-preview"])
@@ -148,6 +151,7 @@ class AllZones:
             return "wrong: must fails", line
         if not why.certain:
             return "unknown together", line
+        is_answered = is_answered or (why.reached and why.always is False and retry())
         result = f"{'yes' if why.reached else 'no'} {'across zones' if len({hop.zone for hop in why.way} - {''}) > 1 else 'together'}"
         return result if why.reached == is_answered else f"wrong {result}", line
 
@@ -175,7 +179,9 @@ def _compare(wires, zones, together, question):
     packet = Packet(int(ip_address(source)), int(ip_address(address)), kind.number, kind.source_port, kind.port)
     fates = [wires.exchange(sender, packet, receiver) for _ in range(wires.attempts)]
     arrives, real = any(fate[0] for fate in fates), any(fate[1] for fate in fates)
-    return _one_by_one(wires, zones, *question, real=real), together.compare(f"{source} {address} {kind}", arrives, real)
+    others = (Packet(*packet[:3], kind.source_port + step, kind.port) for step in range(1, 40))
+    retry = partial(any, (wires.exchange(sender, other, receiver)[1] for other in others))
+    return _one_by_one(wires, zones, *question, real=real), together.compare(f"{source} {address} {kind}", arrives, real, retry)
 
 
 def _one_by_one(wires, zones, sender, target, kind, *, real):

@@ -143,3 +143,14 @@ def test_vms_with_one_name_are_told_apart_by_their_zones(tmp_path, capsys):
     assert run(capsys, f"why --nb={tmp_path} shop_pod2 db.n1")[0] == 0
     found = json.loads(run(capsys, f"why --nb={tmp_path} --json db.n1 db.n2")[1])
     assert 'outport == "db" ' in found["remedy"][0] and found["effect"].startswith("the traffic passes")
+
+
+@pytest.mark.long
+def test_zone_that_has_a_vip_on_the_physical_network_is_loaded(tmp_path, capsys):
+    uplink = (
+        "ls-add ext -- lsp-add-localnet-port ext uplink physnet -- lrp-add cluster out 02:00:00:00:09:0{0} 203.0.113.{0}/24 "
+        "-- lsp-add-router-port ext in out -- lrp-set-gateway-chassis out n{0} -- lr-nat-add cluster snat 203.0.113.{0} 10.244.{0}.0/24"
+    ).format
+    balancer = "lb-add web 203.0.113.9:80 10.244.2.3:80 -- lr-lb-add cluster web -- acl-add n2 to-lport 1 tcp drop"
+    cluster(tmp_path, [(uplink(1),)], [(uplink(2), balancer)])
+    assert "no: ACL to-lport 1 of switch n2" in run(capsys, f"why --nb={tmp_path} --no-hosts --no-preview shop_pod1 203.0.113.9 tcp/80")[1]
