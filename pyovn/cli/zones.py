@@ -44,6 +44,9 @@ class ZoneNetwork(ReadNetwork):
         self.stores: tuple[Local, Local] = unchecked(nb, rows.northbound), unchecked(sb, rows.southbound)
         super().__init__(*map(fetch_in, self.stores), outside=outside)
 
+    def share_zone(self, one: str, other: str) -> bool:
+        return self.joined is None or self.joined.zone_of(one) is self.joined.zone_of(other)
+
     def zone_of(self, answer: Answer) -> ZoneRows:
         """The zone that has the row of an answer, or else that in which its path ends."""
         if self.joined is None:

@@ -147,13 +147,12 @@ class Question(Value, frozen=True):
 
     def balancer_name(self, row: nb.LoadBalancer) -> str:
         """A load balancer's name, or its UUID if the name is not unique."""
-        is_unique = row.name and len(self.northbound.where(nb.LoadBalancer, "name", row.name, columns="")) == 1
-        return row.name if is_unique else row.uuid
+        return row.name if self.network.is_named_uniquely(nb.LoadBalancer, row.name, row.uuid) else row.uuid
 
     def record(self, datapath: Datapath) -> str:
         """The argument by which a command refers to a switch or router: its name, or its UUID if the name is not unique."""
-        rows = self.northbound.where(nb.LogicalRouter if datapath.is_router else nb.LogicalSwitch, "name", datapath.name, columns="")
-        return datapath.name if datapath.name and len(rows) == 1 else datapath.northbound
+        table = nb.LogicalRouter if datapath.is_router else nb.LogicalSwitch
+        return datapath.name if self.network.is_named_uniquely(table, datapath.name, datapath.northbound) else datapath.northbound
 
     def of_router(self, table: TraceStep, kind: type[Rule], column: str) -> Rule | None:
         """The northbound row, in the table `kind`, that caused the router flow of a trace step. `column` is the Logical_Router column

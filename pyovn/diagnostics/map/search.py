@@ -60,7 +60,7 @@ def _entries(parts: Parts) -> Iterator[_Entry]:
             sets[some.id] = some
             holders[some.id].append(place.id)
     for port, switch in parts.ports:
-        text, detail = " ".join((port.title, port.name, *port.addresses)), " ".join((port.switch, *port.addresses[:1]))
+        text, detail = " ".join((port.title, port.name, *port.addresses, *port.floating)), " ".join((port.switch, *port.addresses[:1]))
         owners = f"project {port.project}", f"namespace {port.namespace}", f"host {port.host}"
         yield _Entry(text, port.title, detail, [switch], {"box": switch, "row": port.name}, parts.word_for(port), owners)
     for some in sets.values():

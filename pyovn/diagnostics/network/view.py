@@ -155,6 +155,15 @@ class ReadNetwork:
         """The release or schema of the databases, such as `OVN 26.09.0`; empty unless one of them is newer than pyovn knows."""
         return newer_release_in((self.northbound.fetch, self.southbound.fetch))
 
+    def is_named_uniquely(self, table: type[Table], name: str, uuid: str) -> bool:
+        """Whether a command for the database of a northbound row can refer to the row by its name."""
+        rows = self.northbound.where(table, "name", name, columns="") if name else []
+        return sum(self.share_zone(row.uuid, uuid) for row in rows) == 1
+
+    def share_zone(self, one: str, other: str) -> bool:
+        """Whether two northbound rows are in the same availability zone."""
+        return True
+
     def not_understood(self, row: Table) -> list[str]:
         """A phrase such as `options:override-connected` for each column, option and value of a northbound row that pyovn does not know.
         Always empty unless the release is newer. The row may have been fetched with any columns.

@@ -11,7 +11,7 @@ from pyovn.diagnostics.clouds.known import display_name, label, tenant
 from pyovn.diagnostics.endpoints.names import name_in_dns, names_by_address
 from pyovn.diagnostics.endpoints.problems import with_owners_fixes, with_readable_names
 from pyovn.diagnostics.picture.links import JOINTS, NETWORK, links
-from pyovn.diagnostics.picture.picture import Element, Picture, ShownPort, State
+from pyovn.diagnostics.picture.picture import SEVERAL, Element, Link, Picture, ShownPort, State
 from pyovn.diagnostics.picture.rules import Rules
 from pyovn.northd.flow import Problem
 from pyovn.ovsdb.store import Store
@@ -37,13 +37,43 @@ def picture(northbound: Store, southbound: Store | None, problems: Sequence[Prob
         faults[problem.uuid].append(problem)
     hosts = _Hosts(southbound)
     rules = Rules(northbound, faults)
-    switches = list(_switches(northbound, hosts, faults, rules))
     all_links = links(northbound)
+    floating = _floating_ips(northbound, all_links)
+    switches = [_with_floating_ips(switch, floating) for switch in _switches(northbound, hosts, faults, rules)]
     networks = {end for link in all_links for end in link.ends if end.startswith(NETWORK)}
     routers = list(_routers(northbound, hosts, faults, rules))
     outside = [Element(ref, "physical network", ref.removeprefix(NETWORK)) for ref in sorted(networks)]
     ports = [port for switch in switches for port in switch.ports]
-    return Picture((*outside, *routers, *switches, *hosts.places(ports, faults)), tuple(all_links), tuple(problems))
+    return Picture((*outside, *_listed_once([*routers, *switches]), *hosts.places(ports, faults)), tuple(all_links), tuple(problems))
+
+
+def _floating_ips(store: Store, all_links: Iterable[Link]) -> dict[tuple[str, str], list[str]]:
+    """The floating IPs for each switch and logical address. Tenants share addresses, so only a router's own switches count."""
+    routers, nats, found = store.rows(nb.LogicalRouter), store.rows(nb.NAT), defaultdict[tuple[str, str], list[str]](list)
+    rules = {ref: [nats[each] for each in row.nat if each in nats and nats[each].type == "dnat_and_snat"] for ref, row in routers.items()}
+    by_router: dict[str, list[nb.NAT]] = {str(ref): rows for ref, rows in rules.items() if rows}
+    for router, switch in (ends for link in all_links for ends in (link.ends, link.ends[::-1]) if ends[0] in by_router):
+        for rule in by_router[router]:
+            found[switch, rule.logical_ip] += [rule.external_ip] if rule.external_ip != rule.logical_ip else []
+    return found
+
+
+def _with_floating_ips(switch: Element, floating: Mapping[tuple[str, str], list[str]]) -> Element:
+    ports = []
+    for port in switch.ports:
+        own = sorted(external for address in port.addresses for external in floating.get((switch.id, address), ()))
+        ports.append(port._replace(floating=tuple(own)) if own else port)
+    return switch._replace(ports=tuple(ports))
+
+
+def _listed_once(places: Iterable[Element]) -> Iterator[Element]:
+    """Let the first box that lists a load balancer stand for the others. A box with many only counts them."""
+    first: dict[str, str] = {}
+    for place in places:
+        sets = [each for each in place.rules if each.kind == "load balancer"]
+        uuids = [rule.uuid for each in sets for rule in each.rules] if sum(len(each.rules) for each in sets) <= SEVERAL else []
+        yield place._replace(repeated=tuple((uuid, first[uuid]) for uuid in uuids if uuid in first))
+        first |= {uuid: f"{place.kind} {place.title}" for uuid in uuids if uuid not in first}
 
 
 def part(whole: Picture, *, hosts: bool) -> Picture:
@@ -118,7 +148,8 @@ def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults,
     else:
         state = "down" if hosts.is_known or row.up is False else "unknown"
     shown = title(row, name_in_dns(in_dns, tuple(texts)) if in_dns else "")
-    return ShownPort(row.name, shown, switch, addresses, host, state, tuple(faults.get(row.uuid, ())), **tenant(row.external_ids))
+    owner, problems = tenant(row.external_ids), tuple(faults.get(row.uuid, ()))
+    return ShownPort(row.name, shown, switch, addresses, host, state, problems, owner.get("project", ""), owner.get("namespace", ""))
 
 
 def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iterator[Element]:

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Container, Sequence
 from typing import Literal, NamedTuple, TypeVar
 
+from pyovn.core.listing import some_of
 from pyovn.diagnostics.picture.matches import shortened
 from pyovn.northd.flow import Problem
 
@@ -33,6 +34,8 @@ class ShownPort(NamedTuple):
     """The OpenStack project that owns the port."""
     namespace: str = ""
     """The Kubernetes namespace of its pod."""
+    floating: tuple[str, ...] = ()
+    """Its floating IPs."""
 
 
 class Rule(NamedTuple):
@@ -70,6 +73,8 @@ class Element(NamedTuple):
     rules: tuple[RuleSet, ...] = ()
     keywords: tuple[str, ...] = ()
     """Words that can be searched for but are not drawn: the row's own name, and a router's own and external NAT addresses."""
+    repeated: tuple[tuple[str, str], ...] = ()
+    """The UUID of each load balancer that another box lists, with that box's kind and title."""
 
 
 class Link(NamedTuple):
@@ -127,11 +132,14 @@ def lines(place: Element, limit: int, pinned: Container[str] = ()) -> list[Line]
 def _rules(place: Element, kind: RuleKind, limit: int, pinned: Container[str]) -> list[Line]:
     sets = [each for each in place.rules if each.kind == kind]
     rules, groups = [rule for each in sets for rule in each.rules], [each.title for each in sets if each.title]
+    repeated = dict(place.repeated) if kind == "load balancer" and len(rules) <= limit else {}
     shown = rules if len(rules) <= limit else _singled_out(rules, lambda rule: rule.uuid in pinned)
+    shown = [rule for rule in shown if rule.uuid not in repeated or rule.uuid in pinned]
     briefs = shortened([rule.detail for rule in shown]) if kind == "ACL" else [""] * len(shown)
     found = [Line(rule.title, rule.detail, kind, rule.problems, uuid=rule.uuid, brief=brief) for rule, brief in zip(shown, briefs)]
     rest = len(rules) - len(shown)
     where = f"of {len(groups)} groups" if len(groups) > 1 else "".join(groups)
+    where = f"as on {some_of(sorted(set(repeated.values())), 2)}" if repeated else where
     return [*found, Line(f"{rest:,} {kind}{'s' * (rest > 1)}", where, kind)] if rest else found
 
 
@@ -168,7 +176,8 @@ def _group(place: Element, state: State, name: str, ports: set[ShownPort]) -> Li
 
 def _line(port: ShownPort, place: Element) -> Line:
     where = _beside(port, place) if port.state == "up" else ""
-    return Line(port.title, _joined(*port.addresses[:1], where, port.state), port.state, port.problems, port.name)
+    floating = (f"floating {address}" for address in port.floating[:1])
+    return Line(port.title, _joined(*port.addresses[:1], *floating, where, port.state), port.state, port.problems, port.name)
 
 
 def _joined(*words: str) -> str:

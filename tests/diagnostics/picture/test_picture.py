@@ -104,3 +104,12 @@ def test_port_is_not_drawn_as_up_if_no_database_says_so():
     databases.bench.run("ovn-nbctl", "clear", "Logical_Switch_Port", "vm1", "up")
     drawn = svg(draw(picture(databases.nb, None)))
     assert 'class="port unknown' in drawn and 'class="port up' not in drawn
+
+
+def test_shared_load_balancer_is_listed_once_and_a_port_shows_its_floating_ip():
+    balancer = "ovn-nbctl lb-add lb 10.96.0.1:80 10.0.1.10:80 -- lr-lb-add r1 lb -- ls-lb-add web lb -- ls-lb-add db lb"
+    other_tenant = "ovn-nbctl ls-add other -- lsp-add other vm9 -- lsp-set-addresses vm9 '02:00:00:00:09:01 10.0.1.10'"
+    databases = Databases(f"{ROUTED}{balancer}\n{other_tenant}\novn-nbctl lr-nat-add r1 dnat_and_snat 203.0.113.9 10.0.1.10")
+    shown = text(picture(databases.nb, databases.sb))
+    assert (shown.count("10.96.0.1:80"), shown.count("1 load balancer  as on router r1")) == (1, 2)
+    assert [line.split()[0] for line in shown.splitlines() if "10.0.1.10  floating 203.0.113.9" in line] == ["vm1"]

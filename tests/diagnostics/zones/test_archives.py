@@ -4,14 +4,17 @@ import gzip
 import io
 import lzma
 import os
+import subprocess
 import tarfile
 import zipfile
 from functools import cache
+from pathlib import Path
 
 import pytest
 
 from pyovn.programs.client.archives import ArchiveError, Limits, Search
 from tests.diagnostics.zones.nodes import node_files, run
+from tests.docs.pages import blocks
 
 DROP = "acl-add n2 to-lport 1 'tcp.dst == 22' drop"
 
@@ -165,3 +168,26 @@ def test_archive_beyond_a_limit_is_refused(archive, limits, said, tmp_path):
     (tmp_path / "a").write_bytes(archive())
     with pytest.raises(ArchiveError, match=said):
         Search(str(tmp_path / "a"), len, limits)
+
+
+KUBECTL = """#!/bin/sh
+case "$*" in
+"get pods -A -l app=ovnkube-node "*) echo 'ovn-kubernetes n1'; echo 'openshift-ovn-kubernetes n2' ;;
+"exec -n ovn-kubernetes n1 -c "[ns]b-ovsdb" -- cat /etc/ovn/"* | "exec -n openshift-ovn-kubernetes n2 -c "[ns]bdb" -- cat /etc/ovn/"*)
+    zcat "$RECORDED/$4-$(basename "$9").gz" ;;
+*) exit 1 ;;
+esac
+"""
+
+
+@pytest.mark.long
+def test_commands_of_the_manual_collect_the_databases_of_all_nodes(tmp_path, capsys):
+    """A script stands in for kubectl, and serves the recording of a real ovn-kubernetes."""
+    (tmp_path / "kubectl").write_text(KUBECTL)
+    (tmp_path / "kubectl").chmod(0o755)
+    recorded = Path(__file__).parents[1] / "clouds/recordings/kubernetes/databases/19"
+    (script,) = blocks("docs/reference/zones.md", "Collecting from Kubernetes")
+    environment = {"PATH": f"{tmp_path}:{os.environ['PATH']}", "RECORDED": str(recorded)}
+    subprocess.run(["sh", "-ec", script], cwd=tmp_path, env=environment, check=True, timeout=60)
+    status, text = run(capsys, f"why --nb={tmp_path}/zones shop/client-n1 shop/web-n2 tcp/80")
+    assert (status, "zone n2" in text, "availability zone" in text) == (0, True, False)

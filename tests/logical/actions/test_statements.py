@@ -27,7 +27,7 @@ def encoded(text: str) -> Actions:
 @pytest.mark.parametrize("text", TEXTS, ids=[text[:60] for text in TEXTS])
 def test_encoding_statement_by_statement_equals_encoding_the_whole_action_list(text: str) -> None:
     try:
-        whole = parse_actions(text, ActionContext(Pipeline.INGRESS, TABLE))
+        whole = parse_actions(text, ActionContext(Pipeline.INGRESS, TABLE).of_any_release())
     except LogicalError as error:
         with pytest.raises(LogicalError) as raised:
             read_statements(text, Pipeline.INGRESS, TABLE)
