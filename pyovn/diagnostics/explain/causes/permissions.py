@@ -79,6 +79,7 @@ def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
         # The stage hint may be stale (see `Question.of_router`), so find the ACL by its priority and match.
         ranked = northbound.where(nb.ACL, "priority", priority)
         alike = [each for each in ranked if each.direction == direction and f"({each.match})" in f"({table.match})"]
+    alike = [each for each in alike if question.network.share_zone(each.uuid, switch.northbound)]
     for acl in sorted(alike, key=lambda each: not each.uuid.startswith(table.hint)):
         for group in northbound.where(nb.PortGroup, "acls", acl.uuid, columns="name"):
             if question.southbound.named(sb.PortGroup, f"{switch.key}_{group.name}"):
