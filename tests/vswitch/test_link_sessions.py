@@ -86,3 +86,25 @@ def test_channel_passes_long_messages_and_descriptors_without_blocking():
     receiver.close()
     assert os.read(reading, 1) == b""
     os.close(reading)
+
+
+def test_session_at_rest_builds_and_parses_no_frames_but_follows_new_settings(monkeypatch):
+    one, other = end(1), end(2)
+    run(one, other, 0, 5)
+    with monkeypatch.context() as patch:
+        patch.setattr(bfd, "build", None)
+        patch.setattr(bfd, "parse", None)
+        run(one, other, 5, 15)
+    assert one.bfd["eth0"].session.state == bfd.UP
+    one.receive(SetBfd("eth0", 2, Config(remote_dst_mac=7), 3, "", None, 0), 15.0)
+    assert one.protocol_of("eth0", other.bfd["eth0"].last_sent[1]) == ""
+    one.tick(16.0)
+    assert [frame[6:12] for _, frame in one.take() if frame[12:14] == b"\x08\0"] == [(3).to_bytes(6)]
+
+
+@pytest.mark.parametrize(("count", "min_rx_us", "expected_s"), [(1, 1_000_000, 0.00005), (2000, 1_000_000, 0.005), (2000, 10_000, 0.0005)])
+def test_frames_may_wait_only_with_many_sessions_and_for_a_small_share_of_an_interval(count, min_rx_us, expected_s):
+    sessions = LinkSessions()
+    for number in range(count):
+        sessions.receive(SetBfd(f"t{number}", 1, Config(min_rx_us=min_rx_us), 1, "", None, 0), 0.0)
+    assert sessions.slack_s() == pytest.approx(expected_s)

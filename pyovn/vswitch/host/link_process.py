@@ -42,6 +42,7 @@ TITLE = "pyovn-links"
 MAX_WAITING = 1024
 """The maximum number of received packets, and of frames to send, that wait for the main loop. The latest are kept."""
 MAX_ORIGINS = 65536
+MIN_REST_S = 0.001
 PAUSE_S = 0.05
 """The interval at which the process checks whether a stopped ovs-vswitchd has continued."""
 
@@ -80,11 +81,14 @@ class LinkProcess:
         self._reported_at = -NEVER
         self._is_answered = True
         self._stall_limit_s = NEVER
+        self._slack_s, self._slack_until = 0.0, 0.0
 
     def run(self) -> None:
         poll = select.poll()
-        is_paused = False
+        is_paused = is_behind = False
         while True:
+            if not is_behind and not self._channel.backlog:
+                self._rest(poll)
             poll.register(self._channel, select.POLLIN | (select.POLLOUT if self._channel.backlog else 0))
             poll.register(self._epoll, 0 if is_paused else select.POLLIN)
             wait_s = PAUSE_S if is_paused else min(self._sessions.due(), self._report_due()) - time.monotonic()
@@ -97,9 +101,19 @@ class LinkProcess:
                 self._read_inlets(now)
                 self._sessions.tick(now)
                 self._send_frames()
+                is_behind = self._sessions.due() <= now or bool(self._epoll.poll(0, 1))
             if now >= self._report_due():
                 self._report(now, is_complete=False)
             self._channel.flush()
+
+    def _rest(self, poll: select.poll) -> None:
+        """Ignore frames and timers for a moment, because a wakeup costs more than a packet. A message from ovs-vswitchd ends the rest."""
+        if (now := time.monotonic()) >= self._slack_until:
+            self._slack_s, self._slack_until = self._sessions.slack_s(), now + REPORT_INTERVAL_S
+        if self._slack_s >= MIN_REST_S:
+            poll.register(self._channel, select.POLLIN)
+            poll.register(self._epoll, 0)
+            poll.poll(int(1000 * self._slack_s))
 
     def _is_switch_down(self, now: float) -> bool:
         """Whether ovs-vswitchd is stopped, or has stalled for too long. The sessions then stand still, as they would inside it."""
@@ -139,6 +153,7 @@ class LinkProcess:
                 if isinstance(message, SetBfd):
                     # The setting `check_tnl_key` decides which origins belong to a session.
                     self._origins.clear()
+                    self._slack_s = 0.0
                 self._sessions.receive(message, now)
 
     def _set_route(self, name: str, route: socket.socket | TunnelRoute | None) -> None:

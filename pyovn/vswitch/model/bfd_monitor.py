@@ -76,25 +76,30 @@ class InterfaceSession:
     """The last time at which data was received or the session was not up."""
     idle: bool = False
     """Whether no data has arrived for long enough to apply `decay_min_rx`."""
+    last_received: tuple[bytes, bfd.Bfd] | None = None
+    last_sent: tuple[bfd.Bfd, bytes] | None = None
+    """A session at rest always gets and sends the same frame, so it is parsed and built only once."""
 
     def configure(self, config: Config, now: float) -> None:
         if config.decay_min_rx_us != self.config.decay_min_rx_us:
             self.idle, self.busy_at = False, now
-        self.config = config
+        self.config, self.last_received, self.last_sent = config, None, None
         self._offer(now)
+
+    def accepts(self, frame: bytes) -> bool:
+        """Whether an untagged frame without a tunnel key belongs to this session."""
+        return (self.last_received is not None and self.last_received[0] == frame) or is_control_frame(self.config, frame, 0)
 
     def receive(self, frame: bytes, now: float) -> None:
         """Handle a frame for which `is_control_frame` holds."""
-        try:
-            datagram = ipv4.parse(ethernet.parse(frame).payload)
-            packet = bfd.parse(udp.parse(datagram.payload).payload)
-        except Malformed:
-            return
-        # Drop packets with a lower TTL, which cannot come from a direct neighbor (RFC 5881, 5).
-        if datagram.ttl == HOPS:
-            self.control_packets += 1
-            self.control_until = now + CONTROL_AT_LEAST * self.config.min_rx_us / 1e6
-            self.session.receive(packet, now)
+        if self.last_received is None or self.last_received[0] != frame:
+            packet = _packet_in(frame)
+            if packet is None:
+                return
+            self.last_received = frame, packet
+        self.control_packets += 1
+        self.control_until = now + CONTROL_AT_LEAST * self.config.min_rx_us / 1e6
+        self.session.receive(self.last_received[1], now)
 
     def count_data(self, rx_packets: int, now: float) -> None:
         """Tell from the port's counter whether data has arrived. The counter may lag behind the control packets."""
@@ -140,6 +145,11 @@ class InterfaceSession:
         return (bfd.DOWN, ADMINISTRATIVE) if self.is_on_standby else (self.session.state, self.session.diagnostic)
 
     def _frame_of(self, packet: bfd.Bfd) -> bytes:
+        if self.last_sent is None or self.last_sent[0] != packet:
+            self.last_sent = packet, self._build(packet)
+        return self.last_sent[1]
+
+    def _build(self, packet: bfd.Bfd) -> bytes:
         config = self.config
         source = FIRST_SOURCE_PORT + self.session.discriminator % SOURCE_PORTS
         datagram = udp.build(Udp(source, bfd.PORT, bfd.build(packet)), config.src_ip, config.dst_ip)
@@ -157,6 +167,16 @@ class Monitor:
     on_turn: Callable[[], None]
     """Called when the port becomes usable or unusable."""
     forwarding: bool = False
+
+
+def _packet_in(frame: bytes) -> bfd.Bfd | None:
+    try:
+        datagram = ipv4.parse(ethernet.parse(frame).payload)
+        packet = bfd.parse(udp.parse(datagram.payload).payload)
+    except Malformed:
+        return None
+    # Drop packets with a lower TTL, which cannot come from a direct neighbor (RFC 5881, 5).
+    return packet if datagram.ttl == HOPS else None
 
 
 def is_control_frame(config: Config, frame: bytes, tunnel_key: int) -> bool:

@@ -17,10 +17,11 @@ from pyovn.packet import lacp
 from pyovn.packet.bfd_session import Session
 from pyovn.vswitch.lacp.aggregator import Aggregator, LacpConfig, LinkConfig
 from pyovn.vswitch.lacp.port import SHORT_TIMEOUT_TIME
-from pyovn.vswitch.model.bfd_monitor import Config, InterfaceSession, is_control_frame
+from pyovn.vswitch.model.bfd_monitor import Config, InterfaceSession
 
 MAX_SESSIONS = 100
 """The maximum number of BFD sessions that run in one `tick`."""
+SLACK_PER_SESSION_S, MAX_SLACK_S, SLACK_SHARE = 0.00005, 0.025, 0.05
 _LACP_ADDRESS, _LACP_TYPE = lacp.ADDRESS.to_bytes(6), lacp.TYPE.to_bytes(2)
 
 BondKey: TypeAlias = tuple[str, str]
@@ -157,7 +158,7 @@ class LinkSessions:
         """The protocol to which an interface's untagged frame belongs: "bfd", "lacp", or "" for none."""
         if name in self.members and frame[12:14] == _LACP_TYPE and frame[:6] == _LACP_ADDRESS:
             return "lacp"
-        return "bfd" if name in self.bfd and is_control_frame(self.bfd[name].config, frame, 0) else ""
+        return "bfd" if name in self.bfd and self.bfd[name].accepts(frame) else ""
 
     def adopt(self, state: State, *, is_copy: bool = False) -> None:
         """Add or replace a session, for example with its state from another process. A copy is not scheduled until `resume`."""
@@ -214,6 +215,15 @@ class LinkSessions:
 
     def due(self) -> float:
         return min(self._queue[0][0], self._lacp_at) if self._queue else self._lacp_at
+
+    def slack_s(self) -> float:
+        """How long frames and timers may wait, so that one wakeup serves many sessions. It is a small share of the shortest interval."""
+        slack_s = min(len(self.bfd) * SLACK_PER_SESSION_S, MAX_SLACK_S)
+        for state in self.bfd.values():
+            session = state.session
+            shortest_us = min(max(session.terms.min_tx_us, session.remote.min_rx_us), session.terms.min_rx_us)
+            slack_s = min(slack_s, SLACK_SHARE * shortest_us / 1e6)
+        return slack_s
 
     def take(self) -> list[tuple[str, bytes]]:
         """The frames to send, each with the name of its interface."""
