@@ -31,6 +31,8 @@ log = logging.getLogger("ovsdb_server")
 COMPACT_INTERVAL_S = 600.0
 COMPACT_SIZE = 10 * 1024 * 1024
 """A file is compacted when it is larger than this and twice as large as after the last compaction."""
+SOURCE_READ_SIZE = 64 * 1024
+"""Bounds the commits that a relay takes in one iteration. Each may concern all its clients."""
 
 
 @dataclass(slots=True)
@@ -217,6 +219,7 @@ class DatabaseServer:
             offer.source = self._new_source(offer.name, config)
             if offer.source is not None:
                 offer.link = Link(self._network, offer.source)
+                offer.link.read_size = SOURCE_READ_SIZE
                 self._network.loop.add(offer.link)
         if offer.source is not None:
             offer.source.set_options(config.source_options)

@@ -18,8 +18,8 @@ from pyovn.ovsdb.protocol.reconnect import shuffled
 
 class Link:
     """A task that connects a state machine to one stream. The machine either opens the stream with the `Open` effect, or is given an
-    accepted stream through `serve`. `on_end` is called when the stream ends. Effects other than `Open`, `Close` and bytes go to
-    `carry`.
+    accepted stream through `serve`. `on_end` is called when the stream ends. Effects other than `Open`, `Close`, `Reading` and
+    bytes go to `carry`.
     """
 
     def __init__(self, network: Transport, machine: Machine, carry: Callable[[Any], None] | None = None) -> None:
@@ -107,6 +107,9 @@ class Link:
         elif isinstance(effect, Close):
             self._disconnect()
             self._end()
+        elif isinstance(effect, Reading):
+            if self.stream is not None:
+                self.stream.want_reading(effect.wanted)
         else:
             assert self._carry is not None, f"{effect!r} has no handler"
             self._carry(effect)

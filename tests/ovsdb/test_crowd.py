@@ -8,7 +8,7 @@ import pytest
 from pyovn.core.machine import NEVER, Closed, Reading, Slow
 from pyovn.ovsdb.data.difference import set_difference
 from pyovn.ovsdb.protocol.jsonrpc import Reply, Request
-from pyovn.ovsdb.serving import download, request, server
+from pyovn.ovsdb.serving import download, request
 from pyovn.ovsdb.serving.download import BATCH_ROWS
 from pyovn.ovsdb.serving.encodings import SHARED_BYTES
 from pyovn.ovsdb.serving.server import DOWNLOAD_S, MAX_DOWNLOADS, SHARE_NS
@@ -138,6 +138,23 @@ def test_difference_of_large_sets():
         assert set_difference(tuple(sorted(old)), tuple(sorted(old ^ changed))) == tuple(sorted(changed))
 
 
+def test_rows_with_the_same_large_set_share_it_after_the_same_change():
+    writer, _ = crowd(0)
+    writer.call("transact", NB, *(insert(name, *map(str, range(100))) for name in "abc"))
+    writer.call("transact", NB, {"op": "mutate", "table": "Address_Set", "where": [], "mutations": [["addresses", "insert", "new"]]})
+    rows = writer.server.databases[NB].database.tables["Address_Set"].rows.values()
+    assert len({id(row.addresses) for row in rows}) == 1 and all("new" in row.addresses for row in rows)
+
+
+def test_history_does_not_keep_thousands_of_versions_of_a_large_set(monkeypatch):
+    monkeypatch.setattr("pyovn.ovsdb.engine.history.MAX_CHANGES", 100)
+    writer, _ = crowd(0, remembers=True)
+    writer.call("transact", NB, insert("large", *map(str, range(1000))))
+    for name in "abcdefgh":
+        writer.call("transact", NB, {"op": "mutate", "table": "Address_Set", "where": [], "mutations": [["addresses", "insert", name]]})
+    assert len(writer.server.databases[NB].history.commits) == 3
+
+
 def test_commit_for_many_clients_takes_several_iterations_in_which_probes_are_answered():
     writer, clients = crowd(20)
     for each in clients:
@@ -213,15 +230,14 @@ def test_new_client_waits_while_many_downloads_are_stuck(ending):
 
 
 def test_client_that_gets_no_updates_is_kept_able_to_resume(monkeypatch):
-    monkeypatch.setattr(server, "CHECKPOINT_COMMITS", 5)
-    monkeypatch.setattr("pyovn.ovsdb.engine.history.MAX_COMMITS", 10)
+    monkeypatch.setattr("pyovn.ovsdb.engine.history.MAX_COMMITS", 16)
     writer, (client,) = crowd(1, remembers=True)
     client.call("monitor_cond_since", NB, "m", monitor(1), ZERO)
     for number in range(32):
         writer.send(Request("transact", [NB, insert(f"other{number}")], 1))
         deliver(writer.server, client)
     updates = [params for _, params in client.updates()]
-    assert [params[-1] for params in updates] == [{}] * 6
+    assert [params[-1] for params in updates] == [{}] * 8
     assert client.call("monitor_cond_since", NB, "n", monitor(1), updates[-1][1])[0]
 
 

@@ -1,7 +1,10 @@
 """What a relay tells its clients about the connection to its source."""
 
-from pyovn.core.machine import Closed
+from pyovn.core.machine import Closed, Reading
+from pyovn.ovsdb.operation import Insert
 from pyovn.ovsdb.serving.source import GRACE_S, Relay
+from pyovn.schemas import nb
+from tests.ovsdb.test_crowd import iterations, slow_down
 from tests.ovsdb.wires import Client, Wire, deliver, empty_database, new_server
 
 NB = "OVN_Northbound"
@@ -43,3 +46,14 @@ def test_relay_reports_a_lost_source_after_the_grace_period():
     wire.servers["unix:a"] = source
     wire.run(10)
     assert reports(client) == [True]
+
+
+def test_relay_does_not_read_its_source_while_it_owes_its_clients_updates():
+    wire, first = relay_with_client("unix:a")
+    server, relay = first.server, wire.replica
+    for port in range(2, 12):
+        Client(server, port).call("monitor_cond", NB, "m", {"Address_Set": [{}]})
+    slow_down(server)
+    wire.server.databases[NB].database.transact([Insert(nb.AddressSet, {"name": "a"})])
+    wire.run()
+    assert [relay.take() for _ in iterations(server)] == [[Reading(False)], [], [Reading(True)]]

@@ -108,6 +108,7 @@ class Copy:
         for name, data in self.tables.items():
             # Drop the reference tracking, because the server guarantees referential integrity. Keep only the schema's unique indexes.
             data.links.clear()
+            data.extra.clear()
             data.indexes[:] = data.unique.values()
             columns = self._columns[name] = _copied_columns(data.table)
             self._read_row[name] = _row_reader(data, columns)

@@ -8,6 +8,7 @@ map it is the added and removed pairs, and the new pairs of keys whose value cha
 from __future__ import annotations
 
 from bisect import bisect_left
+from functools import lru_cache
 from typing import Any
 
 from pyovn.core.value import replace as with_fields
@@ -34,7 +35,13 @@ def difference(type_: Type, old: Any, new: Any) -> Any:
 
 
 def set_difference(old: Any, new: Any) -> tuple[Any, ...]:
-    """The elements that are in only one of two sorted tuples.
+    """The elements that are in only one of two sorted tuples."""
+    removed, added = set_changes(old, new)
+    return tuple(sorted(removed | added))
+
+
+def set_changes(old: Any, new: Any) -> tuple[set[Any], set[Any]]:
+    """The removed and the added elements of a tuple without duplicates.
 
     A large set usually changes in one place. The equal parts before and after it are skipped by comparing slices, which is much faster
     than hashing their elements.
@@ -45,7 +52,8 @@ def set_difference(old: Any, new: Any) -> tuple[Any, ...]:
     while first + FEW <= min(old_end, new_end) and old[old_end - FEW : old_end] == new[new_end - FEW : new_end]:
         old_end -= FEW
         new_end -= FEW
-    return tuple(sorted(set(old[first:old_end]) ^ set(new[first:new_end])))
+    before, after = set(old[first:old_end]), set(new[first:new_end])
+    return before - after, after - before
 
 
 def patched(type_: Type, old: Any, diff: Any) -> Any:
@@ -58,6 +66,18 @@ def patched(type_: Type, old: Any, diff: Any) -> Any:
         return dict(sorted((kept | added).items()))
     if len(diff) > FEW:
         return tuple(sorted(set(old) ^ set(diff)))
+    return toggled(old, tuple(diff))
+
+
+def toggled(old: tuple[Any, ...], diff: tuple[Any, ...]) -> tuple[Any, ...]:
+    """A sorted set with a few elements added or removed.
+
+    Many rows may have the same large set and get the same change, as all HA chassis groups do for a new host. They then share the result.
+    """
+    return _toggled_recently(old, diff) if len(old) > FEW and type(old[0]) is str else _toggled(old, diff)
+
+
+def _toggled(old: tuple[Any, ...], diff: tuple[Any, ...]) -> tuple[Any, ...]:
     members = list(old)
     for atom in diff:
         place = bisect_left(members, atom)
@@ -66,3 +86,6 @@ def patched(type_: Type, old: Any, diff: Any) -> Any:
         else:
             members.insert(place, atom)
     return tuple(members)
+
+
+_toggled_recently = lru_cache(4)(_toggled)

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from functools import lru_cache
 from typing import Any
 
 from pyovn.core.value import replace as with_fields
 from pyovn.ovsdb.data.atom import Resolve, check_atom, compact, syntax_error, violation
 from pyovn.ovsdb.data.condition import OPERANDS
+from pyovn.ovsdb.data.difference import toggled
 from pyovn.ovsdb.data.types import INTEGER_RANGE, Column, Type, describe
 from pyovn.ovsdb.data.value import Reader, check_size, reader, settler
 from pyovn.ovsdb.errors import OvsdbError
@@ -93,7 +94,9 @@ def mutated(type_: Type, held: Any, mutation: Mutation) -> Any:
         return after
     operand = _members(mutation.value)
     if type_.max != 1 and len(operand) <= FEW:
-        few = _with(held, operand) if mutation.mutator == "insert" else _without(held, operand)
+        # Do not sort the set again, because ports are added one by one to logical switches that have thousands of ports.
+        changing = [atom for atom in operand if _has(held, atom) != (mutation.mutator == "insert")]
+        few = toggled(held, tuple(sorted(changing))) if changing else held
         check_size(type_, len(few))
         return few
     members = _members(held)
@@ -110,24 +113,9 @@ def _members(held: Any) -> set[Any]:
     return set(held) if isinstance(held, tuple) else {held}
 
 
-def _with(held: tuple[Any, ...], atoms: Iterable[Any]) -> tuple[Any, ...]:
-    """Insert a few atoms into a sorted set without sorting it again, because ports are added one by one to logical switches that have
-    thousands of ports.
-    """
-    for atom in atoms:
-        place = bisect_left(held, atom)
-        if held[place : place + 1] != (atom,):
-            held = (*held[:place], atom, *held[place:])
-    return held
-
-
-def _without(held: tuple[Any, ...], atoms: Iterable[Any]) -> tuple[Any, ...]:
-    """Remove a few atoms from a sorted set by binary search."""
-    for atom in atoms:
-        place = bisect_left(held, atom)
-        if held[place : place + 1] == (atom,):
-            held = held[:place] + held[place + 1 :]
-    return held
+def _has(held: tuple[Any, ...], atom: Any) -> bool:
+    place = bisect_left(held, atom)
+    return held[place : place + 1] == (atom,)
 
 
 def _inserted_pairs(held: dict[Any, Any], more: dict[Any, Any]) -> dict[Any, Any]:

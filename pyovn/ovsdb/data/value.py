@@ -25,6 +25,8 @@ NO_LIMIT = 2**32 - 1
 
 REMEMBERED = 1024
 """How many decoded values of a column are cached."""
+REMEMBERED_MEMBERS = 8192
+"""The same for the members of sets of weak references, in which many rows may list all chassis."""
 
 AS_IS = ("string", "integer", "boolean")
 """The atomic types whose decoded JSON is already the Python value, so that they need no conversion. (JSON integers beyond 64 bits are
@@ -150,7 +152,9 @@ def sharing(type_: Type) -> Reader:
     if type_.value is None and type_.max == 1 and type_.key.kind == "string":
         return _sharing_texts(read)
     if type_.value is None and type_.max == 1 and type_.key.kind == "uuid":
-        return _sharing_uuids(read)
+        return _sharing_uuids(read, REMEMBERED)
+    if type_.is_set and type_.key.weak:
+        return _set_reader(type_, _sharing_uuids(atom_reader(type_.key), REMEMBERED_MEMBERS))
     return read
 
 
@@ -166,7 +170,7 @@ def _sharing_texts(read: Reader) -> Reader:
     return read_text
 
 
-def _sharing_uuids(read: Reader) -> Reader:
+def _sharing_uuids(read: Reader, most: int) -> Reader:
     known: dict[str, Any] = {}
 
     def read_uuid(given: Any, resolve: Resolve) -> Any:
@@ -174,7 +178,7 @@ def _sharing_uuids(read: Reader) -> Reader:
         if type(given) is not list or len(given) != 2 or given[0] != "uuid" or type(given[1]) is not str:
             return read(given, resolve)
         found = known.get(given[1])
-        return _remember(known, given[1], read(given, resolve)) if found is None else found
+        return _remember(known, given[1], read(given, resolve), most) if found is None else found
 
     return read_uuid
 
@@ -191,8 +195,8 @@ def _sharing_maps(read: Reader) -> Reader:
     return read_map
 
 
-def _remember(known: dict[Any, Any], key: Any, value: Any) -> Any:
-    if len(known) >= REMEMBERED:
+def _remember(known: dict[Any, Any], key: Any, value: Any, most: int = REMEMBERED) -> Any:
+    if len(known) >= most:
         known.clear()
     known[key] = value
     return value

@@ -8,17 +8,22 @@ commit's id, and is cleared when no client lags.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.database import Committed
+from pyovn.ovsdb.row import columns_of
 
 NO_TRANSACTION = "00000000-0000-0000-0000-000000000000"
 
 MAX_COMMITS = 4000
 """One round of `nb_cfg` takes a commit for each host."""
 MAX_CHANGES = 200_000
+CHECKPOINT_SHARE = 0.25
+ELEMENTS_A_ROW = 32
+"""A commit keeps the old versions of large sets alive. This many of their elements count as one change."""
 
 NetChanges = dict[tuple[str, str], Change]
 """The net changes of several commits, keyed by table and uuid."""
@@ -34,6 +39,10 @@ class History:
     commits: list[Committed] = field(default_factory=list)
     changes: int = 0
     positions: dict[str, int] = field(default_factory=dict)
+    _weights: deque[int] = field(default_factory=deque)
+    """What each commit has added to `changes`."""
+    _since_checkpoint: float = 0.0
+    """The share of the limits that commits have used since `take_checkpoint` last returned True."""
 
     @property
     def end(self) -> int:
@@ -44,9 +53,19 @@ class History:
         """Append a commit. With `trim=False`, the caller must call `trim` itself."""
         self.commits.append(committed)
         self.positions[committed.transaction_id] = self.end
-        self.changes += len(committed.changes)
+        weight = len(committed.changes) + (_replaced_elements(committed.changes) // ELEMENTS_A_ROW if self.kept else 0)
+        self._weights.append(weight)
+        self.changes += weight
+        self._since_checkpoint += max(1 / MAX_COMMITS, weight / MAX_CHANGES)
         if trim:
             self.trim()
+
+    def take_checkpoint(self) -> bool:
+        """Whether it is time to send all clients the newest transaction id, because that of a client without updates is getting old."""
+        if not self.kept or self._since_checkpoint < CHECKPOINT_SHARE:
+            return False
+        self._since_checkpoint = 0.0
+        return True
 
     def trim(self) -> list[Committed]:
         """Drop the oldest commits beyond the limits, and return them."""
@@ -54,7 +73,7 @@ class History:
         while len(self.commits) > MAX_COMMITS or (self.changes > MAX_CHANGES and len(self.commits) > 1):
             oldest = self.commits.pop(0)
             self.positions.pop(oldest.transaction_id, None)
-            self.changes -= len(oldest.changes)
+            self.changes -= self._weights.popleft() if self._weights else len(oldest.changes)
             self.start += 1
             dropped.append(oldest)
         return dropped
@@ -65,6 +84,7 @@ class History:
             self.start = self.end
             self.commits.clear()
             self.positions.clear()
+            self._weights.clear()
             self.changes = 0
 
     def after(self, transaction_id: str) -> int | None:
@@ -79,6 +99,18 @@ class History:
         """The commits from `position` on. That position must still be in the history."""
         assert position >= self.start
         return self.commits[position - self.start :]
+
+
+def _replaced_elements(changes: Iterable[Change]) -> int:
+    """The total size of the large sets and maps that changes have replaced. Rows may share them."""
+    sizes: dict[int, int] = {}
+    for _, _, old, new in changes:
+        if old is None or new is None:
+            continue
+        for before, after in zip(columns_of(old), columns_of(new)):
+            if before is not after and isinstance(before, (tuple, dict)) and len(before) >= ELEMENTS_A_ROW:
+                sizes[id(before)] = len(before)
+    return sum(sizes.values())
 
 
 def merged(commits: Iterable[Committed]) -> list[Change]:

@@ -7,6 +7,8 @@ from dataclasses import dataclass, field
 from operator import attrgetter
 from typing import Any
 
+from pyovn.ovsdb.data.difference import set_changes
+
 Keys = Callable[[Any], Collection[Any]]
 
 FEW = 8
@@ -44,8 +46,9 @@ class Index:
         uuid = new.uuid if old is None else old.uuid
         if before and after and len(before) + len(after) > FEW:
             # For a large set, re-index only the added and removed elements, because most elements are unchanged.
-            self._remove(uuid, set(before).difference(after))
-            self._add(uuid, set(after).difference(before))
+            removed, added = set_changes(tuple(before), tuple(after))
+            self._remove(uuid, removed)
+            self._add(uuid, added)
         else:
             self._remove(uuid, before)
             self._add(uuid, after)

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from pyovn.ovsdb.data.atom import violation
+from pyovn.ovsdb.data.difference import set_changes
 from pyovn.ovsdb.data.value import format_text
 from pyovn.ovsdb.engine.tabledata import Link, TableData
 from pyovn.ovsdb.engine.transaction import Transaction
@@ -106,11 +107,12 @@ def _drop_dead_references(transaction: Transaction, data: TableData, rows: dict[
     for link in data.weak_links:
         for uuid, old in list(rows.items()):
             new = data.rows.get(uuid)
-            # Skip unchanged columns. If such a column refers to a row that was just deleted, the first loop removes the reference when
-            # this function runs for that row's table.
+            # Check only new references. If an old one refers to a row that was just deleted, the first loop removes it when this
+            # function runs for that row's table.
             if new is None or (old is not None and getattr(old, link.column) is getattr(new, link.column)):
                 continue
-            if not all(map(link.target.rows.__contains__, link.refs(new))):
+            added = link.refs(new) if old is None else set_changes(tuple(link.refs(old)), tuple(link.refs(new)))[1]
+            if not all(map(link.target.rows.__contains__, added)):
                 _drop_dead(transaction, link, uuid)
 
 

@@ -274,6 +274,8 @@ def _link(tables: dict[str, TableData], data: TableData, name: str, type_: Type)
         (target.weak_sources if base.weak else data.links).append(link)
         if base.weak:
             data.weak_links.append(link)
+        if link.index is not None and part == "key":
+            data.extra[name, "holds"] = link.index
 
 
 def elements_of(column: str, type_: Type, part: str = "key") -> Keys:

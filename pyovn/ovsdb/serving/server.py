@@ -59,9 +59,6 @@ MAX_READ_AHEAD = 16
 PROBE_BYTES = 200
 """While a client waits for rows, up to `MAX_READ_AHEAD` further requests are read, and those of at most this size may be probes."""
 
-CHECKPOINT_COMMITS = 1000
-"""After this many commits, all monitors that can resume are sent the newest transaction id, because theirs may soon leave the history."""
-
 MONITOR_METHODS = frozenset(("monitor", "monitor_cond", "monitor_cond_since", "monitor_cond_change"))
 
 Queue = dict[Session, None]
@@ -233,6 +230,11 @@ class Server(ServerState):
 
     # Output
 
+    @property
+    def is_behind(self) -> bool:
+        """Whether updates were left over in the last iteration. Further commits should then wait."""
+        return bool(self._round)
+
     def _continue_round(self) -> None:
         if not self._round:
             self._round, self._updated = deque(self._updated), {}
@@ -299,12 +301,12 @@ class Server(ServerState):
         for watch, changes in served.audience.shares(committed.changes).items():
             watch.shares[position] = Share(changes, told, cache)
             self._updated[sessions[watch]] = None
-        if served.history.kept and (position + 1) % CHECKPOINT_COMMITS == 0:
+        served.history.append(committed, trim=False)
+        if served.history.take_checkpoint():
             for watch, session in sessions.items():
                 if watch.view.form == "update3":
                     watch.shares.setdefault(position, Share([], told, cache)).is_checkpoint = True
                     self._updated[session] = None
-        served.history.append(committed, trim=False)
         self._new_commits.add(served.name)
         if self.on_commit is not None:
             self.on_commit(served.name, committed)

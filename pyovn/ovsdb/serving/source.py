@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from pyovn.core.machine import NEVER, Close, Open
+from pyovn.core.machine import NEVER, Close, Open, Reading
 from pyovn.ovsdb.client.replica import Replica, Then
 from pyovn.ovsdb.data.schema import DatabaseSchema, canonical
 from pyovn.ovsdb.engine.database import Database
@@ -38,6 +38,7 @@ class Source:
         self._server = server
         self._followed = followed
         self._now = 0.0
+        self._is_reading = True
 
     def set_options(self, options: RemoteOptions) -> None:
         """Apply the probe interval and maximum backoff from `options`."""
@@ -59,10 +60,15 @@ class Source:
         self._update_server()
 
     def due(self) -> float:
-        return self.replica.due()
+        return self._now if self._is_reading is self._server.is_behind else self.replica.due()
 
-    def take(self) -> list[bytes | Open | Close]:
-        return self.replica.take()
+    def take(self) -> list[bytes | Open | Close | Reading]:
+        """The source is not read while the server owes its own clients updates, so that these cannot pile up."""
+        effects: list[bytes | Open | Close | Reading] = [*self.replica.take()]
+        if self._is_reading is self._server.is_behind:
+            self._is_reading = not self._is_reading
+            effects.append(Reading(self._is_reading))
+        return effects
 
     def _update_server(self) -> None:
         raise NotImplementedError
@@ -137,7 +143,7 @@ class Relay(Source):
             self._cancel(forwarded)
 
     def due(self) -> float:
-        return min(self.replica.due(), self._grace_until)
+        return min(super().due(), self._grace_until)
 
     def _cancel(self, forwarded: _Forwarded) -> None:
         if forwarded.ident is not None:

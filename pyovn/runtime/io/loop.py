@@ -50,6 +50,8 @@ class Loop:
         """
         self.on_long_iteration: Callable[[float, float, float], None] | None = None
         """Called with the duration of a long iteration, and with its CPU time in user mode and in the kernel."""
+        self.iteration = 0
+        """The number of times that the loop has woken up."""
         self._running = True
         self._woke_at = self._sampled_at = 0.0
         self._cpu_s = _cpu_s()
@@ -208,6 +210,7 @@ class Loop:
                 return []
 
     def _begin_iteration(self) -> None:
+        self.iteration += 1
         self._woke_at = time.monotonic()
         if self._woke_at >= self._sampled_at + CPU_SAMPLE_S:
             self._sampled_at, self._cpu_s = self._woke_at, _cpu_s()

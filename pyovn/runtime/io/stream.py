@@ -75,7 +75,7 @@ class Stream:
         """Called when the socket becomes writable again, which shows that the peer has read some of the output."""
         self.certified_name = ""
         """The common name on the peer's verified certificate, "" without one."""
-        self._refusal: Callable[[], str] | None = None
+        self._refusal: Callable[[int | None], str] | None = None
         """Returns the reason why a client must no longer be served, or "". It is called before each read and write, so a revocation takes
         effect at once.
         """
@@ -93,8 +93,8 @@ class Stream:
             self._refusal = partial(tls.refusal, certificate_of(shown))
         return self._refused()
 
-    def _refused(self) -> str:
-        if reason := self._refusal() if self._refusal is not None else "":
+    def _refused(self, iteration: int | None = None) -> str:
+        if reason := self._refusal(iteration) if self._refusal is not None else "":
             tls_log.warning("%s: %s", self.name, reason)
         return reason
 
@@ -110,7 +110,7 @@ class Stream:
             self._play_loss(self._loop.player)
         if not self.open or self._sock is None:
             return
-        if self._refusal is not None and (reason := self._refused()):
+        if self._refusal is not None and (reason := self._refused(self._loop.iteration)):
             self.fail(reason)
             return
         try:

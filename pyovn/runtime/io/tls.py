@@ -41,6 +41,7 @@ class Tls(Identity):
         self._missing_since: float | None = None
         self._expiry_times: dict[str, int] = {}
         self._revocations: dict[str, Revocation] | None = None
+        self._checked_in: int | None = None
         self._revocations_of: object = None
         self._last_read_file = ""
         self._marker_at_last_read: object = None
@@ -49,12 +50,15 @@ class Tls(Identity):
     def revocation_file(self) -> str:
         return "" if self.settings.authority in ("", "none") else revocation_file(self.settings.authority)
 
-    def refusal(self, client: Certificate) -> str:
+    def refusal(self, client: Certificate, iteration: int | None = None) -> str:
         """The reason to refuse a verified client; "" if it may be served. While the revocation list is unreadable or missing, its last
         contents stay in use. If it has never been read, or has been written since, all clients are refused.
+
+        Calls with the same `iteration` of the event loop look at the list's files only once, because a commit may go to all clients.
         """
-        file = self.revocation_file
-        if file and (file, _stamp(file), _stamp(revocation_marker(file))) != self._revocations_of:
+        file, is_checked = self.revocation_file, iteration is not None and iteration == self._checked_in
+        self._checked_in = iteration
+        if file and not is_checked and (file, _stamp(file), _stamp(revocation_marker(file))) != self._revocations_of:
             self._read_revocations(file)
         if self._revocations is None:
             return f"{file} cannot be read"
