@@ -1,17 +1,14 @@
 """Measure a cloud of tenants on separate daemons: pyovn's and, if `PYOVN_REFERENCE` names their directory, upstream's.
 
-    python bench/cloud.py [--of NAME] [--only PART,...] [--rounds N] [--hosts N] [--clients N] [--seconds N] [--ports N]
-                          [--keep DIR] [TENANTS]
+    python bench/cloud.py [--of NAME] [--only PART,...] [--rounds N] [--hosts N] [--seconds N] [--ports N] [--keep DIR] [TENANTS]
 
 Each tenant has a router, a switch, 20 ports with port security, and a port group with two ACLs. Each host runs ovn-controller and
-ovs-vswitchd with dummy devices, and has one VM from each of five tenants. ovn-northd is measured with any of the first five parts, or
+ovs-vswitchd with dummy devices, and has one VM from each of five tenants. ovn-northd is measured with any of the first three parts, or
 with none:
 
     writing   `ovn-nbctl` writes the northbound; without this part, pyovn writes it once and `--keep` saves it for the next run
     central   ovn-northd's start is measured again, for pyovn as `ovn-central` (one process with both database servers)
     hosts     ovn-controller starts on each host, and an unrelated tenant gets ports, without and with `--wait=sb`
-    clients   the southbound server is restarted under the simulated clients of `crowd.py`, while ports are added for the hosts
-    relays    like `clients`, with two relays in front of a RAFT cluster whose members are always upstream's
     provider  all routers share a provider network and have a floating IP; for `--seconds`, two hosts get ACLs and ports amid churn
     turnover  `--ports` ports are added and removed on the host of one tenant
 
@@ -35,16 +32,15 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from crowd import Crowd, requests
-from host import OURS, TIMEOUT_MS
+from host import OURS
 from provider import GATEWAYS, Churn, Proxy, floating_operations, gateway_operations, network_commands, turnover
 from reference import print_rounds, resident_megabytes, transact
-from tenants import PORTS, VMS, Central, Figures, Host, Node, await_idle, await_row, balancer_operations, commands, port_operations, vms_of
+from tenants import PORTS, VMS, Central, Figures, Host, await_idle, await_row, balancer_operations, commands, port_operations, vms_of
 
 import pyovn
 from pyovn.schemas import nb, sb
 
-PARTS = ("writing", "central", "hosts", "clients", "relays", "provider", "turnover")
+PARTS = ("writing", "central", "hosts", "provider", "turnover")
 TENANTS_A_CALL = 50
 MORE_PORTS = 40
 BALANCERS = 7
@@ -169,68 +165,6 @@ def with_nb_cfg(central: Central, hosts: Sequence[Host], tenants: int) -> Figure
     yield "  CPU of ovn-northd, ms", 1e3 * (central.cpu_s("northd") - northd) / MORE_PORTS
 
 
-class Storm:
-    """Restarts southbound servers while the simulated clients of `crowd.py` reconnect and each host gets more VMs of its first tenant."""
-
-    def __init__(self, central: Central, hosts: Sequence[Host], tenants: int, clients: int) -> None:
-        self._central, self._hosts = central, hosts
-        self._asked = list(requests(central.sb, clients, tenants))
-        self._tenants = [vms_of(number, tenants)[0][0] for number in range(len(hosts))]
-        self._next = PORTS + MORE_PORTS + 1
-
-    def restart(self, title: str, node: Node, servers: dict[str, str]) -> Figures:
-        """Restart `servers`, and measure how fast the clients catch up and new ports come up. `servers` maps each server's name to its
-        database argument.
-        """
-        numbers, self._next = range(self._next, self._next + VMS), self._next + VMS
-        for host, tenant in zip(self._hosts, self._tenants):
-            host.plug([f"p{tenant}-{number}" for number in numbers])
-        for name in servers:
-            node.stop(name)
-        start = time.perf_counter()
-        for name, database in servers.items():
-            node.serve(name, database)
-        with closing(Crowd([node.remote(name).removeprefix("unix:") for name in servers], self._asked)) as crowd:
-            spent = sorted(self._add(host, tenant, number) for number in numbers for host, tenant in zip(self._hosts, self._tenants))
-            yield f"{len(self._asked)} clients {title}: in step after a restart, s", crowd.in_step.result(TIMEOUT_MS / 1000) - start
-            yield "  CPU of the servers, s", node.cpu_s(*servers)
-            yield "  their memory, MB", sum(resident_megabytes(node.running[name].pid) for name in servers)
-        yield "  from a new port to ovn-installed meanwhile, p50, ms", 1e3 * statistics.median(spent)
-        yield "  p99, ms", 1e3 * spent[int(0.99 * len(spent))]
-
-    def _add(self, host: Host, tenant: int, number: int) -> float:
-        start = time.perf_counter()
-        transact(self._central.nb, nb.SCHEMA, port_operations(tenant, number))
-        host.await_installed(f"p{tenant}-{number}")
-        return time.perf_counter() - start
-
-
-def clustered(central: Central, hosts: Sequence[Host], cluster: Node, front: Node) -> dict[str, str]:
-    """Move the southbound to a RAFT cluster of three members on `cluster`, with two relays on `front`. Returns each relay's name with
-    its database argument.
-    """
-    central.stop("northd")
-    central.stop("sb")
-    raft = [f"unix:{cluster.path}/{number}.raft" for number in range(3)]
-    # A long election timer, so that a member that is busy loading all rows does not lose its leadership.
-    cluster.run("ovsdb-tool", "--election-timer=16000", "create-cluster", cluster.path / "sb0.db", central.path / "sb.db", raft[0])
-    for number in (1, 2):
-        cluster.run("ovsdb-tool", "join-cluster", cluster.path / f"sb{number}.db", sb.SCHEMA, raft[number], raft[0])
-    members = [f"sb{number}" for number in range(3)]
-    for name in members:
-        cluster.serve(name)
-        cluster.run("ovsdb-client", "-vconsole:off", "wait", cluster.remote(name), sb.SCHEMA, "connected")
-    remotes = ",".join(map(cluster.remote, members))
-    relays = {f"relay{number}": f"relay:{sb.SCHEMA}:{remotes}" for number in range(2)}
-    for name, database in relays.items():
-        front.serve(name, database)
-    for number, host in enumerate(hosts):
-        host.point_to(front.remote(f"relay{number % len(relays)}"))
-    central.compile(remotes)
-    central.nbctl("--wait=hv", "sync")
-    return relays
-
-
 def prepare_provider(kept: Path, tenants: int) -> Path:
     """The northbound database file in which all routers are on the provider network, created in `kept` on first use."""
     file = kept / f"provider{tenants}.db"
@@ -273,7 +207,7 @@ def with_turnover(programs: Path, asked: argparse.Namespace) -> Figures:
 
 def measured(programs: Path, asked: argparse.Namespace) -> Figures:
     """The selected figures of the implementation in `programs`."""
-    if not asked.only or not asked.only.isdisjoint(PARTS[:5]):
+    if not asked.only or not asked.only.isdisjoint(PARTS[:3]):
         yield from of_separate_tenants(programs, asked)
     if "provider" in asked.only:
         yield from on_provider_network(programs, asked)
@@ -282,7 +216,7 @@ def measured(programs: Path, asked: argparse.Namespace) -> Figures:
 
 
 def of_separate_tenants(programs: Path, asked: argparse.Namespace) -> Figures:
-    """The figures of the parts `writing`, `central`, `hosts`, `clients` and `relays`, in which the tenants share no network."""
+    """The figures of the parts `writing`, `central` and `hosts`, in which the tenants share no network."""
     with TemporaryDirectory(prefix="cloud") as work, ExitStack() as nodes:
         central = nodes.enter_context(closing(Central(Path(work, "central"), programs)))
         central.begin(None if "writing" in asked.only else prepare(asked.keep, asked.tenants))
@@ -295,19 +229,12 @@ def of_separate_tenants(programs: Path, asked: argparse.Namespace) -> Figures:
             yield "from an empty southbound, ours by ovn-central, s", spent
             yield "  memory of ovn-northd with both databases, MB", held
         yield from balanced(central, asked.tenants)
-        if asked.only.isdisjoint(PARTS[2:5]) or not asked.hosts:
+        if "hosts" not in asked.only or not asked.hosts:
             return
         hosts = [nodes.enter_context(closing(Host(Path(work, f"host{number}"), programs))) for number in range(asked.hosts)]
         yield from started(central, hosts, asked.tenants)
         yield from elsewhere(central, hosts, asked.tenants)
         yield from with_nb_cfg(central, hosts, asked.tenants)
-        storm = Storm(central, hosts, asked.tenants, asked.clients)
-        if "clients" in asked.only and asked.clients:
-            yield from storm.restart("directly", central, {"sb": ""})
-        if "relays" in asked.only and asked.clients and "PYOVN_REFERENCE" in os.environ:
-            cluster = nodes.enter_context(closing(Node(Path(work, "cluster"), Path(os.environ["PYOVN_REFERENCE"]))))
-            front = nodes.enter_context(closing(Node(Path(work, "front"), programs)))
-            yield from storm.restart("by relays", front, clustered(central, hosts, cluster, front))
 
 
 def with_progress(implementation: str, figures: Figures) -> Figures:
@@ -323,7 +250,6 @@ def options(kept: Path) -> argparse.Namespace:
     parser.add_argument("--only", type=lambda text: set(filter(None, text.split(","))), default=set(PARTS), metavar="PART,...")
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--hosts", type=int, default=10)
-    parser.add_argument("--clients", type=int, default=1000)
     parser.add_argument("--seconds", type=int, default=50)
     parser.add_argument("--ports", type=int, default=50_000)
     parser.add_argument("--keep", type=Path, default=kept, metavar="DIR")

@@ -1,163 +1,248 @@
-"""Simulated southbound clients. Each sends the monitor request of a reconnecting ovn-controller with five tenants, and discards the
-rows.
+"""Light southbound clients, which replay the requests of a real ovn-controller (`fleet_recording.py`) over TLS and discard the rows.
+
+They connect, probe, time out, back off and resume their monitors as ovn-controller does with its default settings. They do not parse
+JSON: both servers begin every message with its id, and end a successful reply with its error.
 """
 
 from __future__ import annotations
 
 import json
+import re
 import selectors
 import socket
+import ssl
+import threading
 import time
-from collections import deque
-from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
-from typing import Any, cast
+from collections import Counter, deque
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
 
-from reference import transact
-from tenants import vms_of
-
-from pyovn.controller.needs import OF_DATAPATH, PARTICULAR
 from pyovn.ovsdb.engine.history import NO_TRANSACTION
-from pyovn.ovsdb.row import tables_of
-from pyovn.programs.client.blocking import BlockingClient
-from pyovn.schemas import sb
+from pyovn.ovsdb.protocol.reconnect import Action, Reconnect, State
 
-MARK = b'"in step"'
-"""The id of an echo request that is sent after the monitor request. The echo reply shows that all rows have arrived."""
-FLOW = b'"stage-name"'
-"""A string that occurs only in Logical_Flow rows."""
-
-READ_SIZE = 256 * 1024
-BACKOFF_S = 4.0
-"""How long a client waits after a failed attempt; ovn-controller waits 1 to 8 s."""
+START, SUCCESS = b'{"id":', b'"error":null}'
+UPDATE = re.compile(rb'\{"id":null,"method":"update3","params":\[\["monid",([^\]]*?)(?:,\d+)?\],"([0-9a-f-]{36})"')
+ROWS = re.compile(rb'\{"id":(\d+),"result":\[(true|false),"([0-9a-f-]{36})"')
+PROBE, PROBE_REPLY = b'{"id":"echo","method":"echo","params":[]}', b'{"id":"echo","result":[],"error":null}'
+TIMER_S = 0.1
+READS_A_TURN = 64
+WOULD_BLOCK = (ssl.SSLWantReadError, ssl.SSLWantWriteError, BlockingIOError)
 
 
-def requests(southbound: BlockingClient, count: int, tenants: int) -> Iterator[bytes]:
-    """The encoded requests of `count` clients, each for different tenants."""
-    selects = (("Datapath_Binding", ["_uuid", "tunnel_key", "external_ids"]), ("Logical_DP_Group", ["_uuid", "datapaths"]))
-    operations = [{"op": "select", "table": table, "where": [], "columns": columns} for table, columns in selects]
-    datapaths, groups = (result["rows"] for result in transact(southbound, sb.SCHEMA, operations))
-    by_name = {dict(row["external_ids"][1])["name"]: row for row in datapaths}
-    members = {row["_uuid"][1]: _members(row["datapaths"]) for row in groups}
-    for number in range(count):
-        vms = vms_of(number + 10, tenants)
-        local = [by_name[f"{kind}{tenant}"] for tenant, _ in vms for kind in "sr"]
-        shared = [["uuid", group] for group, refs in members.items() if any(row["_uuid"][1] in refs for row in local)]
-        where: dict[type, list[Any]] = {table: [] for table in PARTICULAR}
-        for table, *condition in _conditions(vms, local, shared):
-            where[table].append(condition)
-        rows = {table: {"where": conditions or [False]} for table, conditions in where.items()}
-        wanted = {name: [{"columns": table.__columns__, **rows.get(table, {})}] for name, table in tables_of(sb).items()}
-        monitor = {"id": 0, "method": "monitor_cond_since", "params": [sb.SCHEMA, "m", wanted, NO_TRANSACTION]}
-        yield json.dumps(monitor).encode() + b'{"method":"echo","params":[],"id":%b}' % MARK
+class Asked(NamedTuple):
+    """An encoded request. `monitor` names the monitor that a `monitor_cond_since` starts, and is empty otherwise."""
+
+    text: bytes
+    ident: bytes
+    monitor: bytes
 
 
-def _members(references: list[Any]) -> set[str]:
-    return {ref[1] for ref in references[1]} if references[0] == "set" else {references[1]}
+def asked(request: dict[str, Any], text: bytes) -> Asked:
+    """`text` is the encoding of `request` for some host."""
+    is_monitor = request["method"] == "monitor_cond_since"
+    monitor = json.dumps(request["params"][1][1:], separators=(",", ":"))[1:-1] if is_monitor else ""
+    return Asked(text, str(request["id"]).encode(), monitor.encode())
 
 
-def _conditions(vms: list[tuple[int, int]], local: list[Any], groups: list[Any]) -> Iterator[tuple[Any, ...]]:
-    for (tenant, number), switch in zip(vms, local[::2]):
-        yield from ((sb.PortBinding, column, "==", f"p{tenant}-{number}") for column in ("logical_port", "parent_port"))
-        yield from ((sb.PortGroup, "name", "==", name) for name in (f"g{tenant}", f"{switch['tunnel_key']}_g{tenant}"))
-        yield sb.AddressSet, "name", "==", f"g{tenant}_ip4"
-    for row in local:
-        yield from ((table, "datapath", "==", row["_uuid"]) for table in (sb.PortBinding, *OF_DATAPATH))
-        yield from ((table, "datapaths", "includes", row["_uuid"]) for table in (sb.LogicalDPGroup, sb.DNS, sb.LoadBalancer))
-        yield sb.DatapathBinding, "_uuid", "==", row["_uuid"]
-        yield sb.LogicalFlow, "logical_datapath", "==", row["_uuid"]
-        yield sb.FDB, "dp_key", "==", row["tunnel_key"]
-    for group in groups:
-        yield sb.LogicalFlow, "logical_dp_group", "==", group
-        yield from ((sb.LoadBalancer, f"{kind}datapath_group", "==", group) for kind in ("", "ls_", "lr_"))
+@dataclass(eq=False)
+class Client:
+    """One host. It replays `first` until it has once been in step, and `again` from then on."""
 
-
-@dataclass
-class _Client:
-    """A client that has not received all its rows yet. `tail` holds the last bytes read, to find markers that span two reads."""
-
-    path: str
-    request: bytes
-    not_before: float = 0.0
+    context: ssl.SSLContext
+    reconnect: Reconnect
+    first: Sequence[Sequence[Asked]]
+    again: Sequence[Sequence[Asked]]
+    sock: ssl.SSLSocket | None = None
+    steps: deque[Sequence[Asked]] = field(default_factory=deque)
+    awaited: int = 0
+    is_in_step: bool = False
+    unsent: bytes = b""
     tail: bytes = b""
-    has_flows: bool = False
+    monitors: dict[bytes, bytes] = field(default_factory=dict)
+    """The monitor for each request id."""
+    known: dict[bytes, bytes] = field(default_factory=dict)
+    """The last transaction id of each monitor."""
 
 
 class Crowd:
-    """Connects the clients to the sockets in `paths`, round robin, and reads their replies. One extra client monitors all ports and never
-    reads.
-    """
+    """Runs clients in a thread. `counts` has the bytes received, the downloads and resumptions, and the reasons for lost connections."""
 
-    def __init__(self, paths: Sequence[str], asked: Sequence[bytes]) -> None:
-        self._waiting = deque(_Client(paths[number % len(paths)], request) for number, request in enumerate(asked))
-        self._behind = len(asked)
-        everything = {"id": 0, "method": "monitor_cond", "params": [sb.SCHEMA, "m", {"Port_Binding": [{}]}]}
-        self._stuck_client = _Client(paths[0], json.dumps(everything).encode())
-        self._stuck: socket.socket | None = None
+    def __init__(self) -> None:
+        self.clients: list[Client] = []
+        self.counts: Counter[str] = Counter()
+        self._calls: deque[Callable[[], object]] = deque()
         self._selector = selectors.DefaultSelector()
         self._is_over = False
-        self._thread = ThreadPoolExecutor(1)
-        self.in_step = self._thread.submit(self._catch_up)
-        """A future for the time at which the last client has received its rows."""
-        self._thread.submit(self._follow)
+        self._thread = threading.Thread(target=self._run, daemon=True)
+        self._thread.start()
 
-    def _catch_up(self) -> float:
-        while self._behind and not self._is_over:
-            while self._waiting and self._waiting[0].not_before <= time.perf_counter() and (sock := _connected(self._waiting[0])):
-                self._selector.register(sock, selectors.EVENT_READ, self._waiting.popleft())
-            self._read_all()
-        return time.perf_counter()
+    @property
+    def behind(self) -> int:
+        """The number of clients that lack rows or replies."""
+        assert self._thread.is_alive()
+        return len(self._calls) + sum(not client.is_in_step or client.awaited > 0 for client in self.clients)
 
-    def _follow(self) -> None:
-        while not self._is_over:
-            self._read_all()
+    def add(self, client: Client) -> None:
+        self._calls.append(lambda: self.clients.append(client))
 
-    def _read_all(self) -> None:
-        for key, _ in self._selector.select(0.05):
-            self._read(cast("socket.socket", key.fileobj), key.data)
+    def write(self, client: Client, database: str, operations: list[dict[str, Any]]) -> None:
+        """Send a transaction from a client, if it is connected."""
+        request = json.dumps({"id": "write", "method": "transact", "params": [database, *operations]}).encode()
+        self._calls.append(lambda: client.is_in_step and self._ask(client, [request]))
 
-    def _read(self, sock: socket.socket, client: _Client | None) -> None:
-        try:
-            data = sock.recv(READ_SIZE)
-        except ConnectionError:
-            data = b""
-        if client is not None:
-            client.tail = client.tail[-len(FLOW) :] + data
-            client.has_flows = client.has_flows or FLOW in client.tail
-            if not data or MARK in client.tail:
-                self._conclude(sock, client, is_served=bool(data) and client.has_flows)
-        elif not data:
-            self._selector.unregister(sock)
-            sock.close()
-
-    def _conclude(self, sock: socket.socket, client: _Client, *, is_served: bool) -> None:
-        if is_served:
-            self._behind -= 1
-            self._selector.modify(sock, selectors.EVENT_READ, None)
-            self._stuck = self._stuck or _connected(self._stuck_client)
-        else:
-            # Retry later: the connection closed, or the server is a relay that accepted it before it had the rows.
-            self._selector.unregister(sock)
-            sock.close()
-            self._waiting.append(_Client(client.path, client.request, time.perf_counter() + BACKOFF_S))
+    def cut(self) -> None:
+        self._calls.append(lambda: [self._lose(client, "cut") for client in self.clients if client.sock])
 
     def close(self) -> None:
         self._is_over = True
-        self._thread.shutdown()
-        for sock in filter(None, (self._stuck, *(key.fileobj for key in self._selector.get_map().values()))):
-            cast("socket.socket", sock).close()
+        self._thread.join()
+        for client in self.clients:
+            self._close(client)
         self._selector.close()
 
+    def _run(self) -> None:
+        timers_at = 0.0
+        while not self._is_over:
+            while self._calls:
+                self._calls[0]()
+                self._calls.popleft()
+            for key, _ in self._selector.select(TIMER_S / 10):
+                self._serve(key.data)
+            if time.monotonic() >= timers_at:
+                timers_at = time.monotonic() + TIMER_S
+                for client in self.clients:
+                    self._expire(client)
 
-def _connected(client: _Client) -> socket.socket | None:
-    """A connection on which the request was sent, or None if the server does not accept connections yet."""
-    sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
-    try:
-        sock.connect(client.path)
-        sock.setblocking(True)
-        sock.sendall(client.request)
-    except OSError:
-        sock.close()
-        return None
-    return sock
+    def _expire(self, client: Client) -> None:
+        if client.sock and client.reconnect.due() <= time.monotonic():
+            # This thread serves all clients, so the answer may be waiting unread.
+            self._serve(client)
+        was_connected, action = client.reconnect.connected, client.reconnect.run(time.monotonic())
+        if action is Action.CONNECT:
+            self._dial(client)
+        elif action is Action.PROBE:
+            self._ask(client, [PROBE])
+        elif action is Action.DISCONNECT:
+            self.counts["probe timeout" if was_connected else "connect timeout"] += 1
+            self._close(client)
+
+    def _dial(self, client: Client) -> None:
+        """On loopback, `connect` succeeds or fails at once, unless the server's queue is full."""
+        _, host, port = client.reconnect.remote.split(":")
+        try:
+            sock = socket.create_connection((host, int(port)), TIMER_S / 10)
+        except OSError:
+            self.counts["refused"] += 1
+            client.reconnect.closed(time.monotonic())
+            return
+        sock.setblocking(False)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        with suppress(OSError):
+            client.sock = client.context.wrap_socket(sock, do_handshake_on_connect=False)
+            self._selector.register(client.sock, selectors.EVENT_READ, client)
+            self._serve(client)
+
+    def _serve(self, client: Client) -> None:
+        if client.sock is None:
+            return
+        try:
+            if client.reconnect.state is State.CONNECTING:
+                self._shake_hands(client)
+            else:
+                self._flush(client)
+                self._read(client)
+        except WOULD_BLOCK:
+            pass
+        except OSError:
+            self._lose(client, "closed" if client.reconnect.connected else "refused")
+
+    def _shake_hands(self, client: Client) -> None:
+        assert client.sock is not None
+        client.sock.do_handshake()
+        client.reconnect.opened(time.monotonic())
+        client.steps = deque(client.first)
+        self._step(client)
+
+    def _read(self, client: Client) -> None:
+        parts = [client.tail]
+        try:
+            while client.sock and len(parts) <= READS_A_TURN:
+                parts.append(client.sock.recv(1 << 14))
+                if not parts[-1]:
+                    raise ConnectionResetError
+        finally:
+            if len(parts) > 1:
+                self._take(client, b"".join(parts))
+
+    def _take(self, client: Client, data: bytes) -> None:
+        client.reconnect.activity(time.monotonic())
+        self.counts["bytes"] += len(data) - len(client.tail)
+        end = data.rfind(b"}") + 1
+        client.tail = data[end:]
+        start = data.find(START, 0, end)
+        while start >= 0:
+            self._note(client, data[start : start + 200])
+            start = data.find(START, start + 1, end)
+        errors = data.count(b'"error":', 0, end)
+        successes = errors and data.count(SUCCESS, 0, end)
+        client.awaited -= successes
+        if errors > successes:
+            self._lose(client, "error")
+        elif not client.awaited and not client.is_in_step:
+            self._step(client)
+
+    def _note(self, client: Client, head: bytes) -> None:
+        if found := UPDATE.match(head):
+            client.known[found[1]] = found[2]
+        elif (found := ROWS.match(head)) and found[1] in client.monitors:
+            monitor = client.monitors[found[1]]
+            client.known[monitor] = found[3]
+            if b"," not in monitor:
+                self.counts["resumed" if found[2] == b"true" else "downloaded"] += 1
+        elif head.startswith(b'{"id":"echo","method"'):
+            client.unsent += PROBE_REPLY
+            self._flush(client)
+
+    def _step(self, client: Client) -> None:
+        if not client.steps:
+            client.is_in_step, client.first = True, client.again
+            return
+        texts = []
+        for text, ident, monitor in client.steps.popleft():
+            if monitor:
+                client.monitors[ident] = monitor
+                before, _, after = text.rpartition(NO_TRANSACTION.encode())
+                text = before + client.known.pop(monitor, NO_TRANSACTION.encode()) + after
+            texts.append(text)
+        self._ask(client, texts)
+
+    def _ask(self, client: Client, requests: list[bytes]) -> None:
+        client.awaited += len(requests)
+        client.unsent += b"".join(requests)
+        self._flush(client)
+
+    def _flush(self, client: Client) -> None:
+        if not client.unsent or client.sock is None:
+            return
+        try:
+            while client.unsent:
+                client.unsent = client.unsent[client.sock.send(client.unsent) :]
+        except WOULD_BLOCK:
+            pass
+        except OSError:
+            client.unsent = b""
+        self._selector.modify(client.sock, selectors.EVENT_READ | (selectors.EVENT_WRITE if client.unsent else 0), client)
+
+    def _lose(self, client: Client, reason: str) -> None:
+        if client.sock is not None:
+            self.counts[reason] += 1
+            client.reconnect.closed(time.monotonic())
+            self._close(client)
+
+    def _close(self, client: Client) -> None:
+        if client.sock is not None:
+            self._selector.unregister(client.sock)
+            client.sock.close()
+        client.sock, client.awaited, client.is_in_step, client.unsent, client.tail = None, 0, False, b"", b""

@@ -180,7 +180,8 @@ class Host(Node):
         self.point_to(southbound)
         self.daemon("switch", "ovs-vswitchd", "--enable-dummy=override", "--disable-system", self.remote("db"))
         self.vsctl("add-br", "br-int", "--", "set", "Bridge", "br-int", "fail_mode=secure")
-        self.plug(ports)
+        if ports:
+            self.plug(ports)
 
     def vsctl(self, *words: str) -> None:
         self.run("ovs-vsctl", f"--db={self.remote('db')}", *words)

@@ -126,7 +126,8 @@ def main():
     parser.add_argument("--minutes", type=float, default=60)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--upstream", type=Path, metavar="DIRECTORY", help="run the daemons of upstream's installation instead of ours")
-    parser.add_argument("--only", default="", metavar="TEXT", help="cause only the faults with this text in their name")
+    parser.add_argument("--only", action="append", metavar="TEXT", help="cause only the faults with one of these texts in their name")
+    parser.add_argument("--times", type=int, default=1, help="cause each fault at least this often")
     options = parser.parse_args()
     with contextlib.ExitStack() as stack:
         cloud = Cloud(stack.enter_context(isolated_site("soak-upstream" if options.upstream else "soak")), options.upstream)
@@ -134,7 +135,8 @@ def main():
         soak = Soak(cloud, traffic, stack.enter_context(contextlib.closing(Churn(cloud, Random(options.seed)))))
         stack.callback(soak.report)
         soak.prove_that_forbidden_packets_are_noticed()
-        for fault in schedule(Random(options.seed), [each for each in FAULTS if options.only in each.name], 60 * options.minutes):
+        faults = [fault for fault in FAULTS if any(text in fault.name for text in options.only or [""])]
+        for fault in schedule(Random(options.seed), faults * options.times, 60 * options.minutes):
             soak.rest()
             soak.suffer(fault)
         soak.finish()
