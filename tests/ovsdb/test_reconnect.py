@@ -99,3 +99,18 @@ def test_clients_spread_evenly_over_servers():
     firsts = Counter(shuffled("abc", str(salt))[0] for salt in range(900))
     assert all(250 < firsts[server] < 350 for server in "abc")
     assert shuffled("abc", "salt") == shuffled("cab", "salt")
+
+
+@pytest.mark.parametrize("dead", ["a", "b", "c"])
+def test_backoff_does_not_grow_while_members_answer_but_have_no_leader(dead) -> None:
+    reconnect, longest = Reconnect(["a", "b", "c"]), 0.0
+    for _ in range(30):
+        now = reconnect.due()
+        assert reconnect.run(now) is Action.CONNECT
+        if reconnect.remote == dead:
+            reconnect.closed(now)
+        else:
+            reconnect.opened(now)
+            reconnect.skip(now)
+        longest = max(longest, reconnect.due() - now)
+    assert longest == reconnect.min_backoff_s

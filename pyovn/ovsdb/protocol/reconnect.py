@@ -143,10 +143,12 @@ class Reconnect:
         self._become(State.BACKOFF, now)
 
     def skip(self, now: float) -> None:
-        """Leave this remote for the next one, for example because it is not the leader."""
+        """Leave this remote for the next one, for example because it is not the leader. It has answered, so the backoff does not grow,
+        even if another remote is down.
+        """
         self._become(State.BACKOFF, now)
-        self.failures += 1
-        self.backoff_s = 0.0 if self.failures % len(self.remotes) else self.min_backoff_s
+        self.failures = (self.failures + 1) % len(self.remotes)
+        self.backoff_s = 0.0 if self.failures else self.min_backoff_s
 
     def _become(self, state: State, now: float) -> None:
         self.state = state
