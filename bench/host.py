@@ -1,11 +1,12 @@
 """Measure one host's ovn-controller in a large cluster: pyovn's and, if `PYOVN_REFERENCE` names its directory, upstream's.
 
-    python bench/host.py [--of NAME] [--only WORD] [--rounds N] [--starts N] [--json] [--switch] [--keep DIR]
+    python bench/host.py [--of NAME] [--only WORD] [--rounds N] [--starts N] [--json] [--switch] [--server] [--keep DIR]
                          [NODES [PODS [SERVICES [POLICIES]]]]
 
 Both get the same surroundings: pyovn's `ovn-central`, the chassis and port bindings of the other hosts, and a fake ovs-vswitchd that
-acknowledges every OpenFlow flow at once (with `--switch`, upstream's ovs-vswitchd with a dummy datapath). After the start, each kind of
-change is timed from the northbound transaction until `hv_cfg` follows, as with `ovn-nbctl --wait=hv sync`.
+acknowledges every OpenFlow flow at once (with `--switch`, upstream's ovs-vswitchd with a dummy datapath). With `--server`, all databases
+are on upstream's ovsdb-server, as in a cluster. After the start, each kind of change is timed from the northbound transaction until
+`hv_cfg` follows, as with `ovn-nbctl --wait=hv sync`.
 
 `--of` measures one ovn-controller (`ours` or `reference`), `--only` selects the kinds of change whose name contains WORD, and `--keep`
 saves the databases in a directory for the next run. `--starts` measures only the start, in N rounds in which the two take turns.
@@ -95,13 +96,24 @@ def await_file(path: Path) -> None:
 
 
 class Network:
-    """A running `ovn-central`, with methods that change the northbound and wait for the host."""
+    """A running `ovn-central`, or ovn-northd with the servers in the directory `servers`. Its methods change the northbound and wait for
+    the host.
+    """
 
-    def __init__(self, node: Folder) -> None:
-        options = (f"--unixctl={node.path}/central.ctl", "-vconsole:off", f"--log-file={node.path}/central.log", "--no-chdir")
-        node.start("central", OURS / "ovn-central", *options)
+    def __init__(self, node: Folder, servers: Path | None = None) -> None:
+        def start(name: str, program: Path, *words: str | Path) -> None:
+            options = (f"--unixctl={node.path}/{name}.ctl", "-vconsole:off", f"--log-file={node.path}/{name}.log", "--no-chdir")
+            node.start(name, program, *options, *words)
+
+        if servers is None:
+            start("central", OURS / "ovn-central")
+        else:
+            for name in ("ovnnb_db", "ovnsb_db"):
+                start(name, find_program(servers, "ovsdb-server"), f"--remote=punix:{node.path}/{name}.sock", node.path / f"{name}.db")
+            start("northd", OURS / "ovn-northd")
         self.remote = f"unix:{node.path}/ovnsb_db.sock"
-        # Wait for the socket first, because ovn-central takes a while to read a large database.
+        # Wait for the sockets first, because it takes a while to read a large database.
+        await_file(node.path / "ovnnb_db.sock")
         await_file(node.path / "ovnsb_db.sock")
         self.nb, self.sb = reached(f"unix:{node.path}/ovnnb_db.sock"), reached(self.remote)
         rows = transact(self.nb, "OVN_Northbound", [{"op": "select", "table": "NB_Global", "where": [], "columns": ["nb_cfg"]}])[0]["rows"]
@@ -175,7 +187,7 @@ def host_rows(shape: Shape, remote: str) -> Iterator[Operation]:
     yield Insert(vswitch.OpenvSwitch, {"external_ids": settings, "bridges": tuple(bridges), "datapaths": {"system": Named("d")}})
 
 
-def start_host(host: Folder, shape: Shape, remote: str, switch: Path | None) -> None:
+def start_host(host: Folder, shape: Shape, remote: str, switch: Path | None, server: Path = OURS) -> None:
     """Start the host's ovsdb-server, and either the ovs-vswitchd in the directory `switch` or, if that is None, the fake one in
     `peer.py`.
     """
@@ -183,7 +195,7 @@ def start_host(host: Folder, shape: Shape, remote: str, switch: Path | None) -> 
     schema.write_text(json.dumps(schema_of(vswitch).to_json()))
     subprocess.run([find_program(OURS, "ovsdb-tool"), "create", host.path / "conf.db", schema], check=True)
     options = (f"--remote=punix:{host.path}/db.sock", f"--unixctl={host.path}/db.ctl", "-vconsole:off", "--no-chdir")
-    host.start("db", OURS / "ovsdb-server", *options, host.path / "conf.db")
+    host.start("db", find_program(server, "ovsdb-server"), *options, host.path / "conf.db")
     client = reached(f"unix:{host.path}/db.sock")
     transact(client, "Open_vSwitch", [operation_to_json(operation) for operation in host_rows(shape, remote)])
     if switch is None:
@@ -218,10 +230,11 @@ def measured(programs: Path, kept: Path, shape: Shape, asked: argparse.Namespace
     with TemporaryDirectory(prefix="host") as work, folder(Path(work)) as node:
         for file in kept.glob("*.db"):
             shutil.copy(file, work)
-        network = Network(node)
+        reference = Path(os.environ.get("PYOVN_REFERENCE", ""))
+        network = Network(node, reference if asked.server else None)
         (Path(work) / HOST).mkdir()
         with folder(Path(work) / HOST) as host:
-            start_host(host, shape, network.remote, Path(os.environ["PYOVN_REFERENCE"]) if asked.switch else None)
+            start_host(host, shape, network.remote, reference if asked.switch else None, reference if asked.server else OURS)
             return started(programs, host, network) | ({} if asked.starts else changed(host, network, shape, asked))
 
 
@@ -278,6 +291,7 @@ def options() -> argparse.Namespace:
     parser.add_argument("--starts", type=int, default=0)
     parser.add_argument("--json", action="store_true")
     parser.add_argument("--switch", action="store_true")
+    parser.add_argument("--server", action="store_true")
     parser.add_argument("--keep", type=Path)
     parser.add_argument("shape", type=int, nargs="*")
     return parser.parse_args()
