@@ -15,19 +15,16 @@ from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, End, plain_ad
 from pyovn.diagnostics.endpoints.translations import balanced, external_addresses
 from pyovn.diagnostics.explain.listing import TrafficLine, lines
 from pyovn.diagnostics.explain.survey import Landing, Reachability, SurveyTerms
-from pyovn.diagnostics.network.addresses import PROTOCOLS
 from pyovn.diagnostics.network.links import links
 from pyovn.diagnostics.network.ranges import Undecidable
 from pyovn.diagnostics.network.view import PHYSICAL, SOUTHBOUND, TRANSLATED, ReadNetwork
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.policy.exposure import Arrival, ExposureTerms, arrivals
-from pyovn.diagnostics.policy.scope import ALL_PAIRS, Scope
+from pyovn.diagnostics.policy.scope import ALL_PAIRS, Pairs, Scope
 from pyovn.diagnostics.policy.unusual import only_in
 from pyovn.diagnostics.policy.witness import Exposed
 from pyovn.diagnostics.reach import forging
-from pyovn.diagnostics.reach.conjuncts import conjuncts
 from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, divide, spread, subtract, subtract_similar, tidy
-from pyovn.diagnostics.reach.traffic import ALL, with_ports
 from pyovn.ovsdb.change import Change
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds
@@ -36,7 +33,6 @@ AT_ONCE = 10
 """The number of target switches or addresses that are analyzed together in one batch."""
 BEYOND = frozenset([INTERNET, NEIGHBOR])
 _ADDRESS = re.compile(r"[0-9a-f]*[.:][0-9a-f.:]+")
-_OF_PROTOCOL = re.compile(r"\(*(tcp|udp|sctp)(?:\.(?:src|dst) *[=<>]=? *[\w{}, ]+)?\)*")
 
 Task: TypeAlias = tuple[list[EndSet], list[EndSet]]
 """One batch of the comparison: the senders on one logical switch, and some targets. Each is a list of two sets, for before and after
@@ -108,7 +104,6 @@ class Comparison:
             self._note(change)
         self._touched |= self._with_other_rows
         self._flows = flows
-        self._traffic = _affected_traffic(changes, flows) if not self._is_anywhere and len({*map(_virtual_ends, networks)}) == 1 else ALL
         self._parts: list[tuple[bool, Reachability, Reachability]] = []
         self._arrivals: list[list[Arrival]] = [[], []]
         self.left_out: list[str] = []
@@ -138,14 +133,15 @@ class Comparison:
         scope = self._scope(groups)
         pairs = followed = 0
         # Without pings, each pair takes less than half the steps, so half of them cover as many pairs.
-        reserve = max_steps // 2 if max_steps and self._traffic != ALL else 0
-        for senders, targets in self._tasks(groups, scope):
+        reserve = max_steps // 2 if max_steps and not scope.traffic.is_all else 0
+        tasks = ((task, traffic) for some, traffic in scope.ordinary() for task in self._tasks(groups, scope, some))
+        for (senders, targets), traffic in tasks:
             count = max(len(some) * len(others) - len(some & others) for some, others in zip(senders, targets))
             pairs += count
             if count and self._steps_left(max_steps) > reserve:
                 followed += count
                 for ipv6 in filter(scope.sources.get, (False, True)):
-                    terms = SurveyTerms(self._traffic, on_hosts=False, families=(ipv6,))
+                    terms = SurveyTerms(traffic, on_hosts=False, families=(ipv6,))
                     before, after = (Reachability(*side, terms) for side in zip(self._networks, senders, targets))
                     self._parts.append((ipv6, before, after))
         self.left_out += self._not_understood()
@@ -189,8 +185,8 @@ class Comparison:
                     if "put_dhcp" in flow.actions or "put_nd_ra_opts" in flow.actions:
                         # The replies have the routes of VMs, and so affect packets that do not match the flow.
                         scope.add_datapath(datapath)
-                    elif ALL_PAIRS[0] not in scope.forged:
-                        scope.add_flow(bool(is_gained), datapath, flow.match)
+                    else:
+                        scope.add_flow(bool(is_gained), datapath, flow.stage, flow.match)
         for datapath in self._touched:
             if any(network.datapath(datapath).is_router for network in self._networks):
                 scope.add_outside(datapath)
@@ -201,7 +197,8 @@ class Comparison:
         change and 1 for after.
         """
         # A path through an external router consists of a path to the outside and one from there. Both are compared, so skip the whole.
-        terms = ExposureTerms(self._traffic, through_external_routers=False, sources=(scope.sources[False], scope.sources[True]))
+        terms = ExposureTerms(scope.traffic.protocols(), through_external_routers=False, ports=scope.traffic.forged_ports())
+        terms = terms._replace(sources=(scope.sources[False], scope.sources[True]))
         network, found = self._networks[side], list[Arrival]()
         limit, ends = network.steps + max_steps, ends_in(group)
         inward, outward = (_batches(some) for some in divide(scope.forged, TARGET, ~scope.internet))
@@ -210,13 +207,15 @@ class Comparison:
         batches = [(box, terms) for box in inward] + [(box, to_outside) for box in divide(outward, SENDER, ~scope.internet)[0]]
         for box, own in batches:
             senders, targets = (some | BEYOND if INTERNET in some else some for some in (scope.among(ends, each) for each in box))
+            # A localport belongs to a service of the hosts, which could send anything anywhere.
+            senders = frozenset(end for end in senders if end.port is None or end.port.kind != "localport")
             if senders and targets:
                 bystanders = scope.bystanders(senders | targets) if box[SENDER] > 0 else frozenset[str]()
                 found += arrivals(network, senders, targets, own._replace(max_steps=limit - network.steps, bystanders=bystanders))
         return found
 
-    def _tasks(self, groups: list[EndGroup], scope: Scope) -> Iterator[Task]:
-        """The pairs of endpoints in the scope, in batches, in the order of their likely importance.
+    def _tasks(self, groups: list[EndGroup], scope: Scope, pairs: Pairs) -> Iterator[Task]:
+        """These pairs of endpoints, in batches, in the order of their likely importance.
 
         A switch is *near* if its flows have changed, or if a changed flow or address set names one of its addresses. The order is: near to
         near, far to near, near to far, then all to VIPs and NAT addresses. Far to far comes last, and is skipped if the change is confined
@@ -238,7 +237,7 @@ class Comparison:
             elements = [scope.elements(before | after) for before, after in portions]
             for switch in ordered:
                 if (switch in near) == is_near:
-                    yield from _within(scope, [group.get(switch, frozenset()) for group in groups], zip(portions, elements))
+                    yield from _within(scope, pairs, [group.get(switch, frozenset()) for group in groups], zip(portions, elements))
 
     def _linked(self) -> set[str]:
         """The datapaths from which packets can reach the changed ones."""
@@ -298,10 +297,10 @@ def _is_visible(change: Change) -> bool:
     return change.old is None or change.new is None or any(getattr(change.old, each) != getattr(change.new, each) for each in columns)
 
 
-def _within(scope: Scope, senders: list[EndSet], portions: Iterable[tuple[list[EndSet], int]]) -> Iterator[Task]:
-    """The batches for the senders of one switch, without the endpoints that are in no pair of the scope."""
+def _within(scope: Scope, pairs: Pairs, senders: list[EndSet], portions: Iterable[tuple[list[EndSet], int]]) -> Iterator[Task]:
+    """The batches for the senders of one switch, without the endpoints that are in none of the pairs."""
     own = scope.elements(senders[0] | senders[1])
-    boxes = [box for box in scope.ordinary if box[SENDER] & own]
+    boxes = [box for box in pairs if box[SENDER] & own]
     for targets, elements in portions:
         if near := [box for box in boxes if box[TARGET] & elements]:
             some, others = spread(near, SENDER), spread(near, TARGET)
@@ -324,20 +323,6 @@ def _batches(pairs: list[Box]) -> list[Box]:
 def _virtual_ends(network: ReadNetwork) -> EndSet:
     """The VIPs and NAT addresses."""
     return frozenset(End(each, each, None, (each,)) for each in (*balanced(network), *external_addresses(network)))
-
-
-def _affected_traffic(changes: list[Change], flows: list[dict[FlowText, set[str]]]) -> tuple[Box, ...]:
-    """The protocols that a change can affect. If only flows have changed, and each of them requires TCP, UDP or SCTP, these are the
-    protocols that they require. Otherwise all, and also if DHCP replies have changed, because they have the VMs' routes.
-    """
-    required = {None if "put_dhcp_opts" in flow.actions else _protocol_of(flow.match) for side in flows for flow in side}
-    if not required or None in required or any(change.table not in (sb.LogicalFlow, sb.LogicalDPGroup) for change in changes):
-        return ALL
-    return tuple(with_ports(number) for name, number in PROTOCOLS.items() if name in required)
-
-
-def _protocol_of(match: str) -> str | None:
-    return next((found[1] for found in map(_OF_PROTOCOL.fullmatch, conjuncts(match)) if found), None)
 
 
 def _ordinary(parts: list[Pair]) -> dict[str, dict[Reachability, list[Box]]]:

@@ -56,6 +56,8 @@ class ExposureTerms(NamedTuple):
     destinations: tuple[RangeSet, RangeSet] = (ANY_ADDRESS[False], ANY_ADDRESS[True])
     bystanders: frozenset[str] = frozenset()
     """See `Watch`."""
+    ports: int = -1
+    """The L4 destination ports to try."""
 
 
 class Arrival(NamedTuple):
@@ -122,7 +124,7 @@ def _attack(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expos
     spoofers = _plan(network, senders, targets, terms, ipv6).spoofers
     # Send to all L4 ports, because a load balancer may translate another port to one that the expectation names.
     packets = divide(headers.all_packets(ipv6=ipv6), PROTOCOL, sum(protocols_of(box, ipv6=ipv6) for box in _by_protocol(terms.traffic)))[0]
-    packets = headers.restricted(packets, {IP_SRC: terms.sources[ipv6], IP_DST: terms.destinations[ipv6]})
+    packets = headers.restricted(packets, {IP_SRC: terms.sources[ipv6], IP_DST: terms.destinations[ipv6], PORT: terms.ports})
     packets = headers.well_behaved(packets, ipv6=ipv6) if terms.well_behaved else packets
     watch = watch_of(network, targets, ipv6)._replace(through_external_routers=terms.through_external_routers, bystanders=terms.bystanders)
     return Attack(network, spoofers, watch, packets, max_steps=terms.max_steps) if spoofers else None

@@ -25,6 +25,7 @@ from pyovn.diagnostics.network.view import ReadNetwork, datapath_of
 from pyovn.diagnostics.outside.gateway_bridge import node_of
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.policy.exposure import secured_addresses
+from pyovn.diagnostics.policy.matched_traffic import MatchedTraffic
 from pyovn.diagnostics.policy.watched import addresses_of, children, diverts, leading_to, next_hops, span_of, translated_from, watch_of
 from pyovn.diagnostics.reach.conjuncts import conjuncts
 from pyovn.diagnostics.reach.space import TARGET, Box, members, spread, tidy
@@ -45,6 +46,8 @@ _PORT = re.compile(r'(in|out)port == (?:"([^"\\]+)"|@([\w.]+))')
 _ADDRESSES = re.compile(r"(ip[46]\.src|ip[46]\.dst|arp\.tpa|nd\.target) == \{?([$\w.:/, ]+)\}?")
 _TRANSPORT, _IPV4, _IPV6 = (re.compile(rf"({names})(\.\w+ *[=<>]=? *[$\w.:/, {{}}]+)?") for names in ("tcp|udp|sctp", "ip4|icmp4", "ip6"))
 """These match the conditions that only packets of some protocols meet."""
+_ACL_HINT = re.compile(r"reg0\[(7|8|9|10)\] == 1")
+"""Matches the condition that ovn-northd adds to the ACLs of a switch with connection tracking."""
 _WITHOUT_OWNER = {
     False: MULTICAST[False] | exactly([0]),
     True: MULTICAST[True] | subnets(map(parse_address, ("::", "fe80::/10")), ipv6=True),
@@ -67,8 +70,8 @@ def _parsed(texts: Iterable[str], ipv6: bool) -> RangeSet:
 
 
 def _is_plain(end: End) -> bool:
-    """Whether an endpoint is a VM at its own port, unlike a virtual port."""
-    return end.port is not None and end.port.kind == "" and end.port.name == end.key
+    """Whether an endpoint is a VM or a host's service at its own port, unlike a virtual port."""
+    return end.port is not None and end.port.kind in ("", "localport") and end.port.name == end.key
 
 
 class Scope:
@@ -77,8 +80,10 @@ class Scope:
     def __init__(self, networks: tuple[ReadNetwork, ReadNetwork], ends: list[dict[str, End]]) -> None:
         self._numbers = {key: number for number, key in enumerate(ends[0] | ends[1])}
         self._sides = [_Side(network, own, self._numbers) for network, own in zip(networks, ends)]
-        self.ordinary: Pairs = []
-        """The senders and targets whose requests or replies may be affected."""
+        self._requests: Pairs = []
+        self._replies: Pairs = []
+        """The senders and targets of the connections whose requests, or whose replies, may be affected."""
+        self.traffic = MatchedTraffic(networks)
         self.forged: Pairs = []
         """The same for the requests of senders that choose their headers freely."""
         self.sources = {False: NOTHING, True: NOTHING}
@@ -96,10 +101,28 @@ class Scope:
     def among(self, ends: EndSet | set[End], elements: int) -> EndSet:
         return frozenset(end for end in ends if elements >> self._numbers[end.key] & 1)
 
-    def add(self, pairs: Pairs, forged: Pairs | None = None, headers: Mapping[bool, Headers] = _ANY_HEADERS) -> None:
-        """Add the ends of packets, which may be requests or replies. `headers` has their families, with the addresses as sent."""
-        forged = pairs if forged is None else forged
-        self.ordinary = tidy(list({*self.ordinary, *both_ways(pairs)}))
+    def ordinary(self) -> list[tuple[Pairs, tuple[Box, ...]]]:
+        """The senders and targets whose connections may be affected, with the traffic to compare between them."""
+        if self.traffic.limits_ports:
+            found = (self._requests, self.traffic.requests()), (self._replies, self.traffic.replies())
+            return [(pairs, traffic) for pairs, traffic in found if traffic]
+        return [(tidy(list({*self._requests, *self._replies})), self.traffic.protocols())]
+
+    @property
+    def _is_everything(self) -> bool:
+        has_all_pairs = ALL_PAIRS[0] in self._requests and ALL_PAIRS[0] in self.forged
+        return has_all_pairs and self.traffic.is_all and self.sources == self.outward == ANY_ADDRESS
+
+    def add(self, pairs: Pairs, headers: Mapping[bool, Headers] = _ANY_HEADERS) -> None:
+        """Add the ends of packets of any protocol, which may be requests or replies."""
+        self.traffic.add()
+        self._add(pairs, pairs, headers)
+
+    def _add(self, pairs: Pairs, forged: Pairs, headers: Mapping[bool, Headers], *, with_replies: bool = True) -> None:
+        """`headers` has the families of the packets, with the addresses as sent."""
+        self._requests = tidy(list({*self._requests, *pairs}))
+        if with_replies:
+            self._replies = tidy(list({*self._replies, *((second, first) for first, second in pairs)}))
         self.forged = tidy(list({*self.forged, *forged}))
         for ipv6, (sources, destinations) in headers.items():
             self.sources[ipv6] |= sources
@@ -115,27 +138,31 @@ class Scope:
         """Add the pairs of a router's tenant and the outside, because the assumed routes of physical routers depend on its rows."""
         for side in self._sides:
             inward = [(side.outside, side.members(datapath))]
-            self.add(inward, inward, {ipv6: (addresses, NOTHING) for ipv6, addresses in ANY_ADDRESS.items()})
+            self.add(inward, {ipv6: (addresses, NOTHING) for ipv6, addresses in ANY_ADDRESS.items()})
 
     def bystanders(self, ends: EndSet) -> frozenset[str]:
         """The routers that need not get the forged packets between some endpoints."""
         return self._sides[0].bystanders(ends) & self._sides[1].bystanders(ends)
 
-    def add_flow(self, is_gained: bool, datapath: str, match: str) -> None:
+    def add_flow(self, is_gained: bool, datapath: str, stage: str, match: str) -> None:
         """Add the pairs whose packets can match a flow."""
         side = self._sides[is_gained]
+        if self._is_everything:
+            return
         ordinary, forged = side.matching(datapath, match, is_forged=False), side.matching(datapath, match, is_forged=True)
         parts = conjuncts(match)
         if not ordinary and not forged:
             return
+        self.traffic.add(match)
+        with_replies = side.sees_replies(datapath, stage, match)
         if any(map(_IPV4.fullmatch, parts)):
-            self.add(ordinary, forged, {False: side.headers(parts, ipv6=False)})
+            self._add(ordinary, forged, {False: side.headers(parts, ipv6=False)}, with_replies=with_replies)
         elif any(map(_TRANSPORT.fullmatch, parts)):
             families = (True,) if any(map(_IPV6.fullmatch, parts)) else (False, True)
-            self.add(ordinary, forged, {ipv6: side.headers(parts, ipv6=ipv6) for ipv6 in families})
+            self._add(ordinary, forged, {ipv6: side.headers(parts, ipv6=ipv6) for ipv6 in families}, with_replies=with_replies)
         else:
             # The flow may match ARP or ND. Their answers travel towards the sender, and a next hop may be of the other family.
-            self.add(ordinary, both_ways(forged))
+            self._add(ordinary, both_ways(forged), _ANY_HEADERS)
 
 
 class _Side:
@@ -180,15 +207,42 @@ class _Side:
 
     # Ports
 
-    def _at_ports(self, switch: str, name: str | None, group: str | None) -> int:
-        """The endpoints that send or receive by a port of a switch, or by the members of a port group."""
+    def sees_replies(self, switch: str, stage: str, match: str) -> bool:
+        """Whether the replies of ordinary connections may reach a flow. No ACL sees them at a port whose connections are tracked."""
+        parts, direction = conjuncts(match), "in" if stage.startswith("ls_in_") else "out"
+        if "_acl_" not in stage or not any(map(_ACL_HINT.fullmatch, parts)) or diverts(self._network):
+            return True
+        ports = (port for port in map(_PORT.fullmatch, parts) if port and port[1] == direction)
+        return not any(self._is_tracked(switch, port[2], port[3]) for port in ports)
+
+    def _is_tracked(self, switch: str, name: str | None, group: str | None) -> bool:
+        """Whether a port, or each member of a group, is a VM's port to which no stateless ACL applies."""
+        names = self._named_ports(switch, name, group)
+        for match in self._stateless_matches:
+            ports = filter(None, map(_PORT.fullmatch, conjuncts(match)))
+            if not any(names.isdisjoint(self._named_ports(switch, port[2], port[3])) for port in ports):
+                return False
+        return self._has_only_vms(switch, name, group)
+
+    @cached_property
+    def _stateless_matches(self) -> set[str]:
+        return {row.match for row in self._network.northbound.where(nb.ACL) if row.action == "allow-stateless"}
+
+    def _named_ports(self, switch: str, name: str | None, group: str | None) -> set[str]:
         network = self._network
         rows = network.southbound.where(sb.PortGroup, "name", f"{network.datapath(switch).key}_{group}") if group else []
-        names = {name} if name else {member for row in rows for member in row.ports}
-        ports = list(map(network.port, names))
-        if any(port is None or port.kind not in ("", "virtual") for port in ports):
+        return {name} if name else {member for row in rows for member in row.ports}
+
+    def _has_only_vms(self, switch: str, name: str | None, group: str | None) -> bool:
+        ports = map(self._network.port, self._named_ports(switch, name, group))
+        return all(port and port.kind in ("", "virtual") for port in ports)
+
+    def _at_ports(self, switch: str, name: str | None, group: str | None) -> int:
+        """The endpoints that send or receive by a port of a switch, or by the members of a port group."""
+        network, names = self._network, self._named_ports(switch, name, group)
+        if not self._has_only_vms(switch, name, group):
             return EVERYBODY
-        if not any(port and port.datapath == switch for port in ports):
+        if not any(port and port.datapath == switch for port in map(network.port, names)):
             return 0
         beside = {bit: self._ends[bit] for bit in (1 << number for number in members(self._on_switch.get(switch, 0)))}
         found = sum(bit for bit, end in beside.items() if end.key in names or not _is_plain(end))
@@ -372,10 +426,15 @@ class _Side:
         if switches & self.providers or len(switches) + len(self._members) > MAX_TENANTS or not self._has_plain_routing:
             return frozenset()
         involved = set[str]().union(*self._members, *map(self._tenant, switches))
+        return self._idle_routers - involved
+
+    @cached_property
+    def _idle_routers(self) -> frozenset[str]:
+        """The routers that are bystanders unless their tenant is involved."""
         # A router that is a next hop gets packets with any destination, and may send them out.
         hops = [next_hops(self._network, ipv6) for ipv6 in (False, True)]
         found = set()
-        for router in filter(self._is_dead_end, self._hops.keys() - involved):
+        for router in filter(self._is_dead_end, self._hops):
             if not any(self._addresses_of_routers({router}, ipv6) & hops[ipv6] for ipv6 in (False, True)):
                 found.add(router)
         return frozenset(found)

@@ -13,7 +13,7 @@ from pyovn.diagnostics.network.prefixes import ANY_ADDRESS
 from pyovn.diagnostics.network.ranges import exactly, matching
 from pyovn.diagnostics.reach.connections import ANSWERS
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated, WideSource
-from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, divide, numbers
+from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, divide, intersect, numbers
 from pyovn.diagnostics.reach.values import Bits, bits_of
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, SCTP, TCP, UDP
@@ -118,5 +118,11 @@ def certain(boxes: Sequence[Box], *, ipv6: bool) -> list[Box]:
     """
     found = [box for box in boxes if box[VALIDITY] == VALID | INVALID]
     found += opening([box for box in boxes if box[VALIDITY] == VALID], ipv6=ipv6)
-    both = ((box, box[FRAGMENT] & (ONLY_ZERO | box[FRAGMENT] >> REASSEMBLES)) for box in found)
-    return [(*box[:FRAGMENT], fragments, *box[FRAGMENT + 1 :]) for box, fragments in both if fragments]
+    both, as_sent, reassembled = list[Box](), list[Box](), list[Box]()
+    for box in found:
+        own, twins = box[FRAGMENT] & (1 << REASSEMBLES) - 1, ONLY_ZERO | box[FRAGMENT] >> REASSEMBLES
+        for some, fragments in ((both, own & twins), (as_sent, own & ~twins), (reassembled, twins & ~own & ~ONLY_ZERO)):
+            if fragments:
+                some.append((*box[:FRAGMENT], fragments, *box[FRAGMENT + 1 :]))
+    # A flow that tests L4 ports puts the two cases of a fragment into different boxes.
+    return both + (intersect(as_sent, reassembled) if reassembled else [])

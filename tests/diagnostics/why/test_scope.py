@@ -77,7 +77,7 @@ def random_change(northbound, random):
     hops = [text.partition("/")[0] for row in rows(nb.LogicalRouterPort) for text in row.networks if (":" in text) == (":" in address)]
     prefix = address if family == "ip6" or random.random() < 0.6 else f"{address.rpartition('.')[0]}.0/24"
     direction, field = random.choice((("to-lport", "outport"), ("from-lport", "inport")))
-    traffic = random.choice(("tcp.dst == 80", "udp", f"icmp{family[2]}", family))
+    traffic = random.choice(("tcp.dst == 80", "tcp.dst == 8080", "udp.dst >= 5000 && udp.dst <= 6000", "udp", f"icmp{family[2]}", family))
     condition = f"{family}.{random.choice(('src', 'dst'))} == {prefix} && {traffic}"
     action = random.choice(("drop", "allow-related", "allow-related"))
     changes = [
@@ -173,7 +173,7 @@ def test_pairs_to_compare_do_not_grow_with_the_other_tenants(monkeypatch):
     monkeypatch.setattr(Scope, "__init__", lambda self, *arguments: scopes.append(self) or create(self, *arguments))
     for count in (3, 6):
         consequences(changed(tenants(count), ROUTE_AND_ACL), None, 1)
-        boxes = (*scopes[-1].ordinary, *scopes[-1].forged)
+        boxes = (*(box for pairs, _ in scopes[-1].ordinary() for box in pairs), *scopes[-1].forged)
         assert all(elements > 0 for box in boxes for elements in box)
         sizes.append(max(elements.bit_count() for box in boxes for elements in box))
     assert sizes[0] == sizes[1]

@@ -1,0 +1,98 @@
+"""Finds the protocols and L4 ports of the connections whose packets can match changed flows. Like the limits of `scope.py`, the result may
+admit too much, but never too little.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from pyovn.diagnostics.database.memory import remembered
+from pyovn.diagnostics.network.addresses import PROTOCOLS
+from pyovn.diagnostics.network.balancers import vips_of
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.reach.conjuncts import conjuncts
+from pyovn.diagnostics.reach.space import LAST, Box, numbers
+from pyovn.diagnostics.reach.traffic import ALL, ANY_PORT, CLIENT_PORTS, with_ports
+from pyovn.logical.actions.learned import parse_endpoint
+from pyovn.schemas import nb
+
+EVERY_PORT = -1
+_OF_PROTOCOL = re.compile(r"\(*(tcp|udp|sctp)(?:\.(?:src|dst) *[=<>]=? *[\w{}, ]+)?\)*")
+_OF_PORTS = re.compile(r"(?:tcp|udp|sctp)\.dst *(==|<=|>=) *\{?((?:[1-9]\d{0,4}\b[, ]*)+)\}?")
+
+
+class MatchedTraffic:
+    """Collects the conditions that changed flows have for the protocol and the destination port."""
+
+    def __init__(self, networks: tuple[ReadNetwork, ReadNetwork]) -> None:
+        self._networks = networks
+        self._ports: dict[int, int] = {}
+        """The destination ports of each protocol, as the flows see them."""
+        self.is_all = False
+
+    def add(self, match: str = "1") -> None:
+        """Add the packets that can meet a match."""
+        parts = conjuncts(match)
+        protocol = next((found[1] for found in map(_OF_PROTOCOL.fullmatch, parts) if found), None)
+        if protocol is None:
+            self.is_all = True
+        else:
+            ports = EVERY_PORT if any(map(_has_port_ranges, self._networks)) else _destination_ports(parts)
+            self._ports[PROTOCOLS[protocol]] = self._ports.get(PROTOCOLS[protocol], 0) | ports
+
+    @property
+    def limits_ports(self) -> bool:
+        """Whether `requests` and `replies` are smaller than `protocols`."""
+        return not self.is_all and EVERY_PORT not in self._ports.values()
+
+    def protocols(self) -> tuple[Box, ...]:
+        """All traffic of the protocols that can match."""
+        return ALL if self.is_all else tuple(with_ports(number) for number in PROTOCOLS.values() if number in self._ports)
+
+    def requests(self) -> tuple[Box, ...]:
+        """The connections whose requests can match, before or after a load balancer."""
+        return tuple(with_ports(number, ports) for number, own in self._ports.items() if (ports := self._leading_to(own) & ANY_PORT))
+
+    def replies(self) -> tuple[Box, ...]:
+        """The connections whose replies can match, because their clients have these ports."""
+        return tuple(with_ports(number, sources=own & CLIENT_PORTS) for number, own in self._ports.items() if own & CLIENT_PORTS)
+
+    def forged_ports(self) -> int:
+        """The destination ports to which forged packets must be sent."""
+        ports = 0
+        for own in self._ports.values():
+            ports |= own
+        # Flows see the port 0 in all fragments.
+        return self._leading_to(ports) if self.limits_ports and not ports & 1 else EVERY_PORT
+
+    def _leading_to(self, ports: int) -> int:
+        """These ports, and all that load balancers translate to them in any number of steps."""
+        pairs = {pair for network in self._networks for pair in _translated_ports(network)}
+        while more := {outer for outer, inner in pairs if ports >> inner & 1 and not ports >> outer & 1}:
+            ports |= numbers((port, port) for port in more)
+        return ports
+
+
+def _destination_ports(parts: list[str]) -> int:
+    ports = EVERY_PORT
+    for found in filter(None, map(_OF_PORTS.fullmatch, parts)):
+        values = [int(word) for word in found[2].replace(",", " ").split()]
+        ranges = {"==": [(value, value) for value in values], "<=": [(0, max(values))], ">=": [(min(values), LAST)]}
+        ports &= numbers(ranges[found[1]])
+    return ports
+
+
+@remembered
+def _has_port_ranges(network: ReadNetwork) -> bool:
+    """Whether some NAT rule changes L4 ports."""
+    return any(row.external_port_range for row in network.northbound.where(nb.NAT))
+
+
+def _translated_ports(network: ReadNetwork) -> Iterator[tuple[int, int]]:
+    """The L4 port of each VIP, with that of each of its backends."""
+    for balancer in network.northbound.where(nb.LoadBalancer):
+        for text, backends in vips_of(network, balancer):
+            if vip := parse_endpoint(text.strip()):
+                servers = filter(None, (parse_endpoint(each.strip()) for each in backends.split(",")))
+                yield from ((vip.port, server.port) for server in servers)
