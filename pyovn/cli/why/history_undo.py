@@ -11,8 +11,9 @@ from pyovn.cli.why.history_log import Log, default_file
 from pyovn.cli.why.history_text import History
 from pyovn.cli.why.invocation import NORTHBOUND, QuestionRun, is_file
 from pyovn.cli.why.preview import MAX_STEPS
+from pyovn.cli.why.side_effects import side_effects
 from pyovn.cli.why.text import MAX_NAMES
-from pyovn.core.listing import counted, some_of
+from pyovn.core.listing import counted
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.cloud import Cloud
 from pyovn.diagnostics.clouds.known import describe, owner_of
@@ -23,7 +24,6 @@ from pyovn.diagnostics.history.timeline import changes_between, state_in
 from pyovn.diagnostics.history.trial import Grade, Outcome, Trial
 from pyovn.diagnostics.network.words import command
 from pyovn.diagnostics.policy.consequences import consequences
-from pyovn.diagnostics.policy.difference import TrafficChange
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table
 from pyovn.ovsdb.storage.undo import PastCommit
@@ -78,23 +78,16 @@ def _after_undo(database: Database, commits: Sequence[PastCommit], names: Sequen
 
 
 def _with_side_effects(history: History, call: QuestionRun, trial: Trial) -> History:
-    """List the traffic that the undo opens, and withdraw the command if it closes any."""
+    """List the traffic that the undo opens, and withdraw the command if it closes any that works."""
     if "no-preview" in call.options:
         return replace(history, effect=f"{history.effect}; other traffic was not tested")
     call.host.progress("testing the effect of the fix on other traffic")
     found = consequences(trial.preview, None, None if "preview" in call.options else MAX_STEPS, unusual=False)
-    closes = tuple(_line(each) for each in found.reachability if each.change.startswith(("lost", "only")))
-    opens = tuple(_line(each) for each in found.reachability if not each.change.startswith(("lost", "only")))
+    opens, closes, is_harmful = side_effects(trial.preview.networks()[1], found.reachability, MAX_NAMES)
     history = replace(history, effect="; ".join((history.effect, *found.left_out)), opens=opens, closes=closes)
-    if closes:
+    if is_harmful:
         return replace(history, remedy=(), advice=(f"{BY_HAND}; `{history.remedy[0]}` would close other traffic",))
     return history
-
-
-def _line(change: TrafficChange) -> str:
-    line = change.line
-    details = [line.traffic, *(word for word in ("one way", "sometimes") if word in change.change), *["IPv6"] * bool(change.ipv6)]
-    return f"{some_of(line.senders_briefly, MAX_NAMES)} → {some_of(line.targets_briefly, MAX_NAMES)}  {', '.join(details)}"
 
 
 def _command(call: QuestionRun, log: Log, names: Sequence[str]) -> str:

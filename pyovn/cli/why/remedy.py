@@ -1,5 +1,5 @@
-"""Tests the fix that `pyovn why` suggests on copies of the databases. Reports whether it works, which further commands are needed, and
-which other traffic it allows.
+"""Tests the fix that `pyovn why` suggests on copies of the databases. Reports which further commands are needed, and which other traffic
+it allows. A fix that does not repair the traffic, or closes traffic that works, becomes advice.
 """
 
 from __future__ import annotations
@@ -15,12 +15,11 @@ from pyovn.cli import nbctl
 from pyovn.cli.client import ServerError
 from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.why.preview import MAX_STEPS
+from pyovn.cli.why.side_effects import side_effects
 from pyovn.cli.why.text import MAX_NAMES
-from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.versions import KNOWN
-from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, owners
-from pyovn.diagnostics.explain.listing import TrafficLine
+from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.explain.outdated import NOT_COMPILED
 from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer
 from pyovn.diagnostics.network.addresses import is_private
@@ -71,31 +70,26 @@ def tried(
         obsolete = NOT_COMPILED, *notes_of(original.remedy)
         notes = (delay, *(note for note in original.notes if note not in obsolete))
         return replace(original, row=None, remedy=(), owner=(), notes=notes)
-    commands, after, error = list[str](), original, ""
+    commands, after, error, assumed = list[str](), original, "", list[str]()
     while not error and is_complete(after.remedy) and after.remedy[-1] not in commands and len(set(commands)) < MAX_COMMANDS:
         commands += after.remedy
         error = _apply(after.remedy, preview)
+        if preview.pass_health_checks():
+            assumed.append("the backends pass their health checks")
         try:
             after = ask(False)
         except Unclear as unclear:
             after = replace(original, sentence=str(unclear), remedy=())
     found = replace(original, remedy=tuple(dict.fromkeys(commands)), notes=tuple(dict.fromkeys((*notes_of(commands), *original.notes))))
     if error:
-        return replace(found, effect=f"a copy of the database rejects the fix: {error}")
-    is_enough = after.reached and after.always is not False
-    effect = "the traffic passes in a test copy of the network" if is_enough else f"not enough; in a test copy, {after.sentence}"
-    if not is_enough and original.row and original.row.column == "ip_port_mappings" and after.row == replace(original.row, column="vips"):
-        effect = "not verified; a test copy runs no health checks, so its backends stay offline"
-    if is_enough and not all(each.startswith("ovn-nbctl ") for each in commands):
-        effect += ", assuming that the cloud writes the expected rows"
-    if is_enough and after.always is None:
-        effect += ", but perhaps not through every backend or route"
-    if is_enough and not after.certain:
-        effect += f", but that is not certain: {after.notes[-1]}"
-    if is_enough and OTHER_ZONE in after.sentence:
-        effect += OTHER_ZONE
+        return _withheld(found, f"a copy of the database rejects the fix: {error}")
+    if not after.reached or after.always is False:
+        return _withheld(found, f"not enough; in a test copy, {after.sentence}")
+    if not all(each.startswith("ovn-nbctl ") for each in commands):
+        assumed.append("the cloud writes the expected rows")
+    effect = _success(after, assumed)
     # The copy has no ovn-controller, so report a fix as not verified if hosts would have to act on it.
-    if after.reached and on_hosts and not (hosted := ask(True)).reached:
+    if on_hosts and not (hosted := ask(True)).reached:
         effect = (
             f"not verified; the logical network of a test copy allows the traffic, but with the hosts as they are now, {hosted.sentence}"
         )
@@ -104,33 +98,48 @@ def tried(
     return _with_other_traffic(replace(found, effect=effect), original, after, preview, max_steps=max_steps, max_names=max_names)
 
 
+def _success(after: Answer, assumed: Sequence[str]) -> str:
+    """The effect of a fix that works. `assumed` has the conditions on which the test relies."""
+    effect = "the traffic passes in a test copy of the network"
+    if assumed:
+        effect += f", assuming that {' and '.join(dict.fromkeys(assumed))}"
+    if after.always is None:
+        effect += ", but perhaps not through every backend or route"
+    if not after.certain:
+        effect += f", but that is not certain: {after.notes[-1]}"
+    return effect + OTHER_ZONE if OTHER_ZONE in after.sentence else effect
+
+
+def _withheld(found: Answer, effect: str) -> Answer:
+    """The answer with advice in place of the commands that have failed their test."""
+    commands = " and ".join(f"`{each}`" for each in found.remedy)
+    advice = f"no command has passed the test; decide by its effect whether this is the change that you want: {commands}"
+    return replace(found, remedy=(), advice=(*found.advice, advice), effect=effect)
+
+
 def _with_other_traffic(
     found: Answer, original: Answer, after: Answer, preview: Preview, *, max_steps: int | None, max_names: int
 ) -> Answer:
     """The answer with the traffic that its fix opens and closes. `original` and `after` are the answers before and after the fix."""
-    effect = found.effect
     # NAT lets replies return for requests that have left before too, and ACLs may allow these only for some servers.
     servers = _named_servers(preview) if any(change.table is nb.NAT for change in preview.rows) else ()
     changes = consequences(preview, None, max_steps, servers=servers[: MAX_SERVERS if max_steps else None])
     if max_steps and len(servers) > MAX_SERVERS:
         changes = replace(changes, left_out=(*changes.left_out, f"only {MAX_SERVERS} of the public prefixes in ACLs were checked"))
-    network = preview.networks()[1]
-    opens, closes, ports = list[str](), list[str](), set(original.ports_briefly)
-    for each in changes.reachability:
-        if not _is_asked(each, original, after) and each.change != "lost unusual":
-            (closes if each.change.startswith(("lost", "only")) else opens).append(_line(network, each, max_names))
-            ports.update(
-                each.line.senders_briefly[:max_names], each.line.targets_briefly[:max_names], each.line.senders[:1], each.line.targets[:1]
-            )
+    others = [each for each in changes.reachability if not _is_asked(each, original, after)]
+    opens, closes, is_harmful = side_effects(preview.networks()[1], others, max_names)
+    ports = set(original.ports_briefly)
+    for line in (each.line for each in others):
+        ports.update(line.senders_briefly[:max_names], line.targets_briefly[:max_names], line.senders[:1], line.targets[:1])
+    effect = f"{found.effect}; but the change closes traffic that works" if is_harmful else found.effect
     if changes.left_out:
         effect = "; ".join((effect, *changes.left_out, *(["--preview tests more"] if max_steps else [])))
-    elif not opens and not changes.behind:
+    elif not opens and not changes.behind and not is_harmful:
         effect += "; the test found no other traffic that it opens"
     needs = tuple(f"{each.table} {each.row}: {each.sentence}" for each in changes.dependencies)
-    found = replace(found, ports_briefly=tuple(ports))
-    return replace(
-        found, effect=effect, opens=tuple(opens), closes=tuple(closes), changes=changes.reachability, depends=(*found.depends, *needs)
-    )
+    found = replace(found, opens=opens, closes=closes, changes=changes.reachability, ports_briefly=tuple(ports))
+    found = replace(found, effect=effect, depends=(*found.depends, *needs))
+    return _withheld(found, effect) if is_harmful else found
 
 
 def _named_servers(preview: Preview) -> tuple[str, ...]:
@@ -163,23 +172,3 @@ def _is_asked(change: TrafficChange, before: Answer, after: Answer) -> bool:
     targets = {before.destination, after.destination.rpartition("@")[2], *(hop.outport for hop in passed[-1:])}
     is_pair = senders & {*line.senders, *line.senders_briefly} and targets & {*line.targets, *line.targets_briefly}
     return change.change == "gained" and line.pairs == 1 and bool(is_pair) and line.traffic == before.traffic
-
-
-def _line(network: ReadNetwork, change: TrafficChange, max_names: int) -> str:
-    line = change.line
-    details = [line.traffic, *(word for word in ("one way", "sometimes") if word in change.change)]
-    if change.ipv6:
-        details.append("IPv6")
-    if line.how:
-        details.append(_condition(network, line))
-    return f"{some_of(line.senders_briefly, max_names)} → {some_of(line.targets_briefly, max_names)}  {', '.join(details)}"
-
-
-def _condition(network: ReadNetwork, line: TrafficLine) -> str:
-    """Describe the unusual packets of a line."""
-    source = re.search(r"from ([0-9a-f]*[.:][0-9a-f.:]+)", line.how)
-    has_outsiders = not {INTERNET.key, NEIGHBOR.key}.isdisjoint(line.senders)
-    # A sender outside may own any address that no VM has.
-    if source is None or (has_outsiders and not owners(network, source[1])):
-        return f"for unusual packets, such as {line.how}"
-    return f"if they forge a source address such as {source[1]}; port security prevents that{' for VMs' * has_outsiders}"

@@ -58,6 +58,7 @@ def answer_to(
         network, start, start, kind_of(traffic[0]), "no-hosts" not in options, interfaces, needs_every_path=needs_every_path
     )
     question = replace(question, pipeline="never" if not may_use_twin else "always" if "pipeline" in options else "if needed")
+    question = replace(question, tests_fix="no-preview" not in options)
     if len(words) == 2 and words[1] in SERVICES and not is_name(network, words[1]):
         from pyovn.diagnostics.explain.services import about_service
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
 from pyovn.diagnostics.explain.result import Answer, Hop, Verdict
-from pyovn.diagnostics.network.words import Command, is_complete, notes_of
+from pyovn.diagnostics.network.words import Command
 
 if TYPE_CHECKING:
     from pyovn.diagnostics.explain.listing import TrafficLine, TrafficTable
@@ -89,7 +89,7 @@ def _details(answer: Answer) -> Iterator[str]:
         "passes": [answer.passes],
         "fix": answer.remedy,
         "change": answer.advice,
-        "effect": [answer.effect or (NOT_TRIED if is_complete(answer.remedy) or (answer.owner and notes_of(answer.remedy)) else "")],
+        "effect": [answer.effect or (NOT_TRIED if any(map(_is_command, answer.remedy)) else "")],
         "opens": answer.opens,
         "closes": answer.closes,
         "missing": [f"{fact} (see `pyovn outside`)" for fact in answer.missing],
@@ -109,6 +109,10 @@ def _path(hops: tuple[Hop, ...]) -> str:
         else:
             places.append(_place(hop))
     return " → ".join(places)
+
+
+def _is_command(line: str) -> bool:
+    return isinstance(line, Command) or line.startswith(("ovn-nbctl ", "ovn-sbctl ", "ovs-vsctl "))
 
 
 def _place(hop: Hop) -> str:

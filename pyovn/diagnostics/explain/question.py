@@ -82,6 +82,8 @@ class Question(Value, frozen=True):
     """When to send the packet through a copy of the hosts too."""
     needs_every_path: bool = False
     """Whether one failing backend or route makes the answer *no*, as in the test of a fix."""
+    tests_fix: bool = True
+    """False if no test will find the further commands that a fix needs."""
 
     @property
     def northbound(self) -> FetchedRows:

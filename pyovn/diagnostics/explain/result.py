@@ -80,7 +80,7 @@ class Answer(Value, frozen=True):
     changes: tuple[object, ...] = ()
     """All traffic that the remedy changes, like the `reachability` of a preview."""
     advice: tuple[str, ...] = ()
-    """The necessary change, if a cloud owns the row and none of its commands is known to be safe."""
+    """The necessary change, if no command is known to be safe: a cloud owns the row, or the command has failed its test."""
     ports_briefly: tuple[str, ...] = ()
     """The ports that the texts may name, besides those of the path. Not in the JSON output."""
     tunnels: tuple[tuple[str, ...], ...] = ()

@@ -7,6 +7,7 @@ from functools import cached_property
 from itertools import product
 from typing import NamedTuple
 
+from pyovn.core.value import replace
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.groups import OUTSIDE, EndGroup, EndSet, ends_in
@@ -49,6 +50,8 @@ class SurveyTerms(NamedTuple):
     """The address families: False for IPv4, True for IPv6."""
     absent: frozenset[int] = frozenset()
     """The hosts that are assumed to be down."""
+    varies_ports: bool = False
+    """See `WalkContext`."""
 
 
 class Landing(NamedTuple):
@@ -277,4 +280,5 @@ def _parties(network: ReadNetwork, ends: EndSet, dimension: int, ipv6: bool, ent
 
 @remembered
 def _passage(network: ReadNetwork, sender: Party, target: Party, terms: SurveyTerms) -> Passage:
-    return Passage(WalkContext(network, sender, target, terms.on_hosts, visits=new_visits(network), absent=terms.absent), terms.traffic)
+    context = WalkContext(network, sender, target, terms.on_hosts, visits=new_visits(network), absent=terms.absent)
+    return Passage(replace(context, varies_ports=terms.varies_ports), terms.traffic)

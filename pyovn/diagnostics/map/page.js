@@ -371,10 +371,9 @@ function showAnswer(reply) {
   answer.replaceChildren(verdict, element("ol", "", ...steps));
   if (reply.row) answer.append(element("p", `Row: ${reply.row}`));
   if (reply.owner.length) answer.append(element("p", `Owner: ${reply.owner[0]}`));
-  if (reply.remedy.length) {
-    answer.append(element("p", "Fix:"), element("pre", reply.remedy.join("\n")), element("p", `Effect: ${reply.effect || "not tested"}`));
-  }
-  for (const kind of ["opens", "closes"]) answer.append(...reply[kind].map(text => element("p", `The fix also ${kind} ${text}`)));
+  if (reply.remedy.length) answer.append(element("p", "Fix:"), element("pre", reply.remedy.join("\n")));
+  if (reply.remedy.length || reply.effect) answer.append(element("p", `Effect: ${reply.effect || "not tested"}`));
+  for (const kind of ["opens", "closes"]) answer.append(...reply[kind].map(text => element("p", `The change also ${kind} ${text}`)));
   for (const text of [...reply.depends, ...reply.notes]) answer.append(element("p", text));
   way = reply;
 }

@@ -141,7 +141,7 @@ class Comparison:
             if count and self._steps_left(max_steps) > reserve:
                 followed += count
                 for ipv6 in filter(scope.sources.get, (False, True)):
-                    terms = SurveyTerms(traffic, on_hosts=False, families=(ipv6,))
+                    terms = SurveyTerms(traffic, on_hosts=False, families=(ipv6,), varies_ports=scope.traffic.limits_ports)
                     before, after = (Reachability(*side, terms) for side in zip(self._networks, senders, targets))
                     self._parts.append((ipv6, before, after))
         self.left_out += self._not_understood()

@@ -90,10 +90,23 @@ class Preview:
         before = len(self.northbound)
         results = transact_json(self.stores[0].database, operations) or []
         self.rows = _net([*self.rows, *self.northbound[before:]])
+        self._compile()
+        return next((result for result in results if result and "error" in result), None)
+
+    def pass_health_checks(self) -> bool:
+        """Report the backends as online whose health checks the transactions have added or changed. Returns whether there are any."""
+        monitors = (change.new for change in self.southbound if isinstance(change.new, sb.ServiceMonitor))
+        conditions = [["_uuid", "==", ["uuid", row.uuid]] for row in monitors if row.status != "online"]
+        if conditions:
+            updates = [{"op": "update", "table": "Service_Monitor", "where": [each], "row": {"status": "online"}} for each in conditions]
+            transact_json(self.stores[1].database, updates)
+            self._compile()
+        return bool(conditions)
+
+    def _compile(self) -> None:
         self.compiler.tick(0.0)
         self.northbound, self.southbound = _net(self.northbound), _net(self.southbound)
         self._own_after = self._own_flows()
-        return next((result for result in results if result and "error" in result), None)
 
     def problems(self) -> set[Problem]:
         """The findings of `ovn-nbctl problems`."""

@@ -125,7 +125,8 @@ def _first_packets(context: WalkContext, traffic: list[Box]) -> PacketSet:
     packets.fields[source], packets.fields[destination] = sender.ip, target.ip
     for at, origin in _VARYING.items():
         values = spread(traffic, origin.dimension)
-        packets.fields[at] = lowest(values) if values > 0 and values.bit_count() == 1 else bits_of(origin)
+        is_single = values > 0 and values.bit_count() == 1 and (at == slot.NW_PROTO or not context.varies_ports)
+        packets.fields[at] = lowest(values) if is_single else bits_of(origin)
     return _with_headers(packets, sender.mac, _SYN, ipv6=sender.ipv6)
 
 

@@ -115,6 +115,8 @@ class WalkContext(Value, frozen=True):
     """For spoofing senders: the ports that their packets must not reach, each with the addresses for which its VM answers ARP."""
     absent: frozenset[int] = frozenset()
     """Hosts that are assumed to be down."""
+    varies_ports: bool = False
+    """Whether even a single L4 port is sent as a set, so that a port that has become a number is known to be translated."""
     unparsed: list[Unparsed] = []  # noqa: RUF012
     """The flows that all walks with this context have had to leave out."""
 

@@ -67,6 +67,21 @@ def test_fix_is_tested_and_complete_in_a_large_network(net, ordinary_only):
     assert len(found["remedy"]) == 2 and found["effect"].startswith("the traffic passes in a test copy")
 
 
+@pytest.mark.sampled
+def test_command_that_would_close_working_traffic_becomes_advice(net, ordinary_only):
+    type_in(net, "acl-add outside from-lport 5 'ip4.src == 172.16.0.2 && tcp.dst == 443' drop")
+    found = asked(net, "internet vm2 icmp")
+    assert not found["remedy"] and "dnat_and_snat" in found["advice"][0] and found["row"]
+    assert "closes traffic that works" in found["effect"] and found["closes"][0].endswith("tcp/443")
+
+
+def test_untested_acl_lets_the_replies_pass(net):
+    type_in(net, "acl-add web to-lport 9 ip drop")
+    [fix] = asked(net, "--no-preview vm1 vm3 tcp/80")["remedy"]
+    type_in(net, f"node1# {fix}")
+    assert fix.endswith("allow-related") and connects(net, "vm1", "10.0.1.3")
+
+
 def test_verdict_is_printed_before_the_fix_is_tested(net, monkeypatch):
     monkeypatch.setattr(remedy, "tried", Mock(side_effect=CommandError("stopped")))
     type_in(net, "lsp-set-enabled vm2 disabled")
@@ -105,7 +120,8 @@ def test_fix_opens_all_backends_or_is_not_enough(net, monkeypatch):
     found = asked(net, "vm1 10.96.0.11 tcp/80")
     assert found["effect"].startswith("the traffic passes")
     monkeypatch.setattr(remedy, "MAX_COMMANDS", 1)
-    assert asked(net, "vm1 10.96.0.11 tcp/80")["effect"].startswith("not enough")
+    partial = asked(net, "vm1 10.96.0.11 tcp/80")
+    assert partial["effect"].startswith("not enough") and not partial["remedy"] and "acl-add" in partial["advice"][0]
     type_in(net, "\n".join(f"node1# {command}" for command in found["remedy"]))
     assert all(connects(net, "vm1", backend) for backend in ("10.0.2.2", "10.0.1.3"))
 

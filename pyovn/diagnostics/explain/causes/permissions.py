@@ -213,8 +213,8 @@ def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
     # bypass all other ACLs.
     port, is_reply = _port_at(question, leg, last), leg is question.back and leg.resolved
     is_tracked = port.kind in MACHINES and any(each.packet[slot.CT_STATE] for each in leg.tables if each.datapath is last.datapath)
-    # But a stateless rule for the replies of the whole internet would be worse.
-    is_tracked |= port.kind in MACHINES and is_on_internet(question.network, question.goal)
+    # But a stateless rule for the replies of the whole internet would be worse, and without a test, nothing adds a rule for the replies.
+    is_tracked |= port.kind in MACHINES and (is_on_internet(question.network, question.goal) or not question.tests_fix)
     is_turned = is_reply and is_tracked
     side, far = ("inport", "dst") if (acl.direction == "from-lport") != is_turned else ("outport", "src")
     packet = last.packet.copy()

@@ -1,0 +1,55 @@
+"""Describes the other traffic that a fix opens and closes, and decides whether the fix does harm."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from pyovn.core.listing import some_of
+from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, owners
+from pyovn.diagnostics.explain.listing import TrafficLine
+from pyovn.diagnostics.network.view import ReadNetwork
+from pyovn.diagnostics.policy.difference import TrafficChange
+
+_OF_WORKING_TRAFFIC = ("lost", "only sometimes")
+_LOSSES = (*_OF_WORKING_TRAFFIC, "lost one way")
+
+
+class SideEffects(NamedTuple):
+    """The lines `opens` and `closes` of an answer."""
+
+    opens: tuple[str, ...]
+    closes: tuple[str, ...]
+    is_harmful: bool
+    """Whether some of the closed traffic works now, with its replies."""
+
+
+def side_effects(network: ReadNetwork, changes: Iterable[TrafficChange], max_names: int) -> SideEffects:
+    """Describe some changes of traffic, without the unusual packets that no longer arrive."""
+    opens, closes, is_harmful = list[str](), list[str](), False
+    for each in changes:
+        if each.change != "lost unusual":
+            (closes if each.change in _LOSSES else opens).append(_line(network, each, max_names))
+            is_harmful |= each.change in _OF_WORKING_TRAFFIC
+    return SideEffects(tuple(opens), tuple(closes), is_harmful)
+
+
+def _line(network: ReadNetwork, change: TrafficChange, max_names: int) -> str:
+    line = change.line
+    details = [line.traffic, *(word for word in ("one way", "sometimes") if word in change.change)]
+    if change.ipv6:
+        details.append("IPv6")
+    if line.how:
+        details.append(_condition(network, line))
+    return f"{some_of(line.senders_briefly, max_names)} → {some_of(line.targets_briefly, max_names)}  {', '.join(details)}"
+
+
+def _condition(network: ReadNetwork, line: TrafficLine) -> str:
+    """Describe the unusual packets of a line."""
+    source = re.search(r"from ([0-9a-f]*[.:][0-9a-f.:]+)", line.how)
+    has_outsiders = not {INTERNET.key, NEIGHBOR.key}.isdisjoint(line.senders)
+    # A sender outside may own any address that no VM has.
+    if source is None or (has_outsiders and not owners(network, source[1])):
+        return f"for unusual packets, such as {line.how}"
+    return f"if they forge a source address such as {source[1]}; port security prevents that{' for VMs' * has_outsiders}"
