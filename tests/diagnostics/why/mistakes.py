@@ -371,19 +371,19 @@ MISTAKES = (
         "default deny",
         "acl-add db to-lport 1000 'outport == \"vm2\" && ip4' drop",
         'ACL to-lport 1000 of switch db drops it: outport == "vm2" && ip4',
-        "ovn-nbctl acl-add db to-lport 1001 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
+        "ovn-nbctl acl-add db to-lport 1001 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
     ),
     Mistake(
         "port group that denies",
         "pg-add web_pg vm1 -- acl-add web_pg from-lport 900 'inport == @web_pg && ip4' drop",
         "ACL from-lport 900 of port group web_pg drops it: inport == @web_pg && ip4",
-        "ovn-nbctl acl-add web_pg from-lport 901 'inport == \"vm1\" && ip4.dst == 10.0.2.2 && icmp4' allow",
+        "ovn-nbctl acl-add web_pg from-lport 901 'inport == \"vm1\" && ip4.dst == 10.0.2.2 && icmp4' allow-related",
     ),
     Mistake(
         "reject",
         "acl-add db to-lport 1000 icmp4 reject",
         "ACL to-lport 1000 of switch db rejects it: icmp4",
-        "ovn-nbctl acl-add db to-lport 1001 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
+        "ovn-nbctl acl-add db to-lport 1001 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
     ),
     Mistake(
         "another port allowed",
@@ -409,7 +409,7 @@ MISTAKES = (
         "reply dropped",
         "acl-add web to-lport 1000 'ip4.src == 10.0.2.0/24' drop",
         "ACL to-lport 1000 of switch web drops it on the return path: ip4.src == 10.0.2.0/24",
-        "ovn-nbctl acl-add web to-lport 1001 'outport == \"vm1\" && ip4.src == 10.0.2.2 && icmp4.type == 0' allow",
+        "ovn-nbctl acl-add web from-lport 1001 'inport == \"vm1\" && ip4.dst == 10.0.2.2 && icmp4' allow-related",
     ),
     Mistake(
         "default_acl_drop",
@@ -421,19 +421,20 @@ MISTAKES = (
         "highest priority",
         "acl-add db to-lport 32767 icmp4 drop",
         "ACL to-lport 32767 of switch db drops it: icmp4",
-        "ovn-nbctl set ACL UUID priority=32766 -- acl-add db to-lport 32767 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
+        "ovn-nbctl set ACL UUID priority=32766 -- "
+        "acl-add db to-lport 32767 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
     ),
     Mistake(
         "later tier",
         "--tier=1 acl-add db to-lport 10 'outport == \"vm2\" && icmp4' drop -- --tier=0 acl-add db to-lport 10 tcp allow",
         'ACL to-lport 10 of switch db drops it: outport == "vm2" && icmp4',
-        "ovn-nbctl --tier=1 acl-add db to-lport 11 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
+        "ovn-nbctl --tier=1 acl-add db to-lport 11 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
     ),
     Mistake(
         "the same ACL on another switch",
         "acl-add outside to-lport 7 ip4 drop -- acl-add db to-lport 7 ip4 drop",
         "ACL to-lport 7 of switch db drops it: ip4",
-        "ovn-nbctl acl-add db to-lport 8 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
+        "ovn-nbctl acl-add db to-lport 8 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
     ),
     # Mistakes in load balancers
     Mistake(

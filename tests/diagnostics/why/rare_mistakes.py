@@ -154,7 +154,7 @@ RARE_MISTAKES = (
         "port group called like a switch",
         "pg-add db vm2 -- --type=port-group acl-add db to-lport 5 'outport == @db && ip' drop",
         "ACL to-lport 5 of port group db drops it: outport == @db && ip",
-        "ovn-nbctl --type=port-group acl-add db to-lport 6 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
+        "ovn-nbctl --type=port-group acl-add db to-lport 6 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
     ),
     Mistake(
         "reply dropped at a router's port, on one of two switches with a name",
