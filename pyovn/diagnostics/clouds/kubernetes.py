@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Iterator
 from zlib import crc32
 
 from pyovn.core.listing import some_of
@@ -23,6 +24,7 @@ from pyovn.diagnostics.clouds.cloud import (
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.addresses import addresses_in, is_private
 from pyovn.diagnostics.network.balancers import without_port
+from pyovn.diagnostics.network.links import distances
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import CIDR, Command, command
 from pyovn.logical.lexer import quote
@@ -179,7 +181,7 @@ def _add_policy(network: ReadNetwork, need: needs.Allow) -> Fix:
     label, selector = _labelled(pod)
     commands, notes, addresses = [label], placeholder_notes(need), address_match(need, side)
     peer: dict[str, object] = {"ipBlock": {"cidr": prefix(remote)}}
-    neighbor = next((each for each in network.ports(port.datapath) if remote in map(str, addresses_in(each.addresses))), None)
+    neighbor = next((each for each in _known_pods(network, port) if remote in map(str, addresses_in(each.addresses))), None)
     if neighbor and (other := _pod(network, neighbor)):
         label, pods = _labelled(other)
         commands.append(label)
@@ -195,6 +197,15 @@ def _add_policy(network: ReadNetwork, need: needs.Allow) -> Fix:
     match = f"{'outport' if is_ingress else 'inport'} == {quote(port.name)} && ({addresses}) && {need.traffic}"
     rows = _acl_beside(network, acl, acl.priority + 1, match, "allow-related")
     return Fix(fact, (*commands, Command(f"{command('echo', manifest)} | kubectl apply -f -", rows, notes=tuple(notes))))
+
+
+def _known_pods(network: ReadNetwork, port: LogicalPort) -> Iterator[LogicalPort]:
+    """The ports of a pod's own switch, and then those of its network in the other zones that are examined."""
+    yield from map(network.home, network.ports(port.datapath))
+    own = network.datapath(port.datapath).northbound
+    for uuid in distances(network, port.datapath):
+        if not network.share_zone(own, network.datapath(uuid).northbound):
+            yield from network.ports(uuid, "")
 
 
 def _acl_beside(network: ReadNetwork, acl: nb.ACL, priority: int, match: str, action: str) -> list[object] | None:

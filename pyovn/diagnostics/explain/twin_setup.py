@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from itertools import chain
 
 from pyovn.diagnostics.database.fetch import elements, present
-from pyovn.diagnostics.database.ports import JOINED, LogicalPort
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import End, guest_addresses, owners
 from pyovn.diagnostics.endpoints.translations import (
     external_macs,
@@ -33,7 +33,7 @@ from pyovn.diagnostics.outside.routers import best_routes, external_gateways, ro
 from pyovn.diagnostics.outside.segments import joined, l2_segment, physical_ports, segment_name
 from pyovn.diagnostics.reach.parties import member_of
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT
-from pyovn.diagnostics.reach.values import HOST, OUTPORT
+from pyovn.diagnostics.reach.values import HOST
 from pyovn.diagnostics.twin.connection import Connection, NextHop
 from pyovn.diagnostics.twin.machine import Attachment, Identity
 from pyovn.diagnostics.twin.packets import Packet
@@ -58,7 +58,8 @@ def connection_of(attempts: Sequence[Question]) -> Connection:
 
     legs = [leg for attempt in attempts for leg in attempt.legs]
     for leg in legs:
-        is_joined = any(network.kind_at(table.packet[OUTPORT]) == JOINED for table in leg.tables)
+        passed = {table.datapath.uuid for table in leg.tables}
+        is_joined = any(home.datapath in passed for uuid in passed for home in network.homes(uuid).values())
         if is_joined or any(port.kind == "remote" for port in (leg.port, *present(leg.departed))):
             raise NoTwin("the path passes another availability zone")
         if any(table.packet[HOST] == NO_HOST for table in leg.tables):

@@ -26,6 +26,8 @@ from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
 HEAD, CHUNK = 1024, 1 << 20
 MAX_HEADER = 1 << 20
 """The limit for a long name or other extended header of a tar file, which is read into memory."""
+MAX_GAP = 4 << 20
+"""The limit for the headers and the padding between two members of a tar file, which are slow to skip."""
 _COMPRESSIONS: dict[bytes, Callable[[Any], Any]] = {b"\x1f\x8b": gzip.open, b"\xfd7zXZ": lzma.open, b"BZh": bz2.open}
 _ZIP, _ZSTD = b"PK\x03\x04", b"\x28\xb5\x2f\xfd"
 _SCHEMA = re.compile(rb'"name" *: *"(OVN_(?:North|South)bound)"')
@@ -216,12 +218,22 @@ class Search:
             self.notes.append(f"{name} {'lacks its beginning, as in a sosreport without --all-logs' if head else 'is empty'}")
 
     def _tar(self, name: str, stream: Stream, depth: int) -> None:
+        position = end = 0
+
+        def advance(size: int) -> None:
+            nonlocal position
+            position += size
+            if position > end + MAX_GAP:
+                raise ValueError("it has a long stretch without a member")
+
         # OpenStack's must-gather puts two tar files into one, so go on after the zeros that end the first.
-        with tarfile.open(mode="r|", fileobj=cast("IO[bytes]", stream), ignore_zeros=True, tarinfo=_Header, bufsize=1 << 16) as archive:
+        blocks = cast("IO[bytes]", _Rest(b"", stream, advance))
+        with tarfile.open(mode="r|", fileobj=blocks, ignore_zeros=True, tarinfo=_Header, bufsize=1 << 16) as archive:
             while member := archive.next():
                 archive.members.clear()  # type: ignore[attr-defined]
                 self._count_member()
                 self._require_room(member.size)
+                end = member.offset_data + member.size
                 if member.isreg() and not member.issparse() and (file := archive.extractfile(member)):
                     self._examine(f"{name}/{member.name.removeprefix('./')}", file, depth + 1)
 

@@ -2,10 +2,16 @@
 
 import json
 from functools import cache
+from pathlib import Path
 
 import pytest
 
+from pyovn.cli.graph import all_zones
+from pyovn.cli.options import parse_options
+from pyovn.diagnostics.map.view import View
 from pyovn.programs.client.database_copy import FileSource
+from pyovn.programs.subcommands import map as map_command
+from pyovn.programs.subcommands.why import question_run
 from tests.diagnostics.zones.nodes import node_files, run, write
 
 POLICY = (
@@ -154,3 +160,29 @@ def test_zone_that_has_a_vip_on_the_physical_network_is_loaded(tmp_path, capsys)
     balancer = "lb-add web 203.0.113.9:80 10.244.2.3:80 -- lr-lb-add cluster web -- acl-add n2 to-lport 1 tcp drop"
     cluster(tmp_path, [(uplink(1),)], [(uplink(2), balancer)])
     assert "no: ACL to-lport 1 of switch n2" in run(capsys, f"why --nb={tmp_path} --no-hosts --no-preview shop_pod1 203.0.113.9 tcp/80")[1]
+
+
+RECORDED = Path(__file__).parents[1] / "clouds/recordings/kubernetes/databases/27"
+
+
+@pytest.mark.long
+def test_network_policy_selects_a_pod_of_another_node_by_a_label(capsys):
+    status, text = run(capsys, f"why --nb={RECORDED} shop/client-n2 shop/web-n1 tcp/80")
+    assert (status, "pod client-n2 pyovn/pod=client-n2" in text, "ipBlock" in text, "the traffic passes" in text) == (1, True, False, True)
+
+
+@pytest.mark.long
+def test_pipeline_runs_within_a_zone_but_not_across_zones(capsys):
+    assert "the connection works" in run(capsys, f"why --nb={RECORDED} --pipeline shop/client-n2 shop/web-n2 tcp/80")[1]
+    assert "passes another availability zone" in run(capsys, f"why --nb={RECORDED} --pipeline shop/client-n1 shop/web-n2 tcp/80")[1]
+
+
+@pytest.mark.long
+def test_map_answers_across_zones_with_the_boxes_of_its_picture():
+    network = all_zones(question_run(), parse_options([f"--nb={RECORDED}"], map_command.OPTIONS, zones=True))
+    drawn, boxes = network.drawn()
+    view = View(*network.stores, is_live=False, drawn=drawn)
+    found = map_command.ZoneQuestions(None, view, network, boxes)._answer(["shop/client-n1", "shop/web-n2", "tcp/80"], [], tests_fix=False)
+    titles = {place.id: place.title for place in view.seen().places}
+    shown = [titles[box] for box in dict.fromkeys(json.loads(view.answer(found))["places"])]
+    assert shown == ["n1", "ovn_cluster_router (n1)", "transit_switch", "ovn_cluster_router (n2)", "n2"]

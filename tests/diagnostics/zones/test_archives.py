@@ -9,10 +9,11 @@ import tarfile
 import zipfile
 from functools import cache
 from pathlib import Path
+from random import Random
 
 import pytest
 
-from pyovn.programs.client.archives import ArchiveError, Limits, Search
+from pyovn.programs.client.archives import ArchiveError, Limits, Search, is_bundle
 from tests.diagnostics.zones.nodes import node_files, run
 from tests.docs.pages import blocks
 
@@ -162,6 +163,7 @@ def nested(depth):
         (lambda: tar({"a": node(1)[0]}), Limits(database=1000), "a is larger than 1,000 bytes"),
         (lambda: tar({"a": node(1)[0]}), Limits(kept=1000), "of temporary files"),
         (lambda: tar({"a" * (2 << 20): b""}, gzip.compress), Limits(), "a header is too large"),
+        (lambda: gzip.compress(tar({"a": b""}) + bytes(5 << 20), 1), Limits(), "a long stretch without a member"),
     ],
 )
 def test_archive_beyond_a_limit_is_refused(archive, limits, said, tmp_path):
@@ -191,3 +193,20 @@ def test_commands_of_the_manual_collect_the_databases_of_all_nodes(tmp_path, cap
     subprocess.run(["sh", "-ec", script], cwd=tmp_path, env=environment, check=True, timeout=60)
     status, text = run(capsys, f"why --nb={tmp_path}/zones shop/client-n1 shop/web-n2 tcp/80")
     assert (status, "zone n2" in text, "availability zone" in text) == (0, True, False)
+
+
+@pytest.mark.long
+def test_damaged_archive_gives_databases_or_a_refusal(tmp_path):
+    members, random = {"d/ovnnb_db.db": node(1)[0][:3000], "ü" * 90: b"text", "inner.zip": zipped({"a": tar({"b": b"c"})})}, Random(0)
+    outcomes = set()
+    for whole in (tar(members), tar(members, gzip.compress), tar(members, xz), zipped(members), tar({"a": zipped(members)})):
+        for _ in range(300):
+            data = bytearray(whole[: random.choice((len(whole), random.randrange(len(whole))))] or whole)
+            for _ in range(random.randrange(4)):
+                data[random.randrange(len(data))] = random.randrange(256)
+            (tmp_path / "a").write_bytes(data)
+            try:
+                outcomes.add(is_bundle(str(tmp_path / "a")) and bool(Search(str(tmp_path / "a"), len).found))
+            except ArchiveError:
+                outcomes.add(False)
+    assert outcomes == {True, False}
