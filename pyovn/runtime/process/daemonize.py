@@ -13,10 +13,11 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from pyovn.runtime.process import monitor
 from pyovn.runtime.process.descriptors import memfd_create
 from pyovn.runtime.process.pidfile import check_free, make_pidfile
 from pyovn.runtime.process.privileges import become, raise_open_files_limit
-from pyovn.runtime.process.title import set_title, title
+from pyovn.runtime.process.title import title
 
 RESTARTING_SIGNALS = {signal.SIGABRT, signal.SIGALRM, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGPIPE, signal.SIGSEGV}
 RESTARTING_SIGNALS |= {signal.SIGXCPU, signal.SIGXFSZ}
@@ -43,13 +44,24 @@ class Daemon:
     """The capabilities that the daemon keeps when it changes to `user`."""
     keeps_streams: bool = False
     reopen_log: Callable[[], None] | None = None
-    """Called by the monitor process before it logs or restarts the daemon, because the log may have been rotated."""
+    """Called by the monitor process before it restarts the daemon, because the log may have been rotated during its wait."""
     startup_fd: int = -1
     pidfile_fd: int = -1
 
 
 def start(daemon: Daemon) -> None:
     """Fork as requested and lock the pid file. Returns only in the process that will run the daemon, which must then call `complete`."""
+    if daemon.monitor and (report := os.environ.pop(monitor.VARIABLE, "")):
+        _resume_monitoring(daemon, report)
+    else:
+        _start_first(daemon)
+    if daemon.pidfile:
+        daemon.pidfile_fd = make_pidfile(daemon.pidfile)
+    if daemon.user:
+        become(daemon.user, daemon.capabilities)
+
+
+def _start_first(daemon: Daemon) -> None:
     if daemon.pidfile and not daemon.overwrite_pidfile:
         check_free(daemon.pidfile)
     raise_open_files_limit()
@@ -57,11 +69,7 @@ def start(daemon: Daemon) -> None:
         daemon.startup_fd = _fork_and_wait()
         os.setsid()
     if daemon.monitor:
-        _fork_monitored(daemon)
-    if daemon.pidfile:
-        daemon.pidfile_fd = make_pidfile(daemon.pidfile)
-    if daemon.user:
-        become(daemon.user, daemon.capabilities)
+        _fork_monitored(daemon, memfd_create("backtrace"))
 
 
 def complete(daemon: Daemon) -> None:
@@ -101,37 +109,38 @@ def _status_of(pid: int) -> int:
     return os.WEXITSTATUS(status) if os.WIFEXITED(status) and os.WEXITSTATUS(status) else 1
 
 
-def _fork_monitored(daemon: Daemon) -> None:
-    """Fork, and return in the child. The parent stays as a monitor process: when the child crashes, by a signal or an exception, it
-    logs the stack trace and forks again.
+def _fork_monitored(daemon: Daemon, trace: int, crashes: int = 0) -> None:
+    """Fork, and return in the child. The parent becomes the monitor process. The child writes its stack trace to `trace` if it crashes."""
+    started = time.monotonic() if crashes else -MIN_LIFE_S
+    pid = os.fork()
+    if pid == 0:
+        faulthandler.enable(trace)
+        return
+    if daemon.startup_fd >= 0:
+        os.close(daemon.startup_fd)
+        _close_standard_streams()
+    os.set_inheritable(trace, True)
+    monitor.replace_process(title()[0], pid, f"{trace} {crashes} {started}")
+
+
+def _resume_monitoring(daemon: Daemon, report: str) -> None:
+    """Log the end of the daemon that the monitor process reports. Restart it after a crash, by a signal or an exception, and return in
+    the child. Otherwise exit.
     """
-    trace = memfd_create("backtrace")
-    crashes, started, (name, *arguments) = 0, -MIN_LIFE_S, title()
-    while True:
-        pid = os.fork()
-        if pid == 0:
-            faulthandler.enable(trace)
-            set_title(name, *arguments)
-            return
-        set_title(f"{name}: monitoring pid {pid}", command="monitor")
-        if daemon.startup_fd >= 0:
-            os.close(daemon.startup_fd)
-            daemon.startup_fd = -1
-            _close_standard_streams()
-        _, status = os.waitpid(pid, 0)
-        _reopen_log(daemon)
-        number = os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0
-        died = f"pid {pid} died, " + (f"killed ({signal.strsignal(number)})" if number else f"exit status {os.WEXITSTATUS(status)}")
-        if number not in RESTARTING_SIGNALS and os.waitstatus_to_exitcode(status) != CRASHED:
-            log.info("%s, exiting", died)
-            os._exit(1 if number else os.WEXITSTATUS(status))
-        crashes += 1
-        _log_trace(trace, number)
-        log.error("%d crashes: %s, restarting", crashes, died)
-        # Wait before the restart, so that a program that always crashes does not use up the CPU.
-        time.sleep(max(0.0, started + MIN_LIFE_S - time.monotonic()))
-        started = time.monotonic()
-        _reopen_log(daemon)
+    *numbers, started = report.split()
+    pid, status, trace, crashes = map(int, numbers)
+    number = os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0
+    died = f"pid {pid} died, " + (f"killed ({signal.strsignal(number)})" if number else f"exit status {os.WEXITSTATUS(status)}")
+    if number not in RESTARTING_SIGNALS and os.waitstatus_to_exitcode(status) != CRASHED:
+        log.info("%s, exiting", died)
+        os._exit(1 if number else os.WEXITSTATUS(status))
+    os.set_inheritable(trace, False)
+    _log_trace(trace, number)
+    log.error("%d crashes: %s, restarting", crashes + 1, died)
+    # Wait before the restart, so that a program that always crashes does not use up the CPU.
+    time.sleep(max(0.0, float(started) + MIN_LIFE_S - time.monotonic()))
+    _reopen_log(daemon)
+    _fork_monitored(daemon, trace, crashes + 1)
 
 
 def _reopen_log(daemon: Daemon) -> None:

@@ -62,6 +62,22 @@ class Forked:
         self.later.finish(f"its process has ended with status {status}" if status else "")
 
 
+def result_of(title: str, work: Callable[[], str]) -> str:
+    """Run `work` in a fork and wait for its text, so that its garbage does not stay in this process. Raises `OSError` if it fails."""
+    reading, writing = os.pipe()
+    with open(reading, encoding="utf-8") as output:
+        try:
+            pid = os.fork()
+            if not pid:
+                _work(title, work, writing)
+        finally:
+            os.close(writing)
+        text = output.read()
+    if status := os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]):
+        raise ChildProcessError(f"its process has ended with status {status}")
+    return text
+
+
 def _work(title: str, work: Callable[[], str], output: int) -> NoReturn:
     """The main function of the forked process. It first closes the inherited sockets and files, so that it does not keep the daemon's
     connections and locks open.

@@ -22,6 +22,7 @@ from pyovn.ebpf import language
 from pyovn.ebpf.compiler import compile_program
 from pyovn.ebpf.language import Map
 from pyovn.ebpf.linking import Image
+from pyovn.runtime.process.forked import result_of
 from pyovn.vswitch.datapath.ebpf import program
 from pyovn.vswitch.datapath.ebpf.program.skb import SHOT, Skb
 
@@ -47,19 +48,34 @@ _AT_IMPORT = _fingerprint()
 def compiled(main: Callable[[Skb], int], directory: str) -> Image:
     """The compiled program, from its file in `directory` if that is valid. An empty `directory` means that nothing is stored."""
     if not directory:
-        return compile_program(main, SHOT)
+        return _decoded(_compile(main))
     file = Path(directory, f"ebpf-{main.__name__}.cache")
     try:
         return _read(file)
     except (OSError, ValueError, KeyError) as error:
         log.debug("compiling the eBPF program %s (%s)", main.__name__, error)
-    image = compile_program(main, SHOT)
+    content = _compile(main)
     try:
         if _fingerprint() == _AT_IMPORT:
-            _write(file, image)
+            _write(file, content)
     except OSError as error:
         log.warning("could not store %s (%s), so the next start compiles the eBPF program again", file, error.strerror)
-    return image
+    return _decoded(content)
+
+
+def _compile(main: Callable[[Skb], int]) -> bytes:
+    """Compile in a fork, because the compiler's garbage would keep 11 MB of this process's heap in use."""
+
+    def work() -> str:
+        image = compile_program(main, SHOT)
+        map_names = [(at, declared.name) for at, declared in image.maps.items()]
+        return json.dumps([image.name, image.code.hex(), map_names, image.btf.hex(), image.functions.hex(), image.places])
+
+    try:
+        return result_of("pyovn-ebpf", work).encode()
+    except OSError as error:
+        log.debug("compiling the eBPF program %s in this process (%s)", main.__name__, error)
+        return work().encode()
 
 
 def _checksum(file: Path, content: bytes) -> bytes:
@@ -75,6 +91,10 @@ def _read(file: Path) -> Image:
         checksum, content = opened.read(_CHECKSUM_SIZE), opened.read(_MAX_SIZE)
     if checksum != _checksum(file, content):
         raise ValueError(f"{file} is damaged, or is from another version")
+    return _decoded(content)
+
+
+def _decoded(content: bytes) -> Image:
     name, code, map_names, btf, functions, places = json.loads(content)
     declared = _declared_maps()
     maps = {at: declared[map_name] for at, map_name in map_names}
@@ -86,9 +106,7 @@ def _declared_maps() -> dict[str, Map[Any]]:
     return {value.name: value for module in modules for value in vars(module).values() if isinstance(value, Map)}
 
 
-def _write(file: Path, image: Image) -> None:
-    map_names = [(at, declared.name) for at, declared in image.maps.items()]
-    content = json.dumps([image.name, image.code.hex(), map_names, image.btf.hex(), image.functions.hex(), image.places]).encode()
+def _write(file: Path, content: bytes) -> None:
     descriptor, scratch = tempfile.mkstemp(prefix=f".{file.name}", dir=file.parent)
     try:
         with open(descriptor, "wb") as opened:
