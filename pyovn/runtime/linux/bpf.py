@@ -26,7 +26,7 @@ MAX_NAME = 15
 _SCHED_CLS = 3
 INGRESS, EGRESS = 46, 47
 """The tcx attach types BPF_TCX_INGRESS and BPF_TCX_EGRESS."""
-_MAPPABLE = 1 << 10
+_NOT_PREALLOCATED, _MAPPABLE = 1, 1 << 10
 _PORTION = 8192
 
 
@@ -153,8 +153,8 @@ class Map:
 
 
 def create_map(kind: int, key_size: int, value_size: int, entries: int, name: str) -> Map:
-    """Create a map with preallocated memory."""
-    flags = _MAPPABLE if kind == ARRAY else 0
+    """Create a map. Arrays get all their memory at once, and hash tables with each entry."""
+    flags = {ARRAY: _MAPPABLE, HASH: _NOT_PREALLOCATED}.get(kind, 0)
     descriptor = _must(_MAP_CREATE, "IIIIIII16s", kind, key_size, value_size, entries, flags, 0, 0, name.encode()[:MAX_NAME])
     return Map(descriptor, key_size, value_size, entries)
 

@@ -77,10 +77,20 @@ class Maps:
         """A map's name in the kernel is `prefix` plus its declared name. A map in `inherited` with that name is reused instead of
         created, and `close` closes it too. `lengths` overrides the declared sizes.
         """
-        self._prefix, self._lengths, self._open = prefix, lengths, dict(inherited)
+        self._prefix, self._lengths, self._open = prefix, dict(lengths), dict(inherited)
+
+    def _name_of(self, declared: Map[Any]) -> str:
+        return (self._prefix + declared.name)[: bpf.MAX_NAME]
+
+    def replace(self, lengths: Mapping[Map[Any], int]) -> None:
+        """Use new, empty maps of these lengths from now on. Loaded programs and existing `SharedArray`s keep the old ones."""
+        self._lengths |= lengths
+        for declared in lengths:
+            if (old := self._open.pop(self._name_of(declared), None)) is not None:
+                os.close(old.descriptor)
 
     def _kernel_map(self, declared: Map[Any]) -> bpf.Map:
-        name = (self._prefix + declared.name)[: bpf.MAX_NAME]
+        name = self._name_of(declared)
         if name not in self._open:
             kind = bpf.HASH if isinstance(declared, Hash) else bpf.PER_CPU_ARRAY if isinstance(declared, PerCpu) else bpf.ARRAY
             key_size = sizeof(declared.key) if isinstance(declared, Hash) else 4
@@ -104,7 +114,9 @@ class Maps:
             return bpf.load_program(code, self._prefix + image.name, image.btf, image.functions)
         except bpf.BpfError as error:
             visited = re.findall(r"^(\d+): \(", str(error.strerror), re.MULTILINE)
-            raise bpf.BpfError(error.errno, f"{image.places[int(visited[-1])]}: {error.strerror}") if visited else error from None
+            if not visited or not image.places:
+                raise
+            raise bpf.BpfError(error.errno, f"{image.places[int(visited[-1])]}: {error.strerror}") from None
 
     def close(self) -> None:
         """Close the descriptors. The maps exist as long as a program uses them."""

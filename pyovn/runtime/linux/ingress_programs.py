@@ -46,6 +46,13 @@ def attach(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
                 bpf.detach(each, ifindex, hook)
 
 
+def exchange(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
+    """Like `attach`, but only if the device has one of ovs-vswitchd's programs."""
+    with _programs(ifindex, hook) as (former, _):
+        if former:
+            attach(program, ifindex, hook)
+
+
 def detach(ifindex: int, but: int = -1) -> bool:
     """Detach ovs-vswitchd's eBPF programs from a device's ingress, except the program with descriptor `but`; returns whether any was
     detached.

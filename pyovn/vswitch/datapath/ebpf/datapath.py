@@ -17,6 +17,7 @@ from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import islice
 from typing import final
 
 from pyovn.core.coverage import counter
@@ -57,9 +58,10 @@ log = logging.getLogger("bridge")
 
 TABLE_FULL, STALE = counter("ebpf_flow_table_full", "dpif_flow_put_error"), counter("ebpf_drop_stale_upcall")
 REFUSED = counter("ebpf_drop_execute_refused", "dpif_execute_error")
-NARROWED = counter("ebpf_flow_narrowed")
+NARROWED, GROWING = counter("ebpf_flow_narrowed"), counter("ebpf_flow_table_growing", "dpif_flow_put_error")
 RESERVED_MASKS, MAX_NARROWED = 32, 4096
-_COUNTED_AT_ONCE = 2000
+GROWTH = 4
+_BLOCKS_AT_ONCE = 32
 _TAG = keys.field("headers.inner_tag.tci")
 _FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
 _FOR_THE_SLOW_PATH = frozenset(map(int, (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE, Reason.UPCALL_PROTOCOL)))
@@ -94,6 +96,7 @@ class EbpfDatapath:
 
     follows_tracker = True
     chooses_buckets = True
+    keeps_idle_megaflows = True
     first_id = 0
     """The flows of a previous process are distinguished by their generation, not by their recirculation ids."""
 
@@ -105,6 +108,11 @@ class EbpfDatapath:
         self.description = "eBPF"
         self._flows, self._actions = FlowTable(kernel.maps, settings.secret), ActionTable(kernel.maps)
         self._installed: dict[Megaflow, _Installed] = {}
+        self._owners: dict[KernelFlow, _Installed] = {}
+        self._unreported: dict[_Installed, None] = {}
+        """The megaflows with hits that the revalidator does not know yet."""
+        self.max_slots = self._flows.slots
+        """The size up to which the flow table may grow."""
         self._narrowed: OrderedDict[KernelFlow, tuple[_Installed, MaskedKey]] = OrderedDict()
         """The flows that were installed with a more specific mask than their megaflow's, oldest first, each with its key in
         `_Installed.flows`.
@@ -112,7 +120,7 @@ class EbpfDatapath:
         self.inherited = list(self._flows.inherit())
         """The kernel flows that a previous ovs-vswitchd has left."""
         for flow in self.inherited:
-            self._actions.inherit(self._flows.array[flow.number].first_action)
+            self._actions.inherit(self._flows.first_action(flow))
         kernel.inherited_ports = self._flows.inherited_ports | self._actions.inherited_ports
         # Keep matching the previous process's generation of flows. If that process never got its OpenFlow flows, keep the generation
         # that it had inherited instead.
@@ -158,9 +166,9 @@ class EbpfDatapath:
             self._tunnels.remove(port)
 
     def count_ports(self) -> None:
-        """Update the port counters from the megaflows. Above `_COUNTED_AT_ONCE` megaflows, the values from the last `dump` remain."""
-        for installed in self._installed.values() if len(self._installed) <= _COUNTED_AT_ONCE else ():
-            self._collect(installed)
+        """Update the port counters from the megaflows. If many are in use, some keep their values from the last `dump`."""
+        for flows in islice(self._flows.perhaps_used(), _BLOCKS_AT_ONCE):
+            self._collect_flows(flows)
 
     def count_too_long(self, ports: Iterable[BridgePort]) -> None:
         """Subtract the frames that exceeded the ports' MTUs from their transmit counters."""
@@ -184,7 +192,7 @@ class EbpfDatapath:
             actions = self._install(installed, key, mask)
             handle.placed = None if actions is None else (megaflow.metered_actions(), actions)
         except FullError:
-            _count_full_table()
+            _count_full_table(is_final=self._flows.slots >= self.max_slots)
         except UnsupportedError:
             pass
 
@@ -201,7 +209,7 @@ class EbpfDatapath:
                 flow = self._flows.put(flow_key, actions.first, reserve)
             except MasksFullError:
                 continue
-            installed.flows[flow_key] = flow, actions
+            installed.flows[flow_key], self._owners[flow] = (flow, actions), installed
             actions.users += 1
             if mask != wanted:
                 self._add_narrowed(flow, installed, flow_key)
@@ -221,6 +229,7 @@ class EbpfDatapath:
         flow, actions = installed.flows.pop(place)
         self._flows.delete(flow)
         self._narrowed.pop(flow, None)
+        del self._owners[flow]
         actions.users -= 1
         self._collect_flow(installed, flow)
 
@@ -257,24 +266,32 @@ class EbpfDatapath:
 
     def dump(self, now: float) -> Iterator[Usage | None]:
         self._actions.count_meters()
-        for megaflow in taken(list(self._installed)):
-            usage = self._usage(self._installed[megaflow]) if megaflow in self._installed else None
-            yield usage if usage is not None and usage.packets else None
+        for flows in self._flows.perhaps_used():
+            self._collect_flows(flows)
+            yield None
+        for installed in taken(list(self._unreported)):
+            yield self._report(installed) if installed in self._unreported else None
 
-    def _collect(self, installed: _Installed) -> None:
-        for flow, _ in installed.flows.values():
-            self._collect_flow(installed, flow)
+    def _collect_flows(self, flows: list[KernelFlow]) -> None:
+        for flow in flows:
+            if (installed := self._owners.get(flow)) is not None:
+                self._collect_flow(installed, flow)
 
     def _collect_flow(self, installed: _Installed, flow: KernelFlow) -> None:
         packets, octets, used = self._flows.take_usage(flow)
         if packets:
             installed.packets, installed.octets = installed.packets + packets, installed.octets + octets
-            installed.used = max(installed.used, used)
+            installed.used, self._unreported[installed] = max(installed.used, used), None
             _count_received(installed.megaflow, packets, octets)
             _count_sent(installed.megaflow.actions, packets, octets)
 
     def _usage(self, installed: _Installed) -> Usage:
-        self._collect(installed)
+        for flow, _ in installed.flows.values():
+            self._collect_flow(installed, flow)
+        return self._report(installed)
+
+    def _report(self, installed: _Installed) -> Usage:
+        self._unreported.pop(installed, None)
         usage = Usage(installed.megaflow, installed.packets, installed.octets, installed.used)
         installed.packets = installed.octets = 0
         return usage
@@ -292,7 +309,7 @@ class EbpfDatapath:
         except UnsupportedError:
             return False
         except FullError:
-            _count_full_table()
+            _count_full_table(is_final=self._flows.slots >= self.max_slots)
             return True
         _count_sent(actions, 1, len(frame))
         if first and not self._upcalls.execute(frame, key, first, handle.mru):
@@ -349,6 +366,22 @@ class EbpfDatapath:
         for frame in fragment(packet, upcall.mru, secrets.randbits(32)) if upcall.mru and packet.layers.l4 >= 0 else (packet.frame,):
             self._upcalls.execute(frame, upcall.key, upcall.action, is_single=True)
 
+    def wanted_slots(self) -> int:
+        """The size to which the flow table should grow now; 0 if it has room, or has reached `max_slots`."""
+        if self._flows.slots < self.max_slots and (self._flows.is_crowded() or self._actions.is_crowded()):
+            return min(GROWTH * self._flows.slots, self.max_slots)
+        return 0
+
+    def fill_new_maps(self) -> Iterator[None]:
+        """Copy the actions and flows to the maps of `Kernel.load_with_new_flow_maps`, in steps."""
+        self._actions.add_map(self._kernel.maps)
+        yield from self._flows.add_maps(self._kernel.maps)
+
+    def drop_old_maps(self) -> Iterator[None]:
+        """End the growth of the tables, in steps, after `Kernel.use_program`."""
+        self._actions.drop_old_map()
+        yield from self._flows.drop_old_maps()
+
     def tidy(self) -> None:
         """Free unused actions, and sort the masks by their hits."""
         self._actions.tidy()
@@ -370,7 +403,11 @@ def _masks_for(wanted: int, eth_type: int) -> Iterator[tuple[int, int]]:
     yield keys.EXACT, 0
 
 
-def _count_full_table() -> None:
+def _count_full_table(*, is_final: bool) -> None:
+    """Count a flow or action list without room. Unless `is_final`, the table is about to grow."""
+    if not is_final:
+        GROWING.count += 1
+        return
     if not TABLE_FULL.count:
         log.warning(
             "a table of the eBPF datapath is full, so more packets take the slow path; a higher other_config:flow-limit enlarges it"

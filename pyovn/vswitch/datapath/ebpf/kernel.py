@@ -9,12 +9,13 @@ import os
 import platform
 import re
 import secrets
-from collections.abc import Callable
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
+from dataclasses import replace
 from itertools import compress, count
 from typing import Any
 
 from pyovn.ebpf.language import Map, offsetof
+from pyovn.ebpf.linking import Image
 from pyovn.runtime.linux import bpf, ingress_programs, netdev
 from pyovn.runtime.linux.bpf_loader import Maps
 from pyovn.runtime.linux.netdev import NetdevError
@@ -23,7 +24,7 @@ from pyovn.vswitch.datapath.ebpf.fragments import KernelFragments
 from pyovn.vswitch.datapath.ebpf.program import programs, upcall, upkeep
 from pyovn.vswitch.datapath.ebpf.program.actions import ACTIONS
 from pyovn.vswitch.datapath.ebpf.program.connections import CONNECTION_INDEX, CONNECTIONS, SOURCE_INDEX, buckets_for, source_buckets_for
-from pyovn.vswitch.datapath.ebpf.program.flow_table import FLOW_INDEX, FLOWS, SHARDS, STATISTICS
+from pyovn.vswitch.datapath.ebpf.program.flow_table import FLOW_INDEX, FLOWS, SHAPE, SHARDS, STATISTICS, Shape
 from pyovn.vswitch.datapath.ebpf.program.index import ENTRIES_IN_USE
 from pyovn.vswitch.datapath.ebpf.program.settings import (
     DEVICES,
@@ -37,7 +38,6 @@ from pyovn.vswitch.datapath.ebpf.program.settings import (
     Port,
     Role,
 )
-from pyovn.vswitch.datapath.ebpf.program.skb import Skb
 from pyovn.vswitch.datapath.ebpf.upcalls import Upcalls
 from pyovn.vswitch.host.devices import open_tap
 
@@ -53,13 +53,17 @@ RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
 """The version of the running kernel."""
 
 
+def _flow_lengths(slots: int) -> dict[Map[Any], int]:
+    """The lengths of the maps that grow with the flows. A small table gets more actions, because a packet is lost if they have no room."""
+    actions = max(slots, min(4 * slots, ACTIONS.length))
+    return {FLOWS: slots, FLOW_INDEX: slots // ENTRIES_IN_USE, STATISTICS: SHARDS * slots, SHAPE: 1, ACTIONS: actions}
+
+
 class Kernel:
     """The loaded eBPF programs and their maps. Raises `OSError` or `NetdevError` if the kernel rejects the programs."""
 
     def __init__(self, connection_slots: int, flow_slots: int, rundir: str = "") -> None:
-        """Load the programs, which are cached in `rundir`. Existing maps are reused, unless their table of connections or of flows is too
-        small.
-        """
+        """Load the programs, which are cached in `rundir`. Existing maps are reused, unless their table of connections is too small."""
         if platform.machine() not in ("x86_64", "aarch64"):
             raise NetdevError(f"the memory ordering of {platform.machine()} is not supported")
         if "PREEMPT_RT" in platform.version() and RELEASE >= [6, 12]:
@@ -70,10 +74,15 @@ class Kernel:
             self.upcall_tap = open_tap(UPCALL_TAP_NAME)
             opened.callback(lambda: self.upcall_tap.close())
             self.maps = opened.enter_context(closing(self._inherit(connection_slots, flow_slots)))
-            self.program, self.upkeep = (self._load(each, rundir, opened) for each in PROGRAMS)
+            image, upkeep_image = (compiled(each, rundir) for each in PROGRAMS)
+            self.program = self._load(image)
+            opened.callback(lambda: os.close(self.program))
+            self.upkeep = self.maps.load(upkeep_image)
+            opened.callback(os.close, self.upkeep)
+            self._image = replace(image, places=[])
             self.settings, self.ports, self.devices = self.maps.array(SETTINGS)[0], self.maps.array(PORTS), self.maps.hash(DEVICES)
             self.fragments = KernelFragments(self.maps)
-            self.slots, self.flow_slots = self.maps.array(CONNECTIONS).length, self.maps.array(FLOWS).length
+            self.slots = self.maps.array(CONNECTIONS).length
             self._configure()
             self._use_upcall_tap()
             self._opened = opened.pop_all()
@@ -91,27 +100,39 @@ class Kernel:
 
     def _inherit(self, slots: int, flow_slots: int) -> Maps:
         prefix, inherited = f"{ingress_programs.FAMILY}{LAYOUT}", ingress_programs.maps_at(netdev.must_read_link(UPCALL_TAP_NAME).ifindex)
-        lengths: dict[Map[Any], int] = {CONNECTIONS: slots, FLOWS: flow_slots}
-        existing = {each: inherited[name].entries if (name := prefix + each.name) in inherited else 0 for each in lengths}
-        lengths = {each: max(length, existing[each]) for each, length in lengths.items()}
-        self.has_new_table, slots, flow_slots = lengths != existing, lengths[CONNECTIONS], lengths[FLOWS]
+        existing = inherited.get(prefix + CONNECTIONS.name)
+        self.has_new_table = existing is None or existing.entries < slots
+        slots = max(slots, existing.entries if existing else 0)
         for name in list(inherited):
             if not name.startswith(prefix) or self.has_new_table:
                 os.close(inherited.pop(name).descriptor)
-        lengths |= {CONNECTION_INDEX: buckets_for(slots), FLOW_INDEX: flow_slots // ENTRIES_IN_USE, STATISTICS: SHARDS * flow_slots}
-        return Maps(prefix, inherited, lengths | {SOURCE_INDEX: source_buckets_for(slots), ACTIONS: max(ACTIONS.length, flow_slots)})
+        lengths = {CONNECTIONS: slots, CONNECTION_INDEX: buckets_for(slots), SOURCE_INDEX: source_buckets_for(slots)}
+        return Maps(prefix, inherited, {**_flow_lengths(flow_slots), **lengths})
 
-    def _load(self, main: Callable[[Skb], int], rundir: str, opened: ExitStack) -> int:
-        program = self.maps.load(compiled(main, rundir))
-        opened.callback(os.close, program)
-        return program
+    def _load(self, image: Image) -> int:
+        self.maps.array(SHAPE)[0] = Shape(self.maps.array(FLOWS).length, self.maps.array(FLOW_INDEX).length)
+        return self.maps.load(image)
+
+    def load_with_new_flow_maps(self, flow_slots: int) -> int:
+        """Replace the maps of flows and actions by empty ones, and return a program that uses them, for `use_program`."""
+        self.maps.replace(_flow_lengths(flow_slots))
+        return self._load(self._image)
+
+    def use_program(self, program: int) -> None:
+        """Attach a program in place of the present one, on all devices."""
+        old, self.program = self.program, program
+        os.close(old)
+        hooks = {(device.ifindex, bpf.INGRESS) for device, _ in self.devices.items()}
+        for ifindex, hook in ((self.settings.upcall_tap, bpf.EGRESS), *hooks):
+            # The device may be gone. Otherwise its packets take the slow path, because the old program is left without flows.
+            with suppress(OSError):
+                ingress_programs.exchange(program, ifindex, hook)
 
     def _configure(self) -> None:
         settings = self.settings
         settings.secret = settings.secret or secrets.randbits(63)
         settings.vlan_limit = settings.vlan_limit or 1
         settings.connection_buckets, settings.usable_slots = buckets_for(self.slots), self.slots
-        settings.flow_buckets, settings.flow_slots = self.flow_slots // ENTRIES_IN_USE, self.flow_slots
         settings.can_change_family = RELEASE >= [6, 3]
 
     def _use_upcall_tap(self) -> None:

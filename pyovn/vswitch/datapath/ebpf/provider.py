@@ -43,14 +43,16 @@ _COUNTERS = {reason: counter(f"ebpf_{reason.name.lower()}", *_PART_OF.get(reason
 
 log = logging.getLogger("bridge")
 
-TURN_S = 1.0
+TURN_S, GROWTH_RETRY_S = 1.0, 60.0
 _MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
 """The default and maximum size of the connection table: one entry per 64 KB and one per KB of the host's memory. An entry takes 264
 bytes.
 """
-MIN_FLOW_SLOTS, MAX_FLOW_SLOTS = 1 << 16, min(_MEMORY >> 13, 1 << 22)
-"""The minimum and maximum size of the flow table. An entry takes about 550 bytes, with its counters and one action."""
+FIRST_FLOW_SLOTS, MIN_FLOW_SLOTS, MAX_FLOW_SLOTS = 1 << 13, 1 << 16, min(_MEMORY >> 13, 1 << 22)
+"""The first size of the flow table, and the bounds of the size to which it may grow. An entry takes about 550 bytes, with its
+counters and one action.
+"""
 _FIRST_WARNINGS = {
     Reason.DROP_CONNTRACK_FULL: "the conntrack table is full, so new connections are dropped; dpctl/ct-set-maxconns enlarges it",
     Reason.CONNTRACK_EVICTED: entry.FIRST_EVICTION,
@@ -65,7 +67,7 @@ class EbpfProvider:
         self._leftovers, self._renew = leftovers, context.renew
         tracker = self._tracker = context.switch.userspace.conntrack
         self._chosen_max = tracker.chosen_max
-        kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS), self._flow_slots(), context.rundir)
+        kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS), FIRST_FLOW_SLOTS, context.rundir)
         self._ports, self._tunnels = Ports(kernel, context), Tunnels(kernel, context)
         self.datapath = EbpfDatapath(kernel, self._ports, self._tunnels)
         slots = leftovers.take_connections(is_wanted=kernel.has_new_table)
@@ -88,10 +90,37 @@ class EbpfProvider:
         self._links, self._inlet = context.links, link_inlet(kernel, context.links)
         self._links.add_inlet(self._inlet)
         self._repairing, self._recreating = Chore(context.worker, self._repair, interval_s=TURN_S), Chore(context.worker, self._recreate)
+        self._growing, self._may_grow_at = Chore(context.worker, self._grow), 0.0
+        self.datapath.max_slots = self._flow_slots()
 
     def _flow_slots(self) -> int:
-        """The size that the flow table needs: 25% above `flow-limit`, because a deleted flow's entry cannot be reused for some seconds."""
+        """The size to which the flow table may grow: 25% above `flow-limit`, because a deleted flow's entry rests for some seconds."""
         return max(MIN_FLOW_SLOTS, min(self._switch.ofproto.rounds.flow_limit * 5 // 4, MAX_FLOW_SLOTS))
+
+    async def _grow(self) -> None:
+        """Enlarge the maps of flows and actions. Packets use the old ones until the new ones have all flows."""
+        slots = self.datapath.wanted_slots()
+        if not slots or self._loop.now() < self._may_grow_at:
+            return
+        try:
+            program = await in_worker(self._kernel.load_with_new_flow_maps, slots)
+        except OSError as error:
+            log.warning("the flow table of the eBPF datapath cannot grow (%s), so more packets may take the slow path", error.strerror)
+            self._may_grow_at = self._loop.now() + GROWTH_RETRY_S
+            return
+        await self._run_in_steps(self.datapath.fill_new_maps())
+        await in_worker(self._kernel.use_program, program)
+        await self._run_in_steps(self.datapath.drop_old_maps())
+        log.info("the flow table of the eBPF datapath has grown to %d entries", slots)
+
+    async def _run_in_steps(self, steps: Iterator[None]) -> None:
+        while not self._switch.ofproto.budget.run(steps):
+            # A job can pause only at a call to the worker.
+            await in_worker(bool)
+
+    def _grow_if_crowded(self) -> None:
+        if self.datapath.wanted_slots():
+            self._growing.request(self._may_grow_at)
 
     def _read(self) -> None:
         try:
@@ -117,6 +146,7 @@ class EbpfProvider:
                 self._switch.receive(packet.port or None, packet, now)
         except Exception as error:
             log_skipped("a packet from the kernel", error)
+        self._grow_if_crowded()
         if self._switch.ofproto.lost != lost:
             upcalls.refund(upcall, -1)
             self._intake.hold(partial(upcalls.refund, upcall, 1))
@@ -145,9 +175,10 @@ class EbpfProvider:
     def turn(self, now: float) -> None:
         tracker, settings = self._tracker, self._kernel.settings
         lacks_slots = tracker.chosen_max != self._chosen_max and min(tracker.max_connections, MAX_SLOTS) > self._kernel.slots
-        if lacks_slots or self._flow_slots() > self._kernel.flow_slots:
+        if lacks_slots:
             self._renew()
             return
+        self.datapath.max_slots = self._flow_slots()
         settings.vlan_limit, settings.usable_slots = self._switch.ofproto.vlan_limit, min(tracker.max_connections, self._kernel.slots)
         settings.checks_sequence, fragments = tracker.checks_sequence, tracker.fragments
         settings.shortest_fragments[:], settings.max_fragments = (fragments.min_size[4], fragments.min_size[6]), fragments.max_waiting
@@ -161,6 +192,7 @@ class EbpfProvider:
             if not self._long_work:
                 self._long_work.append(self.datapath.connections.sweep(TURN_S / tracker.sweep_s))
             self._count()
+            self._grow_if_crowded()
         if self._long_work and self._switch.ofproto.budget.run(self._long_work[0]):
             self._long_work.popleft()
 
@@ -202,6 +234,7 @@ class EbpfProvider:
         self._takeover.close()
         self._repairing.cancel()
         self._recreating.cancel()
+        self._growing.cancel()
         self._links.remove_inlet(self._inlet)
         self._tracker.limits.clear()
         _copy_limits(self.datapath.connections, self._switch.userspace.connections)

@@ -10,6 +10,7 @@ from __future__ import annotations
 import time
 from collections import Counter, deque
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import lru_cache
 from itertools import compress, count, takewhile
@@ -40,6 +41,10 @@ _FLOW: Final = Struct("=II")
 """The start of a `flow_table.Flow`, which its values follow."""
 _FIRST_WORD: Final = Struct("=q")
 _FEW_PACKETS = 100
+_COUNTERS: Final = 3
+"""The words in each copy of a flow's counters: packets, bytes and the time."""
+_BLOCK: Final = 64
+"""The number of flows whose counters are compared at once."""
 _Untyped: TypeAlias = SharedArray[Any]
 """A map whose entries contain arrays. These are declared as lists, but are ctypes arrays, which compiled code would refuse."""
 
@@ -56,7 +61,7 @@ class Numbers:
     """Allocates the indexes of an array map, starting at 1."""
 
     def __init__(self, length: int) -> None:
-        self._fresh, self._length = 1, length
+        self._fresh, self.length = 1, length
         self._resting: deque[tuple[float, int]] = deque()
         self.inherited: set[int] = set()
         """The numbers that a previous process had in use. Only `give_back` makes them available again."""
@@ -67,10 +72,14 @@ class Numbers:
             return self._resting.popleft()[1]
         while self._fresh in self.inherited:
             self._fresh += 1
-        if self._fresh >= self._length:
+        if self._fresh >= self.length:
             raise FullError
         self._fresh += 1
         return self._fresh - 1
+
+    def has_used(self, share: int) -> bool:
+        """Whether the numbers that are taken or resting have ever been more than `1 / share` of all."""
+        return self._fresh * share > self.length
 
     def give_back(self, number: int) -> None:
         """Free a number; it can be taken again after `REST_S`."""
@@ -92,6 +101,8 @@ class ActionTable:
 
     def __init__(self, maps: Maps) -> None:
         self.array = maps.array(ACTIONS)
+        self._smaller: _Untyped | None = None
+        """The previous map, while some devices have the program that uses it."""
         self._meters: _Untyped = maps.array(METERS)
         self._numbers, self._meter_numbers = Numbers(self.array.length), Numbers(METERS.length)
         self.steps: dict[int, Step] = {}
@@ -124,7 +135,9 @@ class ActionTable:
             meter = step.subject if step.kind is Kind.METER else None
             number = self._use_meter(meter, placed) if isinstance(meter, MeterState) else step.number
             placed.slots.append(at := self._numbers.take())
-            self.array[at] = _ACTION.pack(step.kind, following, other, number) + step.arguments
+            self.array[at] = content = _ACTION.pack(step.kind, following, other, number) + step.arguments
+            if self._smaller is not None:
+                self._smaller[at] = content
             self.steps[at], following = step, at
         return following
 
@@ -146,6 +159,17 @@ class ActionTable:
             band.rate, band.burst_ns = bucket.band.rate, int(bucket.capacity * 1e9 / (bucket.band.rate or 1))
         kernel.is_by_packets, kernel.count = bool(meter.flags & MeterFlag.PKTPS), len(meter.drop_buckets)
         kernel.step_ns = int(meter.step_s * 1e9)
+
+    def is_crowded(self) -> bool:
+        return self._numbers.has_used(4) and self.array.length < ACTIONS.length
+
+    def add_map(self, maps: Maps) -> None:
+        """Copy the actions to the new, larger map of `maps`. Both maps get the further actions until `drop_old_map`."""
+        self._smaller, self.array = self.array, maps.array(ACTIONS)
+        self.array.words[: len(self._smaller.words)] = self._smaller.words
+
+    def drop_old_map(self) -> None:
+        self._smaller, self._numbers.length = None, self.array.length
 
     def count_meters(self) -> None:
         """Update the meters' counters from the kernel."""
@@ -246,18 +270,63 @@ def _digest(seed: int, values: bytes) -> int:
     return int(digest) - (1 << 64 if digest >> 63 else 0)
 
 
-@dataclass(eq=False)
+@final
+class _FlowMaps:
+    """The maps of the flows, their hash index and their counters."""
+
+    def __init__(self, maps: Maps) -> None:
+        self.array: _Untyped = maps.array(flow_table.FLOWS)
+        self.index = maps.array(flow_table.FLOW_INDEX).words
+        statistics = maps.array(flow_table.STATISTICS)
+        self._statistics, self._memory = statistics.words, statistics.memory
+        self._seen: dict[int, bytes] = {}
+        """The counters of each block of flows at the last call of `has_counted`."""
+
+    def free_entry(self, digest: int) -> int:
+        """The position of an unused entry in a digest's bucket of the index."""
+        entry_at = start = scaled(digest, len(self.index) // ENTRIES) * ENTRIES
+        while self.index[entry_at] not in (0, DELETED):
+            entry_at += 1
+            if entry_at == start + ENTRIES:
+                raise FullError
+        return entry_at
+
+    def clear_entry(self, entry_at: int) -> None:
+        self.index[entry_at] = DELETED
+        start = entry_at - entry_at % ENTRIES
+        for at in takewhile(lambda at: self.index[at] in (0, DELETED), reversed(range(start, start + ENTRIES))):
+            self.index[at] = 0
+
+    def counters(self, number: int) -> tuple[int, int, int]:
+        """The packets and bytes of all flows that have had a slot, and the time of the last packet in nanoseconds."""
+        words, first, step = self._statistics, _COUNTERS * number, _COUNTERS * self.array.length
+        packets = sum(words[first::step])
+        return (packets, sum(words[first + 1 :: step]), max(words[first + 2 :: step])) if packets else (0, 0, 0)
+
+    def has_counted(self, block: int) -> bool:
+        """Whether the counters of a block of slots have changed since the last call."""
+        size, shard = 8 * _COUNTERS * _BLOCK, 8 * _COUNTERS * self.array.length
+        counters = b"".join([self._memory[at : at + size] for at in range(block * size, flow_table.SHARDS * shard, shard)])
+        if self._seen.get(block) == counters:
+            return False
+        self._seen[block] = counters
+        return True
+
+
+@final
 class KernelFlow:
     """The record in ovs-vswitchd of a flow that is installed in the kernel."""
 
-    number: int
-    entry_at: int
-    """The position of its entry in the hash index."""
-    listed: tuple[int, int]
-    """The numbers of its mask list and of its mask."""
-    packets: int = 0
-    octets: int = 0
-    """With `packets`, the counter values at the last read."""
+    def __init__(self, number: int, listed: tuple[int, int]) -> None:
+        self.number = number
+        self.listed = listed
+        """The numbers of its mask list and of its mask."""
+        self.entries: list[tuple[_FlowMaps, int]] = []
+        """The maps that have the flow, each with its position in their index. There are two while the table grows."""
+        self.packets = self.octets = 0
+        """The sums of the counters in these maps at the last read."""
+        self.used_ns = 0
+        """The time of the last packet in the maps that the flow has left."""
 
 
 class FlowTable:
@@ -267,9 +336,11 @@ class FlowTable:
         self._secret = secret
         self._masks: _Untyped = maps.array(flow_table.MASKS)
         self._lists: _Untyped = maps.array(flow_table.MASK_LISTS)
-        self._index, self._statistics = maps.array(flow_table.FLOW_INDEX).words, maps.array(flow_table.STATISTICS).words
-        self.array: _Untyped = maps.array(flow_table.FLOWS)
-        self._numbers, self._mask_numbers = Numbers(self.array.length), Numbers(flow_table.MAX_MASKS)
+        self._maps = [_FlowMaps(maps)]
+        """The maps that get new flows. While the table grows, the second is the larger one."""
+        self._blocks: dict[int, dict[int, KernelFlow]] = {}
+        """All flows, by their block and their number."""
+        self._numbers, self._mask_numbers = Numbers(self._maps[0].array.length), Numbers(flow_table.MAX_MASKS)
         self._by_bits: dict[int, int] = {}
         """The number of each mask."""
         self._listed: Counter[tuple[int, int]] = Counter()
@@ -305,16 +376,11 @@ class FlowTable:
     def _put(self, values: bytes, listed: tuple[int, int], first_action: int) -> KernelFlow:
         mask_number = listed[1]
         digest = _digest(self._secret ^ mask_number, values)
-        entry_at = start = scaled(digest, len(self._index) // ENTRIES) * ENTRIES
-        while self._index[entry_at] not in (0, DELETED):
-            entry_at += 1
-            if entry_at == start + ENTRIES:
-                raise FullError
-        flow = KernelFlow(self._numbers.take(), entry_at, listed)
-        self.take_usage(flow)
-        self.array[flow.number] = _FLOW.pack(mask_number, first_action) + values
-        fence()
-        self._index[entry_at] = entry_of(digest, flow.number)
+        entry_at = self._maps[0].free_entry(digest)
+        flow = KernelFlow(self._numbers.take(), listed)
+        _enter(flow, self._maps[0], entry_at, digest, _FLOW.pack(mask_number, first_action) + values)
+        if len(self._maps) > 1:
+            self._copy(flow, self._maps[1])
         if listed not in self._listed:
             masks = self._lists[listed[0]]
             masks.masks[masks.count] = mask_number
@@ -324,18 +390,23 @@ class FlowTable:
 
     def read(self, flow: KernelFlow) -> tuple[int, int]:
         """The masked key and the first action of a flow."""
-        slot, words = self.array[flow.number], [0] * WORDS
+        slot, words = flow.entries[0][0].array[flow.number], [0] * WORDS
         mask = self._masks[slot.mask]
         for part, value in zip(mask.words[: mask.count], slot.values):
             words[part.word] = value
         return int.from_bytes(pack(f"={WORDS}q", *words)), slot.first_action
 
+    def first_action(self, flow: KernelFlow) -> int:
+        return int(flow.entries[0][0].array[flow.number].first_action)
+
     def set_actions(self, flow: KernelFlow, first_action: int) -> None:
         """Replace a flow's actions atomically."""
         fence()
-        self.array[flow.number].first_action = first_action
+        for maps, _ in flow.entries:
+            maps.array[flow.number].first_action = first_action
 
     def _count(self, flow: KernelFlow) -> None:
+        self._blocks.setdefault(flow.number // _BLOCK, {})[flow.number] = flow
         self._listed[flow.listed] += 1
         self._mask_users[flow.listed[1]] += 1
 
@@ -347,10 +418,12 @@ class FlowTable:
 
     def delete(self, flow: KernelFlow) -> None:
         """Remove a flow from the index, so that no packet matches it."""
-        self._index[flow.entry_at] = DELETED
-        start = flow.entry_at - flow.entry_at % ENTRIES
-        for at in takewhile(lambda at: self._index[at] in (0, DELETED), reversed(range(start, start + ENTRIES))):
-            self._index[at] = 0
+        for maps, entry_at in flow.entries:
+            maps.clear_entry(entry_at)
+        block = self._blocks[flow.number // _BLOCK]
+        del block[flow.number]
+        if not block:
+            del self._blocks[flow.number // _BLOCK]
         self._numbers.give_back(flow.number)
         list_number, mask_number = flow.listed
         self._listed[flow.listed] -= 1
@@ -371,17 +444,63 @@ class FlowTable:
 
     def take_usage(self, flow: KernelFlow) -> tuple[int, int, float]:
         """The packets and bytes since the last call, and the time of the last packet."""
-        # Each copy of the counters has three words: packets, bytes and the time.
-        words, first, step = self._statistics, 3 * flow.number, 3 * self.array.length
-        packets = sum(words[first::step])
+        packets, octets, used_ns = 0, 0, flow.used_ns
+        for maps, _ in flow.entries:
+            own = maps.counters(flow.number)
+            packets, octets, used_ns = packets + own[0], octets + own[1], max(used_ns, own[2])
         if packets == flow.packets:
             return 0, 0, 0.0
-        octets, used_ns = sum(words[first + 1 :: step]), max(words[first + 2 :: step])
         new_packets, new_octets = packets - flow.packets, octets - flow.octets
         flow.packets, flow.octets = packets, octets
         if flow.listed in self._listed:
             self._hits[flow.listed] += new_packets
         return new_packets, new_octets, used_ns / 1e9
+
+    def perhaps_used(self) -> Iterator[list[KernelFlow]]:
+        """The flows whose blocks of counters have changed since they were last yielded. The caller may pause after each list."""
+        for position, block in enumerate(list(self._blocks), 1):
+            if len(self._maps) > 1 or self._maps[0].has_counted(block):
+                yield list(self._blocks.get(block, {}).values())
+            elif not position % _BLOCK:
+                yield []
+
+    @property
+    def slots(self) -> int:
+        return self._numbers.length
+
+    def is_crowded(self) -> bool:
+        return self._numbers.has_used(2)
+
+    def add_maps(self, maps: Maps) -> Iterator[None]:
+        """Copy the flows to the new, larger maps of `maps`, in steps. The old and the new maps get all changes until `drop_old_maps`."""
+        larger = _FlowMaps(maps)
+        self._maps.append(larger)
+        for block in list(self._blocks):
+            for flow in self._blocks.get(block, {}).values():
+                if len(flow.entries) == 1:
+                    self._copy(flow, larger)
+            yield None
+
+    def _copy(self, flow: KernelFlow, larger: _FlowMaps) -> None:
+        array, mask_number = flow.entries[0][0].array, flow.listed[1]
+        start = flow.number * array.stride
+        content = array.memory[start : start + _FLOW.size + 8 * self._masks[mask_number].count]
+        digest = _digest(self._secret ^ mask_number, content[_FLOW.size :])
+        # A flow without room in the new index is left out, and its packets take the slow path.
+        with suppress(FullError):
+            _enter(flow, larger, larger.free_entry(digest), digest, content)
+
+    def drop_old_maps(self) -> Iterator[None]:
+        """Take the flows out of the old maps, in steps, and keep their counters. No device may use these maps any more."""
+        old = self._maps.pop(0)
+        self._numbers.length = self._maps[0].array.length
+        for block in list(self._blocks):
+            for flow in self._blocks.get(block, {}).values():
+                if len(flow.entries) > 1:
+                    old.clear_entry(flow.entries.pop(0)[1])
+                    packets, octets, used_ns = old.counters(flow.number)
+                    flow.packets, flow.octets, flow.used_ns = flow.packets - packets, flow.octets - octets, max(flow.used_ns, used_ns)
+            yield None
 
     def sort_masks(self) -> None:
         """Move a mask to the front of its list if it has had far more hits than the first mask.
@@ -400,10 +519,12 @@ class FlowTable:
         """Yield the flows of a previous process, and rebuild the mask lists, because that process may have died during a change."""
         lists: dict[int, list[int]] = {}
         first_words = set()
-        for entry_at in compress(count(), self._index):
-            if (entry := self._index[entry_at]) != DELETED:
-                slot = self.array[entry & NUMBER]
-                flow = KernelFlow(entry & NUMBER, entry_at, (list_of(slot.values[0]), slot.mask))
+        maps = self._maps[0]
+        for entry_at in compress(count(), maps.index):
+            if (entry := maps.index[entry_at]) != DELETED:
+                slot = maps.array[entry & NUMBER]
+                flow = KernelFlow(entry & NUMBER, (list_of(slot.values[0]), slot.mask))
+                flow.entries.append((maps, entry_at))
                 if flow.listed not in self._listed:
                     lists.setdefault(flow.listed[0], []).append(slot.mask)
                 first_words.add(slot.values[0])
@@ -415,3 +536,13 @@ class FlowTable:
         for number in range(self._lists.length):
             masks = lists.get(number, [])
             self._lists[number] = pack(f"={1 + len(masks)}H", len(masks), *masks)
+
+
+def _enter(flow: KernelFlow, maps: _FlowMaps, entry_at: int, digest: int, content: bytes) -> None:
+    """Write a flow to its slot, and make it reachable. The slot's counters continue from those of earlier flows."""
+    packets, octets, _ = maps.counters(flow.number)
+    flow.packets, flow.octets = flow.packets + packets, flow.octets + octets
+    maps.array[flow.number] = content
+    fence()
+    maps.index[entry_at] = entry_of(digest, flow.number)
+    flow.entries.append((maps, entry_at))

@@ -58,12 +58,20 @@ class Statistics(Struct):
     used: i64
 
 
+class Shape(Struct):
+    """The lengths of `FLOWS` and `FLOW_INDEX`."""
+
+    slots: i64
+    buckets: i64
+
+
 MASKS = Array("masks", Mask, MAX_MASKS)
 MASK_LISTS = Array("mask_lists", MaskList, 1 << 13)
 FLOWS = Array("flows", FlowSlot, 1 << 16)
 FLOW_INDEX = Array("flow_index", Bucket, FLOWS.length // ENTRIES_IN_USE)
 STATISTICS = Array("statistics", Statistics, SHARDS * FLOWS.length)
-"""ovs-vswitchd chooses the lengths of `FLOWS`, `FLOW_INDEX` and `STATISTICS` when it creates them; see `Settings`."""
+SHAPE = Array("flow_shape", Shape, 1)
+"""ovs-vswitchd chooses the lengths of `FLOWS`, `FLOW_INDEX` and `STATISTICS`. To enlarge them, it loads the program again with new maps."""
 
 
 def list_of(first_word: int) -> int:
@@ -87,14 +95,13 @@ def look_up(packet: Packet) -> bool:
 def _probe(packet: Packet, mask_number: int) -> bool:
     key = view(packet.current.key, Words)
     mask = MASKS[mask_number]
-    settings = SETTINGS[0]
-    digest = settings.secret ^ mask_number
+    digest = SETTINGS[0].secret ^ mask_number
     for position in range(WORDS):
         if position >= mask.count:
             break
         part = mask.words[position]
         digest = mix(digest, key.at[part.word] & part.bits)
-    entries = FLOW_INDEX[scaled(digest, settings.flow_buckets)].entries
+    entries = FLOW_INDEX[scaled(digest, SHAPE[0].buckets)].entries
     wanted = entry_of(digest, 0)
     for position in range(ENTRIES):
         entry = entries[position].value
@@ -118,7 +125,7 @@ def _take(packet: Packet, mask: Mask, mask_number: int, number: int) -> bool:
         if key.at[part.word] & part.bits != flow.values[position]:
             return False
     packet.current.action = flow.first_action
-    statistics = STATISTICS[(cpu() & SHARDS - 1) * SETTINGS[0].flow_slots + number]
+    statistics = STATISTICS[(cpu() & SHARDS - 1) * SHAPE[0].slots + number]
     statistics.used = packet.now
     statistics.octets.add(packet.length)
     statistics.packets.add(1)

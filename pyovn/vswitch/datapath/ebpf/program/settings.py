@@ -36,9 +36,8 @@ class Settings(Struct):
     default_zone_limit: i64
     short_search_until: i64
     """Until this time, NAT tries fewer ports, because a search has failed; see `nat`."""
-    flow_slots: i64
-    flow_buckets: i64
-    """The lengths of the flow table and of its index."""
+    old_flow_shape: Annotated[list[i64], 2]
+    """The programs of 26.3.8 and earlier, which forward during an upgrade, read their `flow_table.Shape` here."""
     checks_sequence: i64
     """Whether sequence numbers are still checked after a TCP connection is established; see `tcp`."""
 
