@@ -50,7 +50,7 @@ COMPILED = {
         "vswitch/words": "fields index packet",
         "vswitch/xlate": "actions context fields ingress list_fields loads normal output pipeline prerequisites sampling selection "
         "shortcuts snooping steps tags tracking translate",
-        "vswitch/datapath": "counters learning megaflow megaflow_cache recirc revalidator upcalls",
+        "vswitch/datapath": "counters idle learning megaflow megaflow_cache recirc revalidator upcalls",
         "vswitch/datapath/module": "actions datapath encoding flows key_shapes upcalls",
         "vswitch/datapath/ebpf": "datapath keys tables upcalls",
         "vswitch/host": "rx",

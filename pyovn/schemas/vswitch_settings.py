@@ -162,7 +162,9 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """The number of VLAN tags that flows can match; 0 means the maximum, 2."""
 
     max_idle = Number("max-idle", 500, _UINT32, 10000, readers=(SWITCH,))
-    """Milliseconds after which an unused megaflow is removed."""
+    """Milliseconds after which an unused megaflow is removed. Without this key, the eBPF and Python datapaths keep up to 10,000 unused
+    megaflows for ten minutes.
+    """
 
     flow_limit = Number("flow-limit", 0, _UINT32, 200_000, readers=(SWITCH,))
     """The maximum number of megaflows. At the limit, packets that match no megaflow stay on the slow path."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import select
 import signal
 import sys
@@ -85,6 +86,18 @@ def test_monitor_and_restarted_daemon_write_to_the_new_log_after_a_rotation(plac
     os.kill(int((place.folder / "ovsdb-server.pid").read_text()), signal.SIGSEGV)
     eventually(lambda: place.appctl("version").startswith("ovsdb-server"))
     assert "1 crashes" in log.read_text() and old.read_text() == before
+
+
+def test_monitor_is_a_bare_interpreter_and_logs_that_its_daemon_was_killed(place: Place) -> None:
+    place.start("ovsdb-server", "--no-dbs", "--monitor")
+    pid = int((place.folder / "ovsdb-server.pid").read_text())
+    monitor = Path("/proc", re.findall(r"PPid:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[0])
+    eventually(lambda: (monitor / "cmdline").read_text().rstrip("\0") == f"ovsdb-server: monitoring pid {pid}")
+    assert "msgspec" not in (monitor / "maps").read_text()
+    watched = pidfd_open(int(monitor.name))
+    os.kill(pid, signal.SIGKILL)
+    wait_for_end(watched)
+    assert f"pid {pid} died, killed (Killed), exiting" in (place.folder / "ovsdb-server.log").read_text()
 
 
 FAILING = """

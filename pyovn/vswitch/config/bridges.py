@@ -44,6 +44,7 @@ def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
     """Apply `Open_vSwitch.other_config`."""
     ofproto, vlan_limit = applied.ofproto, 1 if SwitchSettings.vlan_limit(config) == 1 else 2
     ofproto.rounds.max_idle_s, ofproto.rounds.flow_limit = SwitchSettings.max_idle(config) / 1000, SwitchSettings.flow_limit(config)
+    ofproto.rounds.is_max_idle_set = SwitchSettings.max_idle in config
     applied.agent.bundle_idle_s = SwitchSettings.bundle_idle_timeout(config) or SwitchSettings.bundle_idle_timeout.default
     ofproto.liveness.stall_limit_s = SwitchSettings.stall_limit(config)
     applied.host_statistics = (applied.host_statistics or {}) if SwitchSettings.enable_statistics(config) else None

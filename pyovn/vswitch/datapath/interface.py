@@ -147,6 +147,10 @@ class Datapath(Protocol):
         """Whether the datapath supports `Recirc.choice`."""
 
     @property
+    def keeps_idle_megaflows(self) -> bool:
+        """Whether idle megaflows cost so little that they stay for long, unless `max-idle` is set (`idle.py`)."""
+
+    @property
     def first_id(self) -> int:
         """The base of this process's recirculation ids and userdata, which are `first_id` plus 1 to 2**24 - 1.
 

@@ -14,13 +14,14 @@ from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.vswitch.datapath.actions import ids_in
 from pyovn.vswitch.datapath.counters import credit_all, credit_flows, settle
+from pyovn.vswitch.datapath.idle import is_expired, remove_idle
 from pyovn.vswitch.datapath.megaflow import Megaflow
-from pyovn.vswitch.datapath.revalidator import BATCH, credit, remove, revalidate
+from pyovn.vswitch.datapath.revalidator import BATCH, credit, revalidate
 from pyovn.vswitch.model.classifier import taken
 from pyovn.vswitch.model.ofproto import Ofproto, forget_id, has_few_megaflows
 
 ROUND_S, MEGAFLOWS_PER_S = 1.0, 5000
-"""The interval between rounds is `ROUND_S`, plus one second for every `MEGAFLOWS_PER_S` megaflows."""
+"""The interval between rounds is `ROUND_S`, plus one second for every `MEGAFLOWS_PER_S` megaflows that are not idle."""
 MAX_ROUND_S, MIN_LIMIT = 5.0, 10_000
 """If a round takes longer than `MAX_ROUND_S`, the megaflow limit is lowered, but not below `MIN_LIMIT`. It rises again after shorter
 rounds."""
@@ -29,7 +30,6 @@ SPARE_IDS = 10_000
 paused.
 """
 
-EXPIRED = counter("megaflow_expired")
 LIMIT_GREW, LIMIT_SCALED = counter("upcall_flow_limit_grew"), counter("upcall_flow_limit_scaled")
 
 
@@ -90,9 +90,10 @@ def in_effect(ofproto: Ofproto, now: float) -> Iterator[Megaflow | None]:
     If there are few, their counters are updated first, and expired megaflows are omitted.
     """
     refresh_if_cheap(ofproto, now)
-    every, oldest = ofproto.changes.every, now - ofproto.rounds.max_idle_s if has_few_megaflows(ofproto) else -NEVER
+    every, is_counted = ofproto.changes.every, has_few_megaflows(ofproto)
     for megaflow in taken(list(every)):
-        yield megaflow if megaflow in every and megaflow.used >= oldest and not megaflow.point.is_packet_out else None
+        is_omitted = megaflow not in every or megaflow.point.is_packet_out or (is_counted and is_expired(ofproto, megaflow, now))
+        yield None if is_omitted else megaflow
 
 
 def _round(ofproto: Ofproto, now: float) -> Steps:
@@ -101,7 +102,7 @@ def _round(ofproto: Ofproto, now: float) -> Steps:
     if rounds.requested >= rounds.number:
         yield from _credit_flows(ofproto)
         rounds.counted, rounds.counted_at = rounds.number, now
-    yield from _remove_idle(ofproto, now)
+    yield from remove_idle(ofproto, now)
     yield from _forget_ids(ofproto)
 
 
@@ -123,27 +124,11 @@ def _credit_flows(ofproto: Ofproto) -> Steps:
         yield
 
 
-def _remove_idle(ofproto: Ofproto, now: float) -> Steps:
-    rounds, every = ofproto.rounds, ofproto.changes.every
-    # When the megaflow table is nearly full, expire idle megaflows sooner on the ports that hold at least an average share of it.
-    is_full = 4 * len(every) >= 3 * rounds.limit
-    crowding = {port for port, count in rounds.by_port.items() if is_full and count * len(rounds.by_port) >= len(every)}
-    oldest, oldest_crowding = now - rounds.max_idle_s, now - min(rounds.max_idle_s, ROUND_S)
-    left = list(every)
-    while left:
-        idle = [each for each in left[-BATCH:] if each.used < (oldest_crowding if each.origin in crowding else oldest) and each in every]
-        del left[-BATCH:]
-        if idle:
-            EXPIRED.count += len(idle)
-            remove(ofproto, idle)
-        yield
-
-
 def _end_round(ofproto: Ofproto, now: float) -> None:
     rounds, megaflows = ofproto.rounds, len(ofproto.changes.every)
     rounds.steps, rounds.ended, rounds.duration_s, rounds.new_megaflows = None, now, max(0.0, now - rounds.began), None
     rounds.most, rounds.average = max(rounds.most, megaflows), (rounds.average + megaflows) // 2
-    rounds.interval_s = ROUND_S + megaflows / MEGAFLOWS_PER_S
+    rounds.interval_s = ROUND_S + max(0, megaflows - rounds.idle_count) / MEGAFLOWS_PER_S
     rounds.at = now + rounds.interval_s if megaflows else NEVER
     if rounds.requested > rounds.counted:
         rounds.schedule(now + min(rounds.duration_s, MAX_ROUND_S))

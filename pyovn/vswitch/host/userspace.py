@@ -48,6 +48,7 @@ class UserspaceProvider:
     def __init__(self, context: ProviderContext, leftovers: Leftovers) -> None:
         self._loop, self._switch, self._intake, self._lose, *_ = context
         self.datapath = context.switch.userspace
+        self.datapath.keeps_idle_megaflows = True
         self._devices, self._tunnels = HostDevices(context, self._shield), TunnelSockets()
         self._taken: set[int] = set()
         """The tunnel UDP ports that could not be opened, and are retried."""

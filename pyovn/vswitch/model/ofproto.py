@@ -69,6 +69,12 @@ class Rounds:
     removal: Iterator[Megaflow | None] | None = None
     """Likewise for the deletion of obsolete megaflows."""
     max_idle_s: float = 10.0
+    """A megaflow is idle if it is unused for this long."""
+    is_max_idle_set: bool = False
+    idle_before: float = -NEVER
+    """The megaflows whose last packet came before this time were idle in the last round."""
+    idle_count: int = 0
+    """The number of idle megaflows that the last round has kept."""
     flow_limit: int = 200_000
     """The configured `other_config:flow-limit`."""
     bearable: int = 1 << 32

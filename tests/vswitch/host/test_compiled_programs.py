@@ -9,6 +9,7 @@ import pytest
 
 import pyovn
 from pyovn.ebpf.compiler import compile_program
+from pyovn.runtime.process.forked import result_of
 from pyovn.vswitch.datapath.ebpf import compiled_programs
 from pyovn.vswitch.datapath.ebpf.compiled_programs import compiled
 from pyovn.vswitch.datapath.ebpf.program.programs import receive
@@ -19,7 +20,7 @@ from pyovn.vswitch.datapath.ebpf.program.upkeep import upkeep
 @pytest.fixture
 def compilations(monkeypatch):
     calls = []
-    monkeypatch.setattr(compiled_programs, "compile_program", lambda *given: calls.append(given) or compile_program(*given))
+    monkeypatch.setattr(compiled_programs, "result_of", lambda *given: calls.append(given) or result_of(*given))
     return calls
 
 

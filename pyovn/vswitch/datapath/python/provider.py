@@ -41,6 +41,8 @@ class UserspaceDatapath(DatapathState):
     description: str = "Python"
     follows_tracker: bool = True
     chooses_buckets: bool = False
+    keeps_idle_megaflows: bool = False
+    """Set only with real devices, because tests with dummy devices expect Open vSwitch's expiry."""
     first_id: int = 0
     udp_ports: Counter[int] = field(default_factory=Counter)
     """The number of tunnels, keyed by UDP port."""

@@ -1,0 +1,101 @@
+"""Decides how long megaflows stay without packets.
+
+A megaflow is *idle* after `max-idle`, and Open vSwitch then removes it. But health checks, metrics scrapes and cron jobs repeat their
+connections later, and would miss each time. So unless `max-idle` is set, some datapaths keep a bounded number of idle megaflows. A
+change deletes those that it affects, without translating them (`revalidator.py`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from pyovn.core.coverage import counter
+from pyovn.vswitch.datapath.megaflow import LearnAddress, Megaflow
+from pyovn.vswitch.datapath.revalidator import BATCH, is_worth_keeping, remove
+from pyovn.vswitch.model.ofproto import Ofproto
+from pyovn.vswitch.model.port import BridgePort
+
+KEPT_S, MAX_KEPT = 600.0, 10_000
+"""Idle megaflows stay until they are unused for `KEPT_S`. `MAX_KEPT` of them take about 55 MB."""
+CROWDED_S = 1.0
+"""When the table is nearly full, the ports that hold at least an average share of it lose the megaflows that are unused for this long."""
+_SCANNED_AT_ONCE: Final = 256
+
+EXPIRED, EVICTED = counter("megaflow_expired"), counter("megaflow_idle_evicted")
+
+
+def is_expired(ofproto: Ofproto, megaflow: Megaflow, now: float) -> bool:
+    """Whether a megaflow has been unused for too long."""
+    rounds = ofproto.rounds
+    if megaflow.used >= now - rounds.max_idle_s:
+        return False
+    return rounds.is_max_idle_set or not ofproto.datapath.keeps_idle_megaflows or megaflow.used < now - KEPT_S or not _may_wait(megaflow)
+
+
+def _may_wait(megaflow: Megaflow) -> bool:
+    """Whether it does no harm if the next packet of an idle megaflow causes no miss.
+
+    The datapath's packets repeat a `learn` action only at the next round, and the learned flow may have expired meanwhile. An expired
+    Ethernet address is no problem, because it deletes the megaflows that have learned it.
+    """
+    for learning in megaflow.learning:
+        if not isinstance(learning, LearnAddress) or learning.hold:
+            return False
+    return not megaflow.is_slow and is_worth_keeping(megaflow)
+
+
+def remove_idle(ofproto: Ofproto, now: float) -> Iterator[None]:
+    """Remove the expired megaflows, and the idle ones beyond their limit. Call this after reading the counters."""
+    rounds, every = ofproto.rounds, ofproto.changes.every
+    is_full = 4 * len(every) >= 3 * rounds.limit
+    crowding = {port for port, count in rounds.by_port.items() if is_full and count * len(rounds.by_port) >= len(every)}
+    rounds.idle_before = now - rounds.max_idle_s
+    left = list(every)
+    kept: list[Megaflow] = []
+    while left:
+        expired: list[Megaflow] = []
+        for _ in range(min(_SCANNED_AT_ONCE, len(left))):
+            megaflow = left.pop()
+            if is_expired(ofproto, megaflow, now) or (megaflow.origin in crowding and megaflow.used < now - CROWDED_S):
+                expired.append(megaflow)
+                if len(expired) == BATCH:
+                    break
+            elif megaflow.used < rounds.idle_before:
+                kept.append(megaflow)
+        EXPIRED.count += _remove_if_present(ofproto, expired)
+        yield None
+    excess = _excess(kept, min(MAX_KEPT, rounds.limit // 4))
+    rounds.idle_count = len(kept) - len(excess)
+    for at in range(0, len(excess), BATCH):
+        EVICTED.count += _remove_if_present(ofproto, excess[at : at + BATCH])
+        yield None
+
+
+def _remove_if_present(ofproto: Ofproto, megaflows: list[Megaflow]) -> int:
+    present = [megaflow for megaflow in megaflows if megaflow in ofproto.changes.every]
+    if present:
+        remove(ofproto, present)
+    return len(present)
+
+
+def _excess(idle: list[Megaflow], limit: int) -> list[Megaflow]:
+    """The oldest megaflows of the ports that have more than their share of the limit. The shares are equal, and a port passes on the
+    part that it does not need. So one guest's scan cannot evict the megaflows of the others.
+    """
+    if len(idle) <= limit:
+        return []
+    by_port: dict[BridgePort | None, list[Megaflow]] = {}
+    for megaflow in idle:
+        by_port.setdefault(megaflow.origin, []).append(megaflow)
+    excess: list[Megaflow] = []
+    for position, own in enumerate(sorted(by_port.values(), key=len)):
+        share = min(len(own), limit // (len(by_port) - position))
+        limit -= share
+        if share < len(own):
+            excess += sorted(own, key=_last_use)[: len(own) - share]
+    return excess
+
+
+def _last_use(megaflow: Megaflow) -> float:
+    return megaflow.used
