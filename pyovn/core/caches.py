@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import lru_cache
-from typing import Any, TypeVar, cast
+import sys
 
-F = TypeVar("F", bound=Callable[..., Any])
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any, TypeVar
+
+    F = TypeVar("F", bound=Callable[..., Any])
 
 MIN_REMOVED = 5000
 
@@ -17,11 +20,37 @@ def clearable_cache(size: int) -> Callable[[F], F]:
     """Like `lru_cache`, but `clear_caches` also empties the cache."""
 
     def decorate(function: F) -> F:
-        cached = lru_cache(size)(function)
+        from functools import lru_cache
+
+        cached: Any = lru_cache(size)(function)
         _clearers.append(cached.cache_clear)
-        return cast("F", cached)
+        return cached  # type: ignore[no-any-return]
 
     return decorate
+
+
+def text_cache(size: int) -> Callable[[F], F]:
+    """Like `lru_cache`, for a function of one text that command-line tools use too. They run without `site`, and importing `functools`
+    would add a quarter to their run time. So they get a dictionary, which lasts only as long as the command.
+    """
+
+    def decorate(function: F) -> F:
+        if "site" not in sys.modules:
+            return _Results(function).__getitem__  # type: ignore[return-value]
+        from functools import lru_cache
+
+        return lru_cache(size)(function)  # type: ignore[return-value]
+
+    return decorate
+
+
+class _Results(dict[str, object]):
+    def __init__(self, function: Callable[[str], object]) -> None:
+        self._function = function
+
+    def __missing__(self, text: str) -> object:
+        self[text] = result = self._function(text)
+        return result
 
 
 def clearable_dict() -> dict[Any, Any]:

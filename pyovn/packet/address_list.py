@@ -7,8 +7,7 @@ rest.
 
 from __future__ import annotations
 
-from functools import lru_cache
-
+from pyovn.core.caches import text_cache
 from pyovn.core.number import whole_number
 from pyovn.core.value import Value
 from pyovn.packet.address import format_ipv4, format_ipv6, parse_ipv4, parse_ipv6, parse_mac
@@ -89,7 +88,7 @@ def _without_leading_zeros(word: str) -> str:
     return "/".join(".".join(number.lstrip("0") or number[:1] for number in part.split(".")) for part in word.split("/"))
 
 
-@lru_cache(maxsize=4096)
+@text_cache(4096)
 def parse_address_list(text: str) -> AddressList | None:
     """Parse `MAC [IP[/LENGTH]…]`; None unless it begins with a MAC address.
 

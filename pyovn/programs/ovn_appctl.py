@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-import os
 import sys
 
 from pyovn.programs.client.ending import end, entry_point
+from pyovn.programs.client.environment import environment
 from pyovn.programs.ovs_appctl import run
 
 
 @entry_point
 def main() -> None:
-    end(run("ovn-appctl", sys.argv[1:], os.environ))
+    end(run("ovn-appctl", sys.argv[1:], environment()))
 
 
 if __name__ == "__main__":

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import os
 import sys
 
 from pyovn.programs.client.appctl import AppctlError, ask, default_target, known_options, shown, socket_of
 from pyovn.programs.client.ending import end, entry_point
+from pyovn.programs.client.environment import environment
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -35,7 +35,7 @@ Other options:
 
 @entry_point
 def main() -> NoReturn:
-    end(run("ovs-appctl", sys.argv[1:], os.environ))
+    end(run("ovs-appctl", sys.argv[1:], environment()))
 
 
 def run(name: str, arguments: Sequence[str], env: Mapping[str, str]) -> int:

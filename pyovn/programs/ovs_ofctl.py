@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gc
-import os
 import sys
 
 from pyovn.cli.client import CommandError
@@ -12,6 +11,7 @@ from pyovn.cli.ofctl.options import OfctlOptions
 from pyovn.cli.ofctl.program import NAME, run
 from pyovn.cli.options import CLIENT_TLS, LOGGING
 from pyovn.programs.client.ending import end, entry_point
+from pyovn.programs.client.environment import DIRECTORY, REGULAR, environment, file_kind
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -37,14 +37,14 @@ class _Outside:
         return self._daemon
 
     def dial(self, switch: str, suffix: str) -> ByteStream:
-        from pyovn.core.paths import ovs_paths
+        from pyovn.core.paths import in_folder, ovs_paths
         from pyovn.programs.client.openflow_client import dial_switch
 
-        rundir = ovs_paths(os.environ).rundir
+        rundir = ovs_paths(environment()).rundir
         if switch.startswith("unix:") or ":" not in switch:
             name = switch.removeprefix("unix:")
-            files = (f"{rundir}/{name.rpartition('@')[2]}.{suffix}", os.path.join(rundir, name), name)
-            found = next((file for file in files if os.path.exists(file) and not os.path.isfile(file) and not os.path.isdir(file)), "")
+            files = (f"{rundir}/{name.rpartition('@')[2]}.{suffix}", in_folder(rundir, name), name)
+            found = next((file for file in files if file_kind(file) not in (None, REGULAR, DIRECTORY)), "")
             if not found:
                 raise CommandError(f"{switch} is not a bridge or a socket")
             switch = f"unix:{found}"
@@ -68,13 +68,17 @@ def main() -> None:
 
         end_after(int(options.values["timeout"]))
     world = OfctlWorld(
-        outside.dial, _read, os.path.isfile, sys.stdout.write, _complain, _now, lambda *line: outside.daemon().log(*line),
-        lambda watcher: outside.daemon().serve(watcher), sys.stdout.isatty(), os.environ.get("OVS_COLORS", ""),
+        outside.dial, _read, _is_file, sys.stdout.write, _complain, _now, lambda *line: outside.daemon().log(*line),
+        lambda watcher: outside.daemon().serve(watcher), sys.stdout.isatty(), environment().get("OVS_COLORS", ""),
     )  # fmt: skip
     try:
         end(run(sys.argv[1:], world))
     except KeyboardInterrupt:
         end(130)
+
+
+def _is_file(name: str) -> bool:
+    return file_kind(name) == REGULAR
 
 
 def _complain(text: str) -> None:

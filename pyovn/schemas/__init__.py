@@ -7,13 +7,12 @@ schema files are generated from these classes. The keys of map columns such as `
 
 from __future__ import annotations
 
-import importlib
-
 from pyovn import forward
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Mapping
+    from types import ModuleType
 
     from pyovn.ovsdb.data.schema import DatabaseSchema
     from pyovn.ovsdb.row import Table
@@ -32,6 +31,10 @@ MODULES = {
 """The module that declares each database."""
 
 
+def _module(name: str) -> ModuleType:
+    return __import__(f"{__name__}.{name}", fromlist=["__name__"])
+
+
 def classes_for(schema: DatabaseSchema) -> Mapping[str, type[Table]]:
     """The row classes of a database, keyed by table name. These are the classes declared in this package if `schema` equals the
     declared schema; otherwise they are created from `schema`.
@@ -40,7 +43,7 @@ def classes_for(schema: DatabaseSchema) -> Mapping[str, type[Table]]:
     from pyovn.ovsdb.row import schema_of, tables_for, tables_of
 
     if schema.name in MODULES:
-        module = importlib.import_module(f"{__name__}.{MODULES[schema.name]}")
+        module = _module(MODULES[schema.name])
         if canonical(schema_of(module)) == canonical(schema):
             return tables_of(module)
     return tables_for(schema)
@@ -50,7 +53,7 @@ def declared_schema(database: str) -> DatabaseSchema:
     """The schema of a database in this release."""
     from pyovn.ovsdb.row import schema_of
 
-    return schema_of(importlib.import_module(f"{__name__}.{MODULES[database]}"))
+    return schema_of(_module(MODULES[database]))
 
 
 def settings_for(database: str) -> dict[str, type[Settings]]:
@@ -59,7 +62,7 @@ def settings_for(database: str) -> dict[str, type[Settings]]:
     """
     from pyovn.schemas.setting import settings_of
 
-    return settings_of(importlib.import_module(f"{__name__}.{SETTINGS[database]}")) if database in SETTINGS else {}
+    return settings_of(_module(SETTINGS[database])) if database in SETTINGS else {}
 
 
 SETTINGS = {
@@ -90,7 +93,7 @@ def schema_of_file(path: str) -> DatabaseSchema | None:
     from pyovn.ovsdb.row import schema_of
 
     module = FILES.get(path.rpartition("/")[2])
-    return None if module is None else schema_of(importlib.import_module(f"{__name__}.{module}"))
+    return None if module is None else schema_of(_module(module))
 
 
 forward(

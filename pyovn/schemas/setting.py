@@ -13,20 +13,27 @@ An invalid value counts as not set; `Setting.fault` says what is wrong with it.
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Mapping
-from types import ModuleType
-from typing import ClassVar, Generic, TypeVar
-
 from pyovn.core.number import MAX_DIGITS
 
-T = TypeVar("T")
+# Commands that write a setting import this module, and `typing` or `re` would add half to their run time.
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+    from types import ModuleType
+    from typing import ClassVar, Generic, TypeVar
+
+    T = TypeVar("T")
+else:
+    T = None
+
+    class Generic:
+        def __class_getitem__(cls, item):
+            return cls
+
 
 COMPILER, AGENT, ZONES, SWITCH, CLIENT = "ovn-northd", "ovn-controller", "ovn-ic", "ovs-vswitchd", "ovn-nbctl"
 IPSEC = "ovs-monitor-ipsec"
 """The program names that a setting's `readers` can list."""
-
-_INTEGER = re.compile(r"[+-]?\d+", re.ASCII)
 
 
 class Setting(str, Generic[T]):
@@ -173,7 +180,8 @@ class Choice(Setting[str]):
 def whole(text: str) -> int | None:
     """A decimal number with an optional sign; None for other text."""
     text = text.strip()
-    return int(text) if _INTEGER.fullmatch(text) and len(text) <= MAX_DIGITS else None
+    digits = text[1:] if text.startswith(("+", "-")) else text
+    return int(text) if digits.isascii() and digits.isdigit() and len(text) <= MAX_DIGITS else None
 
 
 class Settings:

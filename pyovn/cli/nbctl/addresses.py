@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network, IPv6Address, IPv6Interface, IPv6Network, ip_address, ip_interface
 
 from pyovn.packet.address import parse_mac
-from pyovn.packet.address_list import parse_address_list
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -52,15 +50,6 @@ def normal_prefix(text: str) -> str | None:
 def prefix_text(network: IPv4Network | IPv6Network) -> str:
     """Format a prefix; a single address is written without a length."""
     return str(network.network_address) if network.prefixlen == network.max_prefixlen else str(network)
-
-
-@lru_cache(65536)
-def static_addresses(text: str) -> frozenset[str]:
-    """The IP addresses of an `addresses` element that begins with an Ethernet address. Cached, because each new address is compared with
-    those of all ports of the switch.
-    """
-    parsed = parse_address_list(text)
-    return frozenset(str((IPv4Address if ip.version == 4 else IPv6Address)(ip.number)) for ip in (parsed.ips if parsed else ()))
 
 
 def is_version_4(text: str) -> bool:

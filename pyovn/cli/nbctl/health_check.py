@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
-from pyovn.cli.nbctl.addresses import parse_address, static_addresses
+from pyovn.cli.nbctl.addresses import parse_address
 from pyovn.cli.nbctl.find import is_integer, port_of
+from pyovn.cli.nbctl.port import static_addresses
 from pyovn.ovsdb.data.types import is_uuid
 
 TYPE_CHECKING = False
@@ -68,7 +69,7 @@ def destination_port(protocol: str, words: list[str]) -> int | None:
 def check_address(nb: Rows, row: Row, port: str, wanted: tuple[str, str, int | None, str]) -> None:
     """Raise if the logical port does not have the monitored address, or already has this health check."""
     address = wanted[-1]
-    if address not in {ip for element in row["addresses"] for ip in static_addresses(element)}:
+    if parse_address(address) not in {parse_address(ip) for element in row["addresses"] for ip in static_addresses(element)}:
         raise CommandError(f"Address {address} not configured on port {port}.")
     for check in nb.rows(TABLE, row["health_checks"], "protocol", "src_ip", "port", "address"):
         if (check["protocol"], check["src_ip"], check["port"] or None, check["address"]) == wanted:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
 from pyovn.cli.nbctl.find import by_name_or_uuid, is_integer, map_text, owner, pairs, port_of, switch_of
+from pyovn.core.caches import text_cache
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -117,10 +118,19 @@ def check_address(address: str) -> None:
     )
 
 
+@text_cache(65536)
+def static_addresses(text: str) -> frozenset[str]:
+    """The IP addresses of an `addresses` element that begins with an Ethernet address. Cached, because each new address is compared with
+    those of all ports of the switch.
+    """
+    from pyovn.packet.address_list import parse_address_list
+
+    parsed = parse_address_list(text)
+    return frozenset(map(str, parsed.ips if parsed else ()))
+
+
 def check_unused(nb: Rows, switch: Row, port: Row, address: str) -> None:
     """Raise if another port of the switch has the IP address."""
-    from pyovn.cli.nbctl.addresses import static_addresses
-
     wanted = static_addresses(address)
     if not wanted:
         return

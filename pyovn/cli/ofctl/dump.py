@@ -8,7 +8,6 @@ from pyovn.openflow.fields import FIELDS
 from pyovn.openflow.match import meets
 from pyovn.openflow.message_registry import find_form
 from pyovn.openflow.messages.flow_stats import AggregateRequest, FlowStatsReply, FlowStatsRequest, format_flow_stats
-from pyovn.openflow.text.flow_dump import FlowPrinter
 from pyovn.openflow.text.flow_formats import ANY_FORMAT, NXM10, PLAIN, PLAIN10
 from pyovn.openflow.text.message_text import format_title, hex_dump
 
@@ -37,6 +36,8 @@ def _request(call: OfctlCall, kind: type[FlowSelection]) -> tuple[OpenFlowClient
 
 def dump_flows(call: OfctlCall) -> None:
     """`dump-flows SWITCH [FLOW]`: print flows with their statistics."""
+    from pyovn.openflow.text.flow_dump import FlowPrinter
+
     keys = [_sort_key(key or "priority", -1 if name == "rsort" else 1) for name, key in call.options.given if name in ("sort", "rsort")]
     client, request = _request(call, FlowStatsRequest)
     names, stats = call.shown_names, call.options.last_of("stats", "no-stats") != "no-stats"

@@ -1,11 +1,12 @@
 """A JSON-RPC client for command lines: one connection, one call at a time.
 
-It imports almost nothing (only the C parts of `os` and `socket`), because it determines how fast short commands start. OpenFlow clients
-also use `dial`, so the JSON modules are imported only when needed.
+It imports almost nothing (only the C parts of `os`, `signal` and `socket`), because it determines how fast short commands start.
+OpenFlow clients also use `dial`, so the JSON modules are imported only when needed.
 """
 
 from __future__ import annotations
 
+import _signal  # type: ignore[import-not-found]
 import posix
 from _socket import AF_UNIX, SOCK_STREAM, gaierror, socket
 
@@ -198,12 +199,10 @@ def _lost(error: OSError) -> ConnectError:
     return ConnectError(f"Protocol error: {reason.lower().replace('_', ' ')}" if reason else posix.strerror(error.errno or 0))
 
 
-def end_after(seconds: int) -> None:
-    """End this process by SIGALRM after this many seconds, as Open vSwitch's programs do."""
-    import signal
-
-    signal.signal(signal.SIGALRM, signal.SIG_DFL)
-    signal.alarm(seconds)
+def end_after(seconds: int, handler: Callable[[int, object], None] | None = None) -> None:
+    """End this process by SIGALRM after this many seconds, as Open vSwitch's programs do. A `handler` must end it instead."""
+    _signal.signal(_signal.SIGALRM, _signal.SIG_DFL if handler is None else handler)
+    _signal.alarm(seconds)
 
 
 def connect(remote: str, *, default_port: int = 6640, secure: Secure | None = None, timeout_s: float | None = None) -> BlockingClient:

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import codecs
 import gc
-import posix  # Importing `os` would add a tenth to the run time of a short command.
 import sys
 
 from pyovn.cli.client import CommandError
 from pyovn.programs.client.ending import end
+from pyovn.programs.client.environment import SOCKET, environment, file_kind
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -22,7 +22,6 @@ if TYPE_CHECKING:
 MAX_COMPLETION_S = 3
 MAX_FILE_BYTES = 4 << 20
 """The size limit for a `pyovn check` file: about 100,000 lines."""
-_S_IFMT, _S_IFSOCK = 0o170000, 0o140000
 
 
 def connect(target: Target) -> Client:
@@ -36,10 +35,8 @@ def connect(target: Target) -> Client:
 
 def _is_file(remotes: str) -> bool:
     """Whether this names a file or pipe, even a missing one, rather than servers."""
-    try:
-        return posix.stat(remotes).st_mode & _S_IFMT != _S_IFSOCK
-    except (OSError, ValueError):
-        return bool(remotes) and ":" not in remotes
+    kind = file_kind(remotes)
+    return bool(remotes) and ":" not in remotes if kind is None else kind != SOCKET
 
 
 def _read(target: Target) -> Client:
@@ -97,8 +94,7 @@ def run_as_process(program: Program) -> NoReturn:
     """Run a ctl program on the arguments of this process, and end it."""
     # Objects live as long as the command, so garbage collection would only cost time.
     gc.disable()
-    words, encoding = sys.argv[1:], sys.getfilesystemencoding()
-    env = {name.decode(encoding, "surrogateescape"): value.decode(encoding, "surrogateescape") for name, value in posix.environ.items()}
+    words, env = sys.argv[1:], environment()
     if words[:1] == ["--complete"]:
         end(complete(program, words[1:], env))
     if concerns(program, words, env):

@@ -7,7 +7,7 @@ import time
 
 from pyovn.cli import operations as ops
 from pyovn.cli.client import ServerError, Target, TimedOut, Unreachable
-from pyovn.programs.client.blocking import TIMED_OUT, BlockingClient, CallError, ConnectError, connect
+from pyovn.programs.client.blocking import TIMED_OUT, BlockingClient, CallError, ConnectError, connect, end_after
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -197,11 +197,8 @@ def _is_cut_off(rows: list[Any]) -> bool:
 
 
 def limit(seconds: int) -> None:
-    """End this process by SIGALRM after this many seconds."""
-    import signal
-
-    signal.signal(signal.SIGALRM, _alarm)
-    signal.alarm(seconds)
+    """End this process by SIGALRM after this many seconds, with a message."""
+    end_after(seconds, _alarm)
 
 
 def _alarm(number: int, _frame: object) -> None:
