@@ -2,6 +2,7 @@
 
     python bench/busy_host.py [--vms 100] [--clients 10000] [--seconds 30] [--provider-ports 300] [--rounds 1]
                               [--of ours|reference] [--kernel] [--json]
+    python bench/busy_host.py --kernel --vms 240 --connections 2000     # instead: TCP connections that repeat, and idle megaflows
 
 The host has VMs of 20 tenants, each with a router, a security group, floating IPs and a load balancer, on one provider network. It is
 the gateway, with BFD to two standby hosts. All other programs are ours in both runs.
@@ -31,6 +32,7 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 from host import OURS
+from hypervisor.connections import repeated_connections
 from hypervisor.network import TENANTS, Packets, between_vms, from_clients, provider_port, vm_commands
 from hypervisor.site import BATCH, Site, running
 from reference import resident_megabytes
@@ -191,6 +193,8 @@ def results(programs: Path, asked: argparse.Namespace) -> dict[str, float]:
     if asked.kernel and ctypes.CDLL(None).unshare(CLONE_NEWNET):
         raise SystemExit("--kernel needs root")
     with TemporaryDirectory(prefix="busy") as work, running(Path(work), programs, asked.vms, is_dummy=not asked.kernel) as site:
+        if asked.connections:
+            return repeated_connections(site, asked.vms, asked.connections)
         figures = first_packets(site, asked) | unrelated_port(site)
         figures |= steady_state(site, asked) if asked.seconds else {}
         figures |= provider_ports(site, asked.provider_ports) if asked.provider_ports else {}
@@ -211,7 +215,7 @@ def table(found: dict[str, list[dict[str, float]]]) -> Iterator[str]:
 def main() -> None:
     """Measure each ovs-vswitchd, and print a table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    for name, default in (("vms", 100), ("clients", 10_000), ("seconds", 30), ("provider-ports", 300), ("rounds", 1)):
+    for name, default in (("vms", 100), ("clients", 10_000), ("seconds", 30), ("provider-ports", 300), ("rounds", 1), ("connections", 0)):
         parser.add_argument(f"--{name}", type=int, default=default)
     parser.add_argument("--of", choices=("ours", "reference"))
     parser.add_argument("--kernel", action="store_true")

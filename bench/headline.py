@@ -70,6 +70,29 @@ TABLES = {
             "CPU for a single miss, µs": "A miss that comes alone (µs of CPU)",
         },
     ),
+    "repeated": Table(
+        "busy_host.py --kernel",
+        ("--vms 240 --connections 2000", "--vms 80 --connections 20"),
+        "{column}|0|{row}",
+        DAEMONS,
+        {
+            "delay of a first handshake, ms": "Delay of a first handshake (ms)",
+            "misses when they repeat after a minute": "Misses when the connections repeat after a minute",
+            "connections every 30 s: CPU, s a minute": "They repeat every 30 seconds (s of CPU a minute)",
+            "a rule for all traffic: CPU, ms": "A new rule while their megaflows are idle (ms of CPU)",
+        },
+    ),
+    "idle-host": Table(
+        "idle_host.py",
+        ("", ""),
+        "{column}|0|{row}",
+        DAEMONS,
+        {
+            "processes, MB": "Processes (MB)",
+            "eBPF maps, MB": "eBPF maps, with 24 GB of memory (MB)",
+            "ovs-vsctl get, million": "`ovs-vsctl get`, without Python's start (million instructions)",
+        },
+    ),
     "cloud": Table(
         "cloud.py --only hosts",
         ("--hosts 10 1000", "--hosts 1 10"),

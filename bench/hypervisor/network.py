@@ -9,7 +9,8 @@ and sends the Geneve packets that it would send.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 from ipaddress import ip_address
 from random import Random
 from struct import pack
@@ -118,19 +119,25 @@ def between_vms(vms: int, port: int, keys: TunnelKeys) -> Packets:
             packets.append((f"vm{vm}", datagram(own[0], router, (own[1], f"172.30.0.{tenant + 1}"), (port, 80))))
         for peer in range(tenant, vms, TENANTS):
             if peer != vm and not (is_remote(vm) and is_remote(peer)):
-                packets += [_to_vm(vm, peer, family, port, keys) for family in (1, 2)]
+                packets += [_to_vm(vm, peer, family, partial(datagram, ports=(port, 5000)), keys) for family in (1, 2)]
     return packets
 
 
-def _to_vm(vm: int, peer: int, family: int, port: int, keys: TunnelKeys) -> tuple[str, bytes]:
+def segment_to_vm(vm: int, peer: int, header: tuple[int, int, int, int, int], keys: TunnelKeys) -> tuple[str, bytes]:
+    """An empty TCP segment over IPv4. `header` has its ports, its sequence and acknowledgment numbers, and its flags."""
+    return _to_vm(vm, peer, 1, partial(_segment, header=header), keys)
+
+
+def _to_vm(vm: int, peer: int, family: int, frame: Callable[[str, str, tuple[str, str]], bytes], keys: TunnelKeys) -> tuple[str, bytes]:
+    """`frame` makes a frame from its source and destination MAC addresses and its IP addresses."""
     (tenant, network, _), peer_network = _place(vm), _place(peer)[1]
     own, other = _addresses(*_place(vm)), _addresses(*_place(peer))
-    ends, ports = (own[family], other[family]), (port, 5000)
+    ends = own[family], other[family]
     if not is_remote(vm):
-        return f"vm{vm}", datagram(own[0], other[0] if peer_network == network else _addresses(tenant, network, 1)[0], ends, ports)
+        return f"vm{vm}", frame(own[0], other[0] if peer_network == network else _addresses(tenant, network, 1)[0], ends)
     if peer_network == network:
-        return _tunnelled(keys[f"vm{vm}"], keys[f"vm{peer}"], datagram(own[0], other[0], ends, ports))
-    routed = datagram(_addresses(tenant, peer_network, 1)[0], other[0], ends, ports)
+        return _tunnelled(keys[f"vm{vm}"], keys[f"vm{peer}"], frame(own[0], other[0], ends))
+    routed = frame(_addresses(tenant, peer_network, 1)[0], other[0], ends)
     return _tunnelled(keys[f"from-net{tenant}-{peer_network}"], keys[f"vm{peer}"], routed)
 
 
@@ -171,5 +178,16 @@ def datagram(source_mac: str, target_mac: str, ends: tuple[str, str], ports: tup
     udp = udp[:6] + pack(">H", checksum(addresses + pack(">HH", 17, len(udp)) + udp) or 0xFFFF) + udp[8:]
     if len(addresses) > 8:
         return macs + pack(">HIHBB", 0x86DD, 6 << 28, len(udp), 17, 64) + addresses + udp
-    header = pack(">BBHIBBH", 0x45, 0, 20 + len(udp), 0, 64, 17, 0) + addresses
-    return macs + b"\x08\x00" + header[:10] + pack(">H", checksum(header)) + addresses + udp
+    return _ipv4_frame(macs, addresses, 17, udp)
+
+
+def _segment(source_mac: str, target_mac: str, ends: tuple[str, str], header: tuple[int, int, int, int, int]) -> bytes:
+    macs, addresses = bytes.fromhex((target_mac + source_mac).replace(":", "")), b"".join(ip_address(end).packed for end in ends)
+    tcp = pack(">HHIIBBHHH", *header[:4], 0x50, header[4], 60000, 0, 0)
+    tcp = tcp[:16] + pack(">H", checksum(addresses + pack(">HH", 6, len(tcp)) + tcp)) + tcp[18:]
+    return _ipv4_frame(macs, addresses, 6, tcp)
+
+
+def _ipv4_frame(macs: bytes, addresses: bytes, protocol: int, payload: bytes) -> bytes:
+    header = pack(">BBHIBBH", 0x45, 0, 20 + len(payload), 0, 64, protocol, 0) + addresses
+    return macs + b"\x08\x00" + header[:10] + pack(">H", checksum(header)) + addresses + payload

@@ -31,7 +31,8 @@ class Site:
 
     def __init__(self, work: Path, programs: Path, stack: ExitStack, *, is_dummy: bool) -> None:
         self._programs, self._is_dummy, self._stack = programs, is_dummy, stack
-        self._is_userspace = not is_dummy and programs != OURS and not Path("/sys/module/openvswitch").exists()
+        self.is_ours = programs == OURS
+        self._is_userspace = not is_dummy and not self.is_ours and not Path("/sys/module/openvswitch").exists()
         """Whether the switch is Open vSwitch with its userspace datapath on real devices."""
         self._sockets: dict[str, socket.socket] = {}
         self.central = Central(work / "central", OURS)
@@ -184,6 +185,10 @@ class Site:
             frames = [frame for _, frame in group]
             for start in range(0, len(frames), batch):
                 self._send_batch(port, frames[start : start + batch])
+
+    def send_now(self, port: str, frame: bytes) -> None:
+        """Inject a frame into a real device, without waiting."""
+        self._sockets[port].send(frame)
 
     def _send_batch(self, port: str, frames: list[bytes]) -> None:
         if not self._is_dummy:
