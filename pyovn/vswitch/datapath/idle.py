@@ -55,12 +55,11 @@ def remove_idle(ofproto: Ofproto, now: float) -> Iterator[None]:
     kept: list[Megaflow] = []
     while left:
         expired: list[Megaflow] = []
-        for _ in range(min(_SCANNED_AT_ONCE, len(left))):
+        pause_at = max(0, len(left) - _SCANNED_AT_ONCE)
+        while len(left) > pause_at and len(expired) < BATCH:
             megaflow = left.pop()
             if is_expired(ofproto, megaflow, now) or (megaflow.origin in crowding and megaflow.used < now - CROWDED_S):
                 expired.append(megaflow)
-                if len(expired) == BATCH:
-                    break
             elif megaflow.used < rounds.idle_before:
                 kept.append(megaflow)
         EXPIRED.count += _remove_if_present(ofproto, expired)

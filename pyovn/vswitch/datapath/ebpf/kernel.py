@@ -106,8 +106,9 @@ class Kernel:
         for name in list(inherited):
             if not name.startswith(prefix) or self.has_new_table:
                 os.close(inherited.pop(name).descriptor)
-        lengths = {CONNECTIONS: slots, CONNECTION_INDEX: buckets_for(slots), SOURCE_INDEX: source_buckets_for(slots)}
-        return Maps(prefix, inherited, {**_flow_lengths(flow_slots), **lengths})
+        lengths = _flow_lengths(flow_slots)
+        lengths |= {CONNECTIONS: slots, CONNECTION_INDEX: buckets_for(slots), SOURCE_INDEX: source_buckets_for(slots)}
+        return Maps(prefix, inherited, lengths)
 
     def _load(self, image: Image) -> int:
         self.maps.array(SHAPE)[0] = Shape(self.maps.array(FLOWS).length, self.maps.array(FLOW_INDEX).length)
