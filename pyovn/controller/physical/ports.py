@@ -162,7 +162,7 @@ def plug_of(db: Engine, ref: str) -> Plug | None:
     parent = parent_name(row)
     interface = interface_of(db, parent or row.logical_port)
     number = ofport(db, interface) if interface else None
-    return Plug(number, row.tag, bool(parent)) if number else None
+    return Plug(number, row.tag if parent else None, bool(parent)) if number else None
 
 
 def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
