@@ -32,6 +32,7 @@ from pyovn.controller.host.settings import (
     shares_tunnels,
 )
 from pyovn.controller.network import foreign_version, is_encrypted
+from pyovn.controller.physical.ports import localnet_of
 from pyovn.controller.routing import PARTS, is_contested
 from pyovn.logical.hosts import TUNNEL_TYPES, listed
 from pyovn.logical.version import INTERNAL_VERSION
@@ -190,7 +191,8 @@ def _of_port(db: Engine, ref: str) -> Iterator[Problem]:
     if not network:
         fact = f"{row.type} port '{row.logical_port}' has no network name."
         yield Problem("patch", logging.ERROR, fact, _port_option(row.logical_port, "network_name=NETWORK"))
-    elif bridge_of(db, network) is None:
+    elif bridge_of(db, network) is None and not (row.type == "localnet" and localnet_of(db, row.datapath)):
+        # A host needs only one segment of a switch that has several.
         # Report only an l2gateway port as an error, because it is assigned to this host. A localnet port need not be mapped on every
         # host.
         level = logging.INFO if row.type == "localnet" else logging.ERROR

@@ -21,6 +21,7 @@ from pyovn.catalogue.reports import decode
 from pyovn.catalogue.tunnels import families, large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
 from pyovn.logical.hosts import listed, parse_bridge_mappings
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
+from pyovn.northd import topology
 from pyovn.northd.flow import Problem, nbctl
 from pyovn.packet.address_list import canonical_ip, is_loopback, is_unicast
 from pyovn.query import Engine, index, query, some
@@ -212,9 +213,13 @@ def physical(db: Engine, ref: str) -> Iterator[Problem]:
         meant = _near(network, _NETWORKS(db, ""))
         fact = f'options:network_name: no host maps the network "{network}" to a bridge'
         remedy = f"ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings={quote(network)}:BRIDGE"
-        if meant:
+        switch = topology.switch_of(db, ref)
+        segments = (db.get(LogicalSwitchPort, each) for each in topology.ports_of_type(db, switch, "localnet")) if switch else ()
+        mapped = {name for each in segments if each and _NETWORKS(db, name := SwitchPortOptions.network_name(each.options))}
+        if meant and meant not in mapped:
             fact, remedy = f"{fact}; did you mean {meant}?", nbctl("set", PORT, row.name, f"options:network_name={meant}")
-        yield Problem(PORT, row.name, fact, remedy)
+        # A switch with several segments may have one without hosts.
+        yield Problem(PORT, row.name, fact, remedy, is_idle=bool(mapped))
 
 
 def physical_networks(db: Engine) -> set[str]:
