@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from difflib import get_close_matches
 from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of
@@ -70,18 +71,22 @@ def unmapped(host: Host, localnets: Mapping[str, str], hosts: Sequence[Host]) ->
     ((network, port),) = localnets.items()
     sentence = f"{host.title} maps no bridge to the physical network {network or '(none is named)'} of {port}"
     usual = next((other.mappings[network] for other in hosts if network in other.mappings), "")
-    if not usual and len(mapped) == 1:
+    meant = list(mapped) if len(mapped) == 1 else get_close_matches(network, mapped, 1, 0.8)
+    if not usual and (meant or not network):
         # No host knows that network, so the port's `network_name` is probably wrong.
-        (name,) = mapped
-        fix = northbound_fix("set", "Logical_Switch_Port", port, f"options:network_name={name}")
-        return evidence_of(Kind.BRIDGE_MAPPING, f"{sentence}, only to {name}", Row("Logical_Switch_Port", port, "options"), fix)
+        fix = northbound_fix("set", "Logical_Switch_Port", port, f"options:network_name={meant[0] if meant else 'NETWORK'}")
+        sentence += f", only to {some_of(sorted(mapped))}" if mapped else ""
+        return evidence_of(Kind.BRIDGE_MAPPING, sentence, Row("Logical_Switch_Port", port, "options"), fix)
     # A bridge that is already mapped would join two physical networks.
     bridge = usual if usual and usual not in mapped.values() else "BRIDGE"
     return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}))
 
 
-def missing_bridge(host: Host, network: str) -> Evidence:
+def missing_bridge(host: Host, network: str, existing: Iterable[str] = ()) -> Evidence:
+    """The fault of a mapping to a bridge that does not exist. It may be a misspelling of one of the `existing` names."""
     bridge = host.mappings[network]
     fix = Fix(("ovs-vsctl", "add-br", bridge, "--", "add-port", bridge, "DEVICE"), host.title)
+    for meant in get_close_matches(bridge, set(existing) - set(host.mappings.values()), 1, 0.8):
+        fix = mapping_fix(host.title, host.mappings | {network: meant})
     sentence = f"{host.title} has no bridge {bridge} for the physical network {network}"
     return evidence_of(Kind.MISSING_BRIDGE, sentence, host.column("other_config"), fix)

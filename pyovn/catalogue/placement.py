@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from difflib import SequenceMatcher
 from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Row, evidence_of
@@ -51,7 +52,8 @@ class Gateway(NamedTuple):
 def without_host(gateways: Sequence[Gateway], wanted: Sequence[str], hosts: Sequence[Host]) -> Evidence:
     """One fault for all gateways that are assigned to the `wanted` hosts. The fix is for the first one."""
     column, record, _ = gateways[0]
-    other = min((host.name for host in hosts if runs_controller(host) and host.name not in wanted), default="HOST")
+    others = sorted(host.name for host in hosts if runs_controller(host) and host.name not in wanted)
+    other = max(others, key=lambda name: max((SequenceMatcher(None, name, each).ratio() for each in wanted), default=0), default="HOST")
     subject = f"no host is the gateway of {column.name}: it is assigned to"
     if column.table == "Logical_Router":
         subject = f"gateway router {column.name} is assigned to host"

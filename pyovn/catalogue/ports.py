@@ -13,6 +13,7 @@ from pyovn.catalogue.placement import is_registered
 from pyovn.logical.port_security import allows_source, entries_in_effect
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.packet.address_list import parse_address_lists
+from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
@@ -133,6 +134,23 @@ def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], m
     also = ("--", "lsp-set-port-security", port.name, *_with_mac(security, listed[0], new)) if security else ()
     fix = northbound_fix("lsp-set-addresses", port.name, *_with_mac(addresses, listed[0], new), *also)
     return port.fault(Kind.MAC_ADDRESS, f"has the MAC address {old}, but its VM has {new}", "addresses", fix)
+
+
+def port_with_mac(bindings: Iterable[sb.PortBinding], mac: int | None) -> str:
+    """The name of the port among these that has a MAC address; empty if there is none."""
+    for row in bindings:
+        if any(parsed.mac == mac for parsed in parse_address_lists(row.mac)):
+            return row.logical_port
+    return ""
+
+
+def foreign_interface(port: str, device: str, owner: str) -> Evidence:
+    """The fault of an interface that names one port, but has the MAC address of the unbound port `owner`. To change the port's
+    address instead would cut off its real VM.
+    """
+    sentence = f"interface {device} has the iface-id {port}, but its VM has the MAC address of {owner}"
+    fix = interface_fix(device, {InterfaceIds.iface_id: owner})
+    return evidence_of(Kind.MAC_ADDRESS, sentence, Row("Interface", device, "external_ids"), fix)
 
 
 def _with_mac(entries: Iterable[str], old: int, new: str) -> list[str]:

@@ -17,10 +17,10 @@ def missing_localnet(switch: Row, record: str, networks: Collection[str]) -> Evi
     return evidence_of(Kind.MISSING_LOCALNET, f"switch {switch.name} has no port to a physical network", switch, fix)
 
 
-def without_transit_gateway(port: str) -> Evidence:
+def without_transit_gateway(port: str, host: str = "HOST") -> Evidence:
     """The fault of a distributed router's port on a transit switch of ovn-ic, which can announce only a gateway's host."""
     sentence = f"{port} has no gateway chassis, so other availability zones cannot send to it"
-    return _needing_gateway(Kind.TRANSIT_GATEWAY, sentence, port)
+    return _needing_gateway(Kind.TRANSIT_GATEWAY, sentence, port, host)
 
 
 def bfd_without_host(port: str, peer: str) -> Evidence:
@@ -29,6 +29,6 @@ def bfd_without_host(port: str, peer: str) -> Evidence:
     return _needing_gateway(Kind.BFD_WITHOUT_HOST, sentence, port)
 
 
-def _needing_gateway(kind: Kind, sentence: str, port: str) -> Evidence:
+def _needing_gateway(kind: Kind, sentence: str, port: str, host: str = "HOST") -> Evidence:
     column = Row("Logical_Router_Port", port, "gateway_chassis")
-    return evidence_of(kind, sentence, column, northbound_fix("lrp-set-gateway-chassis", port, "HOST"))
+    return evidence_of(kind, sentence, column, northbound_fix("lrp-set-gateway-chassis", port, host))

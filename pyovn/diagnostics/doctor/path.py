@@ -8,6 +8,7 @@ from functools import partial
 from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence, Fate
+from pyovn.catalogue.fault import HostCommand
 from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.daemons import local_northd
 from pyovn.diagnostics.doctor.node import Node
@@ -112,9 +113,27 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
     """
     possible = (fault for fault in faults if not fault.host or answer.reached or fault.check in HIDDEN_CAUSES)
     relevant = [fault for fault in possible if not fault.host or _is_on_path(answer, fault)]
+    relevant += [fault for fault in faults if fault not in relevant and _breaks_tunnel(answer, fault)]
     # Without ovn-northd, the hosts still forward as the southbound database says.
     notes = (f"{fault.finding.problem}: {fault.finding.fix}" for fault in relevant if not fault.host)
-    return judged(replace(answer, notes=(*answer.notes, *notes)), (_as_evidence(fault) for fault in relevant if fault.host))
+    on_host = [fault for fault in relevant if fault.host]
+    found = judged(replace(answer, notes=(*answer.notes, *notes)), map(_as_evidence, on_host))
+    if on_host and (answer.reached or _is_tunnel_down(answer)):
+        # The databases show at most that this host is silent, and its own checks show why.
+        return replace(found, remedy=(on_host[0].finding.fix,))
+    return found
+
+
+def _is_tunnel_down(answer: Answer) -> bool:
+    """Whether an answer blames a host's tunnels, without knowing a setting that is wrong."""
+    is_known = any(isinstance(each, HostCommand) for each in answer.remedy)
+    return answer.row is not None and (answer.row.table, answer.row.column) == ("Chassis", "encaps") and not is_known
+
+
+def _breaks_tunnel(answer: Answer, fault: LocalFault) -> bool:
+    """Whether a fault of this host's tunnel endpoint explains an answer about a tunnel that is down."""
+    is_own = fault.check in ("tunnels", "underlay") and not fault.peer
+    return is_own and _is_tunnel_down(answer) and any(hop.host == fault.host for hop in (*answer.way, *answer.back))
 
 
 def _as_evidence(fault: LocalFault) -> Evidence:

@@ -6,7 +6,16 @@ from collections import Counter
 from collections.abc import Iterator
 
 from pyovn.catalogue.placement import changed_hostname
-from pyovn.catalogue.ports import Port, interface_fix, requested_elsewhere, unplugged, wrong_mac, wrong_version
+from pyovn.catalogue.ports import (
+    Port,
+    foreign_interface,
+    interface_fix,
+    port_with_mac,
+    requested_elsewhere,
+    unplugged,
+    wrong_mac,
+    wrong_version,
+)
 from pyovn.core.listing import some_of
 from pyovn.diagnostics.clouds.known import is_left_plugged
 from pyovn.diagnostics.doctor.node import Node
@@ -59,7 +68,10 @@ def _wrong_macs(node: Node) -> Iterator[Finding]:
         if row.type or node.plugged[port].error:
             continue
         mac, evidence = _mac_of_vm(node, node.plugged[port], entries)
-        if fault := wrong_mac(Port(port, {}), entries, row.port_security, mac):
+        fault = wrong_mac(Port(port, {}), entries, row.port_security, mac)
+        if fault and (owner := port_with_mac(node.unbound_ports, mac)):
+            yield finding_of(foreign_interface(port, node.plugged[port].name, owner), evidence, port)
+        elif fault:
             other_way = f"or give the VM {format_mac(macs_in(entries)[0])}"
             yield Finding(fault.sentence, evidence, Command(f"{fault.remedy[0]}  # {other_way}", notes=(other_way,)), port)
 
@@ -145,7 +157,8 @@ def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Findin
         fix = command("ip", "link", "del", device) + "  # this is a host gateway; the CNI plugin creates it again for the next container"
     else:
         unbound = [row.logical_port for row in node.unbound_ports]
-        fix = interface_fix(device, {InterfaceIds.iface_id: [*nearest(port, unbound, 0.6), "PORT"][0]}).line()
+        owner = port_with_mac(node.unbound_ports, parse_mac(InterfaceIds.attached_mac(interface.external_ids)))
+        fix = interface_fix(device, {InterfaceIds.iface_id: owner or [*nearest(port, unbound, 0.6), "PORT"][0]}).line()
     evidence = "no such port is in the southbound database; if it is in the northbound database, check ovn-northd"
     return Finding(f"the iface-id {port} of {device} names no logical port", evidence, fix)
 

@@ -29,10 +29,19 @@ def clusters(node: Node) -> Iterator[Finding]:
             problem = f"this machine's server of {database} is not connected to its cluster"
             advice = "on the other members; a majority must run, and reach each other's cluster ports"
             fix = f"ovn-ctl status_{_SHORT[database]}_ovsdb  # {advice}"
-            yield Finding(problem, f"its cluster/status is `{status.fault}`", fix)
+            yield Finding(problem, f"its cluster/status is `{status.fault}`{_absentees(status)}", fix)
         else:
             yield from (_absent(node, database, status, member) for member in status.members if member.absence)
             yield from _shared_addresses(database, status)
+
+
+def _absentees(status: ClusterStatus) -> str:
+    """A clause about the members that a server without a majority misses. `cluster/kick` cannot remove them until it has one again."""
+    present, names = {member.address for member in status.members if not member.absence}, []
+    for member in status.members:
+        if member.absence:
+            names.append(f"{member.id} at {member.address}{', which has been replaced' * (member.address in present)}")
+    return f"; of {len(status.members)} members, it has no contact with {' and '.join(names)}" if names else ""
 
 
 def conflicting_cluster(node: Node, database: str, status: ClusterStatus) -> str:

@@ -7,10 +7,11 @@ from collections.abc import Iterator
 from enum import IntEnum
 
 from pyovn.catalogue.upstream import Difference, optional_groups
-from pyovn.core.listing import some_of
+from pyovn.core.listing import counted, some_of
 from pyovn.diagnostics.clouds.cloud import ids_of, port_groups
 from pyovn.diagnostics.clouds.known import describe
 from pyovn.diagnostics.endpoints.lookup import INTERNET
+from pyovn.diagnostics.explain.causes.owners import cloud_on_path
 from pyovn.diagnostics.explain.causes.permissions import HeldAcl, acl_behind
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
@@ -27,6 +28,9 @@ from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
 from pyovn.schemas import nb, sb
 
+ALLOWING = ("allow", "allow-related", "allow-stateless")
+MAX_GROUPS = 20
+
 
 class Miss(IntEnum):
     """The kinds of failed conditions, the most surprising first."""
@@ -36,6 +40,8 @@ class Miss(IntEnum):
     PEER = 2
     FAMILY = 3
     L4_PORT = 4
+    MEMBER = 5
+    OTHER = 6
 
 
 def near_miss(question: Question) -> Iterator[str]:
@@ -51,6 +57,8 @@ def near_miss(question: Question) -> Iterator[str]:
                 found += (each for each in _misses(question, leg, step) if each[0] is Miss.PORT_GROUP)
     elif steps and leg.tables[-1].stage in (*ACL_EVAL, *ACL_ACTION):
         found += _misses(question, leg, steps[-1])
+        found += _of_other_groups(question, leg, steps[-1]) if not found else ()
+        found += _searched_groups(question, steps[-1]) if not found else ()
     if found:
         yield min(found)[1]
 
@@ -82,7 +90,7 @@ def _acls(question: Question, step: TraceStep) -> Iterator[HeldAcl]:
 def _misses(question: Question, leg: Leg, step: TraceStep) -> Iterator[tuple[Miss, str]]:
     """The ACLs with the opposite verdict that fail for one reason."""
     deciding = acl_behind(question, step)
-    verb, actions = ("drop", ("drop", "reject")) if leg.arrived else ("allow", ("allow", "allow-related", "allow-stateless"))
+    verb, actions = ("drop", ("drop", "reject")) if leg.arrived else ("allow", ALLOWING)
     for acl in _acls(question, step):
         if acl.row.action not in actions:
             continue
@@ -95,10 +103,44 @@ def _misses(question: Question, leg: Leg, step: TraceStep) -> Iterator[tuple[Mis
         if is_outranked and not failing:
             yield Miss.PRIORITY, f"{acl.title} would {verb} it, but has a lower priority"
         elif len(failing) == 1 and not is_outranked:
-            if reason := _by_port_group(question, leg, step, failing[0]):
+            if reason := _by_port_group(question, leg, step, failing[0]) or _by_missing_set(question, failing[0]):
                 yield Miss.PORT_GROUP, f"{acl.title} does not {verb} it, because {reason}"
             elif len(parts) > 1 and (miss := _by_header(question, leg, failing[0], step.packet[slot.TP_DST])):
                 yield miss[0], f"{acl.title} would {verb} it, but {miss[1]}"
+
+
+def _of_other_groups(question: Question, leg: Leg, step: TraceStep) -> Iterator[tuple[Miss, str]]:
+    """The ACLs that would allow a packet if its port were in their port group. Only the groups count that are empty or have members on
+    the switch, because the others belong to other tenants.
+    """
+    network, side = question.network, "inport" if step.is_ingress else "outport"
+    port = network.port_at(step.packet[INPORT if step.is_ingress else OUTPORT])
+    if port is None:
+        return
+    prefix, own = f"{step.datapath.key}_", {group.name for group in port_groups(network, port)}
+    names = {
+        row.name.removeprefix(prefix) for row in question.southbound.where(sb.PortGroup, columns="name") if row.name.startswith(prefix)
+    }
+    groups = question.northbound.among(nb.PortGroup, "name", sorted(names - own)) + question.northbound.where(nb.PortGroup, "ports", None)
+    for group in groups[:MAX_GROUPS]:
+        for row in question.northbound.among(nb.ACL, "_uuid", group.acls):
+            if row.action in ALLOWING and (row.direction == "from-lport") == step.is_ingress:
+                failing = [part for part in conjuncts(row.match) if not _holds(question, leg, step, part)]
+                if failing == [f"{side} == @{group.name}"]:
+                    title = HeldAcl(row, "port group", group.name).title
+                    yield Miss.MEMBER, f"{title} would allow it, but {called(port)} is not in that group"
+
+
+def _searched_groups(question: Question, step: TraceStep) -> Iterator[tuple[Miss, str]]:
+    """The port groups in which an ACL for a packet was looked for, besides that of the ACL which has dropped it."""
+    port, deciding = question.network.port_at(step.packet[INPORT if step.is_ingress else OUTPORT]), acl_behind(question, step)
+    names = [group.name for group in port_groups(question.network, port) if not deciding or group.name != deciding.holder]
+    if port and names and not cloud_on_path(question):
+        direction = "from-lport" if step.is_ingress else "to-lport"
+        yield (
+            Miss.OTHER,
+            f"{called(port)} is also in {counted(len(names), 'port group')} without a {direction} ACL that allows it: {some_of(names)}",
+        )
 
 
 def _holds(question: Question, leg: Leg, step: TraceStep, condition: str, *, on_one_host: bool = False) -> bool:
@@ -126,6 +168,22 @@ def _by_port_group(question: Question, leg: Leg, step: TraceStep, condition: str
     return ""
 
 
+def _by_missing_set(question: Question, condition: str) -> str:
+    """The reason if a condition names an address set that does not exist."""
+    for name in re.findall(r"\$([\w.]+)", condition):
+        if not question.southbound.where(sb.AddressSet, "name", name, columns=""):
+            group = re.fullmatch(r"(.+)_ip[46]", name)
+            return f"there is no address set {name}" + (f", and no port group {group[1]}" if group else "")
+    return ""
+
+
+def _set_title(question: Question, name: str) -> str:
+    """An address set's name in messages. ovn-northd makes two for each port group."""
+    group = re.sub("_ip[46]$", "", name)
+    is_derived = group != name and question.northbound.where(nb.PortGroup, "name", group, columns="")
+    return f"port group {group}" if is_derived else f"address set {name}"
+
+
 def _by_header(question: Question, leg: Leg, condition: str, number: int) -> tuple[Miss, str] | None:
     """The reason if a condition on the peer's address, the family or the L4 port fails."""
     fields, version = set(re.findall(r"(?<![$@\w])(?:ip[46]|tcp|udp|sctp)\b(?:\.\w+)?", condition)), 6 if question.ipv6 else 4
@@ -134,7 +192,7 @@ def _by_header(question: Question, leg: Leg, condition: str, number: int) -> tup
             sets = re.findall(r"\$([\w.]+)", condition)
             subject = INTERNET.name if question.has_internet and address in INTERNET.addresses else address
             if sets:
-                return Miss.PEER, f"{subject} is not in {describe(nb.AddressSet, sets[0], {}) or 'its address set'}"
+                return Miss.PEER, f"{subject} is not in {describe(nb.AddressSet, sets[0], {}) or _set_title(question, sets[0])}"
             return Miss.PEER, f"{subject} does not match {condition}"
     if fields and all(field.startswith(f"ip{10 - version}") for field in fields):
         return Miss.FAMILY, f"is only for IPv{10 - version}"

@@ -8,6 +8,7 @@ from pyovn.catalogue.reports import decode
 from pyovn.catalogue.tunnels import small_mtu, tunnel_overhead
 from pyovn.core.number import whole_number
 from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.endpoints.translations import is_inside_address
 from pyovn.diagnostics.explain.causes.hosts import own_tunnel, tunnels
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path
 from pyovn.diagnostics.explain.dhcp import without_lease
@@ -15,12 +16,14 @@ from pyovn.diagnostics.explain.near_misses import near_miss
 from pyovn.diagnostics.explain.outdated import outdated_on_path
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.network.view import MACHINES
+from pyovn.diagnostics.network.addresses import is_private, is_within
+from pyovn.diagnostics.network.view import MACHINES, PAIRED
 from pyovn.diagnostics.network.words import nbctl
 from pyovn.diagnostics.outside.machines import stated_ports
+from pyovn.diagnostics.outside.routers import external_gateways, stated_machines
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.schemas import nb, sb
-from pyovn.schemas.nb_settings import RouterPortOptions
+from pyovn.schemas.nb_settings import RouterPortOptions, SwitchPortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
 ETHERNET_MTU = 1500
@@ -38,12 +41,33 @@ def notes(question: Question) -> Iterator[str]:
         row = question.northbound.named(nb.LogicalSwitchPort, name)
         if row is None or row.enabled is not False:
             yield f"{name} gets no DHCP reply, so its VM is assumed to have a static address; `pyovn why VM dhcp` says why"
+    yield from _outer_addresses(question)
     yield from near_miss(question)
     yield from _narrow_gateways(question)
     if question.on_hosts:
         yield from _narrow_tunnels(question)
         yield from (each.sentence for each in outdated_on_path(question))
         yield from _reports(question)
+
+
+def _outer_addresses(question: Question) -> Iterator[str]:
+    """Notes on a destination that may be a lost VIP or floating IP, and on a floating IP that no host announces."""
+    network, there, goal = question.network, question.there, question.goal
+    if there is None or not there.arrived:
+        return
+    address, exit_port = there.destination, there.departed
+    if exit_port and exit_port.kind == "localnet" and not goal.port and address == there.seen_destination:
+        is_near = any(is_within(address, own.with_length) for _, own in network.routers(exit_port.datapath))
+        is_known = address in stated_machines(network) or address in map(str, external_gateways(network, exit_port.datapath))
+        if (is_near or is_private(address)) and not is_known and not is_inside_address(network, goal):
+            yield f"no port, VIP or NAT rule has {address}, so it is assumed to be a machine outside"
+    for rule in question.northbound.where(nb.NAT, "external_ip", address) if there.port.kind == "localnet" else ():
+        sides = (network.port_at(step.packet[OUTPORT]) for step in there.tables if step.datapath.uuid == there.port.datapath)
+        side = next((each for each in sides if each and each.kind in PAIRED), None)
+        row = question.northbound.named(nb.LogicalSwitchPort, side.name) if side and rule.type == "dnat_and_snat" else None
+        if row and not SwitchPortOptions.nat_addresses(row.options) and not question.ipv6:
+            fact = f"{row.name} has no options:nat-addresses, so no gratuitous ARP announces {address}"
+            yield f"{fact}; after it has moved, machines outside keep its old MAC address until their entries expire"
 
 
 def _reports(question: Question) -> Iterator[str]:

@@ -101,7 +101,7 @@ MACS = {
 @pytest.mark.parametrize("name", MACS)
 def test_mac_address_is_a_fault_only_if_the_switch_cannot_deliver_to_it(name):
     case, is_fault = MACS[name]
-    binding = {"logical_port": "vm", "type": "", "mac": f"{RIGHT} {IP}", "port_security": []} | case
+    binding = {"logical_port": "vm", "type": "", "mac": f"{RIGHT} {IP}", "port_security": [], "chassis": "here"} | case
     ids = {"iface-id": "vm", "attached-mac": case.get("attached", "")}
     interface = {"name": "dev", "type": "internal" * ("own" in case), "error": [], "link_state": "up", "external_ids": ids}
     device = {"flags": ["UP"], "address": case.get("own", "fe:00:00:00:01:03"), "addr_info": [{"local": IP}] * ("own" in case)}

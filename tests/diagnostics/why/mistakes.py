@@ -571,8 +571,8 @@ MISTAKES = (
         "mapping to a bridge that is not there",
         "node1# ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:br-ext",
         "node1 has no bridge br-ext for the physical network physnet1",
-        "ovs-vsctl add-br br-ext -- add-port br-ext DEVICE  # on node1",
+        "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:br-ex  # on node1",
         question="vm1 internet",
-        works="",
+        works=PING_OUT,
     ),
 )

@@ -3,32 +3,39 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from ipaddress import IPv4Network, IPv6Network, ip_interface, ip_network
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.catalogue.hosts import runs_controller
 from pyovn.catalogue.uplinks import missing_localnet, without_transit_gateway
 from pyovn.core.value import replace
-from pyovn.diagnostics.clouds.needs import Connect, EnableRouter
-from pyovn.diagnostics.database.fetch import present
+from pyovn.diagnostics.clouds.needs import Connect
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.route_commands import nat_rules, static_routes
+from pyovn.diagnostics.explain.causes.router_ports import (
+    covers,
+    dangling,
+    disabled_router,
+    free_ports,
+    mac_for,
+    peer_of,
+    sides_of,
+    subnet_of,
+    unlinked,
+    without_subnet,
+)
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import is_within, parse_address
+from pyovn.diagnostics.network.hosts import all_hosts
 from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.view import bridge_mappings
-from pyovn.diagnostics.network.words import atom, called, nbctl, nearest, set_port
+from pyovn.diagnostics.network.words import atom, called, nbctl
 from pyovn.diagnostics.reach.values import INPORT
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
-from pyovn.schemas.sb_settings import PortOptions
-
-
-def subnet_of(address: str) -> IPv4Network | IPv6Network:
-    """The likely subnet of an address whose prefix length is unknown."""
-    return ip_network(f"{address}/{64 if ':' in address else 24}", strict=False)
+from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 
 
 def _faulty(question: Question, switch: Datapath, option: str) -> Evidence | None:
@@ -62,9 +69,7 @@ def unattached(question: Question, leg: Leg, port: LogicalPort) -> Evidence | No
             return Evidence(f"{fact}, whose own peer is a different port", Row("Logical_Router_Port", named, "peer"), (remedy,))
         remedy = nbctl("clear", "Logical_Router_Port", port.name, "peer")
         return Evidence(f"{fact}, which is not a router port", Row("Logical_Router_Port", port.name, "peer", row.uuid), (remedy,))
-    remedy = nbctl("lsp-add-router-port", "SWITCH", f"to-{port.name}", port.name)
-    decided = Row("Logical_Router_Port", port.name, "name", row.uuid)
-    return cut_off(question, leg) or Evidence(f"no switch has a port for the router port {port.name}", decided, (remedy,))
+    return cut_off(question, leg) or unlinked(question, row)
 
 
 def without_router(question: Question, port: LogicalPort, address: str) -> Evidence:
@@ -75,59 +80,25 @@ def without_router(question: Question, port: LogicalPort, address: str) -> Evide
     own = f"{next((each for each in subnet.hosts() if str(each) not in taken), subnet[1])}/{subnet.prefixlen}"
     if cause := _faulty(question, switch, SwitchPortOptions.router_port):
         return cause
-    for side in _sides(question, port):
-        peer = SwitchPortOptions.router_port(side.options)
-        row = question.northbound.named(nb.LogicalRouterPort, peer) if peer else None
+    for side in sides_of(question, port.datapath):
+        row = peer_of(question, side)
         if row is None:
-            return _dangling(question, side, peer)
+            return dangling(question, side, address)
         cause = disabled_router(question, row)
         if cause is not None:
             return cause
-        networks = row.networks
-        remedy = nbctl("add", "Logical_Router_Port", peer, "networks", atom(own))
-        fact = f"{address} of {port.name} is not on the network of its router: {peer} has {', '.join(networks)}"
-        return Evidence(fact, Row("Logical_Router_Port", peer, "networks", row.uuid), (remedy,))
-    free = _free_port(question, address)
-    if free is not None:
-        holder = question.northbound.one(nb.LogicalRouter, "ports", free.uuid)
-        fact = f"switch {name} has no port for the router port {free.name}"
-        remedy = nbctl("lsp-add-router-port", question.record(switch), f"{name}-{holder.name if holder else free.name}", free.name)
-        return Evidence(fact, Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
+        cause = without_subnet(question, row, switch, subnet)
+        fact = f"{address} of {port.name} is not on the network of its router: {row.name} has {', '.join(row.networks) or 'no address'}"
+        return replace(cause, sentence=fact)
+    if free := [row for row in free_ports(question) if covers(row, address)]:
+        return unlinked(question, free[0], switch)
     known = _router_beyond(question)
     router = known or "r1"
-    mac = "02:00:" + ":".join(f"{byte:02x}" for byte in ip_interface(own).packed[-4:])
+    mac = mac_for(own)
     link = "lsp-add-router-port", question.record(switch), f"{name}-{router}", f"{router}-{name}"
     need = Connect(port, address, question.goal.port if port is question.start.port else question.start.port)
     remedy = nbctl(*(() if known else ("lr-add", router, "--")), "lrp-add", router, f"{router}-{name}", mac, own, "--", *link, need=need)
     return Evidence(f"switch {name} has no router", Row("Logical_Switch", name, "ports", switch.northbound), (remedy,))
-
-
-def _sides(question: Question, port: LogicalPort) -> Iterator[nb.LogicalSwitchPort]:
-    """The ports of type `router` on a port's switch."""
-    names = {each.name for each in question.network.ports(port.datapath)}
-    return (each for each in question.northbound.where(nb.LogicalSwitchPort, "type", "router") if each.name in names)
-
-
-def _free_ports(question: Question) -> list[nb.LogicalRouterPort]:
-    """The router ports that are not attached to anything."""
-    sides = question.northbound.where(nb.LogicalSwitchPort, "type", "router")
-    taken = {SwitchPortOptions.router_port(row.options) for row in sides}
-    return [row for row in question.northbound.where(nb.LogicalRouterPort) if row.name not in taken and not present(row.peer)]
-
-
-def _free_port(question: Question, address: str) -> nb.LogicalRouterPort | None:
-    """An unattached router port whose subnet contains the address."""
-    ports = _free_ports(question)
-    return next((row for row in ports for text in row.networks if is_within(address, text)), None)
-
-
-def _dangling(question: Question, side: nb.LogicalSwitchPort, peer: str) -> Evidence:
-    """The cause for a port of type `router` whose `router-port` is missing or does not exist."""
-    free = [row.name for row in _free_ports(question)]
-    near = (nearest(peer, free, 0.5) or free or ["ROUTERPORT"])[0]
-    fact = f"{side.name} should lead to a router, but there is no router port {peer}" if peer else f"{side.name} names no router port"
-    row = Row("Logical_Switch_Port", side.name, "options", side.uuid)
-    return Evidence(fact, row, (set_port(side.name, "options:router-port", near),))
 
 
 def _router_beyond(question: Question) -> str:
@@ -141,23 +112,10 @@ def _router_beyond(question: Question) -> str:
 
 def behind_disabled_router(question: Question, port: LogicalPort) -> Iterator[Evidence]:
     """The causes if routers of a port's switch are disabled."""
-    for side in _sides(question, port):
+    for side in sides_of(question, port.datapath):
         row = question.northbound.named(nb.LogicalRouterPort, SwitchPortOptions.router_port(side.options))
         if row and (cause := disabled_router(question, row)):
             yield cause
-
-
-def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Evidence | None:
-    """The cause if a router port or its router is disabled."""
-    router = question.northbound.one(nb.LogicalRouter, "ports", port.uuid)
-    if router is not None and router.enabled is False:
-        remedy = nbctl("set", "Logical_Router", router.name, "enabled=true", need=EnableRouter(router.name))
-        return Evidence(f"router {router.name} is disabled", Row("Logical_Router", router.name, "enabled", router.uuid), (remedy,))
-    if port.enabled is False:
-        remedy = nbctl("lrp-set-enabled", port.name, "enabled")
-        row = Row("Logical_Router_Port", port.name, "enabled", port.uuid)
-        return Evidence(f"the router port {port.name} is disabled", row, (remedy,))
-    return None
 
 
 def unannounced_router(question: Question, leg: Leg) -> Iterator[Evidence]:
@@ -173,7 +131,8 @@ def unannounced_router(question: Question, leg: Leg) -> Iterator[Evidence]:
     side = network.port_at(leg.tables[-1].packet[INPORT])
     port = network.peer(side) if side and not network.datapath(remote.datapath).is_router else None
     if port and network.datapath(port.datapath).is_router and not has_gateway(port):
-        yield replace(without_transit_gateway(port.name), fate=Fate.PERHAPS_LOST)
+        gateways = [host.name for host in all_hosts(network) if runs_controller(host) and ChassisConfig.is_interconn(host.other_config)]
+        yield replace(without_transit_gateway(port.name, min(gateways, default="HOST")), fate=Fate.PERHAPS_LOST)
 
 
 def lacks_localnet(question: Question, switch: Datapath) -> bool:
@@ -206,7 +165,8 @@ def _is_uplink(question: Question, port: LogicalPort, taken: set[str]) -> bool:
 
 def without_localnet(question: Question, switch: Datapath) -> Evidence:
     """Explain why a switch does not reach a physical network."""
-    if found := _faulty(question, switch, SwitchPortOptions.network_name):
+    mistyped = _faulty(question, switch, SwitchPortOptions.router_port) if question.network.localnets(switch.uuid) else None
+    if found := _faulty(question, switch, SwitchPortOptions.network_name) or mistyped:
         return found
     for port in question.network.localnets(switch.uuid):
         fact = f"{port.name} does not have the address unknown, so its switch sends no unicast to the physical network"

@@ -10,6 +10,7 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import AddBackend, Listen
 from pyovn.diagnostics.database.ports import Datapath
 from pyovn.diagnostics.endpoints.lookup import ips_of, owners, plain_address
+from pyovn.diagnostics.endpoints.routes import router_addresses
 from pyovn.diagnostics.endpoints.translations import translating
 from pyovn.diagnostics.explain.causes.health_checks import unprobed
 from pyovn.diagnostics.explain.causes.outside import by_nat, without_gateway
@@ -141,6 +142,11 @@ def _unserved(question: Question, leg: Leg, rows: list[nb.LoadBalancer]) -> Iter
     name = question.balancer_name(row)
     decided = Row("Load_Balancer", name, "vips", row.uuid)
     if traffic.protocol == "icmp":
+        # A router answers ping at its own address, so the load balancer is not the reason.
+        if question.northbound.where(nb.NAT, "external_ip", address) or any(
+            str(own) == address for _, own in router_addresses(question.network)
+        ):
+            return
         yield Evidence(f"{address} is an address of {balancer_title(question, row)}, which does not answer ping", decided)
     else:
         fact = f"{balancer_title(question, row)} has {address} for {' and '.join(sorted(_services(question, row)))}, not for {traffic}"

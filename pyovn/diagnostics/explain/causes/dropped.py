@@ -13,7 +13,8 @@ from pyovn.diagnostics.explain.causes.machines import disabled
 from pyovn.diagnostics.explain.causes.neighbors import closed_port, no_router, unanswered, unknown
 from pyovn.diagnostics.explain.causes.outside import only_for_snat
 from pyovn.diagnostics.explain.causes.permissions import by_acl, by_port_security
-from pyovn.diagnostics.explain.causes.routes import by_policy, looping, strayed, unresolved, unrouted
+from pyovn.diagnostics.explain.causes.route_commands import network_of
+from pyovn.diagnostics.explain.causes.routes import by_policy, looping, nowhere_translated, strayed, unresolved, unrouted
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.stages import REFUSING, Drop, drop_reason
@@ -69,12 +70,20 @@ def dropped(question: Question, leg: Leg) -> Evidence:
     if leg.resolved and asking is not None:
         return blaming_inner_vip(question, leg, unresolved(question, leg, asking))
     if leg.resolved and leg.departed:
-        return blaming_inner_vip(question, leg, strayed(question, leg, leg.departed))
+        return _blaming_translation(question, leg, strayed(question, leg, leg.departed))
     is_refused = last is not None and not leg.departed and last.stage in REFUSING
     if last is not None and (leg.resolved or is_refused) and (reason := drop_reason(last.stage, last.match, last.actions)):
         cause = _EXPLAIN[reason](question, leg, last)
-        return blaming_inner_vip(question, leg, cause) if reason is Drop.ROUTE else cause
+        return _blaming_translation(question, leg, cause) if reason is Drop.ROUTE else cause
     return unanswered(question, leg) if last is None or not leg.resolved else _unexplained(last)
+
+
+def _blaming_translation(question: Question, leg: Leg, cause: Evidence) -> Evidence:
+    """The rule that has sent a request astray by translating it to a VIP, or to an address that is in no subnet; otherwise `cause`."""
+    found = blaming_inner_vip(question, leg, cause)
+    if found is cause and cause.is_lost and not network_of(question, leg.seen_destination):
+        return nowhere_translated(question, leg) or cause
+    return found
 
 
 def _unexplained(last: TraceStep) -> Evidence:

@@ -27,7 +27,14 @@ def unprobed(question: Question, row: nb.LoadBalancer, backends: str, fact: str)
             # Tenants can have the same addresses, so only a unique owner is the backend.
             ports = owners(question.network, address)
             yield unmapped_backend(_backend(question, row, address, ports[0] if len(ports) == 1 else None))
-        elif (probed := probed_from(question.network, mappings[address])) and not probed[1].ipv6:
+        elif (probed := probed_from(question.network, mappings[address])) is None or address not in ips_of(probed[0]):
+            ports = owners(question.network, address)
+            if len(ports) == 1:
+                wrong = unmapped_backend(_backend(question, row, address, ports[0]))
+                yield replace(
+                    wrong, sentence=f"{fact}; ip_port_mappings has {mappings[address]} for {address}, whose port is {ports[0].name}"
+                )
+        elif not probed[1].ipv6:
             if fault := _wrong_source(question, row, address, probed[0], str(probed[1])):
                 yield replace(fault, sentence=f"{fact}; {fault.sentence}")
 

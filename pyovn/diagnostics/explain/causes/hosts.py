@@ -12,14 +12,14 @@ from pyovn.catalogue.tunnels import large_datapath_key, large_port_key, loopback
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import present
-from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.explain.absent_hosts import is_stranded, needs_tunnel
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_mapped
-from pyovn.diagnostics.network.liveness import CHECK_COMMAND, is_starting, tunnel_fate, witnesses_of_death
+from pyovn.diagnostics.network.liveness import CHECK_COMMAND, WITHOUT_SWITCH, doubtful_hosts, is_starting, tunnel_fate, witnesses_of_death
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, on_host
 from pyovn.diagnostics.reach.physical import is_vxlan
@@ -57,13 +57,32 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
             decided = Row("NAT", f"{rule.type} {rule.external_ip}", "logical_port", rule.uuid)
             fact = f"{rule.external_ip} is served by the host of {port.name}, but that port is not bound to a host"
             home = next((each.name for each in owners(network, rule.logical_ip)), "PORT")
-            yield Evidence(fact, decided, (nbctl("set", "NAT", rule.uuid, f"logical_port={atom(home)}"),) if home != port.name else ())
+            if home != port.name:
+                yield Evidence(fact, decided, (nbctl("set", "NAT", rule.uuid, f"logical_port={atom(home)}"),))
+            else:
+                yield Evidence(fact, decided, next((cause.remedy for cause in port_faults(question, port)), ()))
+
+
+def gateway_faults(question: Question, port: LogicalPort, switch: Datapath | None = None) -> Iterator[Evidence]:
+    """The causes if no host serves a gateway port, or if that host is not on the physical network of the port's `switch`."""
+    network = question.network
+    gateway = network.port(PortOptions.chassis_redirect_port(port.options)) or port
+    if not question.on_hosts or gateway.kind not in GATEWAYS:
+        return
+    if not gateway.chassis:
+        yield _no_gateway(question, gateway)
+    elif switch and network.localnets(switch.uuid):
+        yield from _without_bridge(question, network.host_of(gateway), switch.uuid)
 
 
 def _no_gateway(question: Question, port: LogicalPort) -> Evidence:
     column, record, wanted = _assignment(question, port)
     hosts = all_hosts(question.network)
     fault = without_host([Gateway(column, record, is_stranded(question.network, port))], wanted, hosts)
+    reasons = doubtful_hosts(question.network)
+    if any(host.name in wanted and reasons.get(question.network.host_number(host.uuid)) == WITHOUT_SWITCH for host in hosts):
+        # A switch that has lost its ovn-controller still forwards with its old flows.
+        return replace(fault, fate=Fate.PERHAPS_LOST)
     return replace(fault, fate=lost_if(not wanted or is_registered(wanted, hosts) or needs_tunnel(question)))
 
 
@@ -140,12 +159,21 @@ def _physical(question: Question, leg: Leg) -> Iterator[Evidence]:
     needed += _crossings(question, leg)
     needed += [(leg.tables[-1].host, [leg.departed])] if leg.arrived and leg.departed and leg.departed.kind == "localnet" else []
     for number, ports in needed:
-        localnets, host = question.network.localnets(ports[0].datapath), host_at(question.network, number)
-        if host is None or any(_has_bridge(question, number, port) for port in localnets):
-            continue
+        yield from _without_bridge(question, number, ports[0].datapath)
+
+
+def _without_bridge(question: Question, number: int, switch: str) -> Iterator[Evidence]:
+    localnets, host = question.network.localnets(switch), host_at(question.network, number)
+    if host is not None and not any(_has_bridge(question, number, port) for port in localnets):
         networks = {PortOptions.network_name(port.options): port.name for port in localnets}
         fault = unmapped(host, networks, all_hosts(question.network))
-        yield fault or missing_bridge(host, min(networks.keys() & host.mappings.keys()))
+        yield fault or _missing_bridge(question, host, min(networks.keys() & host.mappings.keys()))
+
+
+def _missing_bridge(question: Question, host: Host, network: str) -> Evidence:
+    """A bridge has an interface of its own name. Only a name that both this machine and another host use is proposed."""
+    usual = {other.mappings.get(network) for other in all_hosts(question.network)}
+    return missing_bridge(host, network, [row.name for row in question.interfaces if row.name in usual])
 
 
 def _has_bridge(question: Question, host: int, port: LogicalPort) -> bool:
@@ -186,7 +214,8 @@ def _tunnel(question: Question, near: int, far: int) -> Iterator[Evidence]:
         if witnesses := witnesses_of_death(network, host.name):
             titles = sorted(each.title for each in all_hosts(network) if each.name in witnesses)
             fact = f"{host.title} is down or cut off: it has no session with the southbound database"
-            yield Evidence(f"{fact}, and BFD is down between it and {some_of(titles)}", host.column("encaps"))
+            remedy = (on_host("pyovn doctor", host.title),)
+            yield Evidence(f"{fact}, and BFD is down between it and {some_of(titles)}", host.column("encaps"), remedy)
             return
     yield from _bfd(question, near, far, first, second)
 

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
@@ -48,6 +49,21 @@ def stale_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
         answers = set() if is_unclaimed else _answers(leg, binding)
         if answers and binding.address.mac not in answers:
             yield _stale(question, binding, min(answers))
+
+
+def contradicted_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
+    """The causes for static MAC bindings of a machine outside, for which a router on that network has learned another MAC address."""
+    network = question.network
+    for binding in used_bindings(question, leg) if leg.arrived else ():
+        port, address, _ = binding
+        side, static = network.peer(port), question.southbound.where(sb.StaticMACBinding, "logical_port", port.name)
+        if side is None or not network.localnets(side.datapath) or not any(_has(row, address) for row in static):
+            continue
+        names = {each.name for each, _ in network.routers(side.datapath)}
+        rows = question.southbound.where(sb.MACBinding, "ip", str(address))
+        learned = {parse_mac(row.mac) or 0 for row in rows if row.logical_port in names} - {0}
+        if learned and address.mac not in learned:
+            yield replace(_stale(question, binding, min(learned)), fate=Fate.PERHAPS_LOST)
 
 
 def _answers(leg: Leg, binding: UsedBinding) -> set[int]:

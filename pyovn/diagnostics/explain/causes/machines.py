@@ -19,6 +19,7 @@ from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.explain.absent_hosts import is_stranded, needs_tunnel
 from pyovn.diagnostics.explain.path import host_name
 from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.addresses import addresses_in, macs_in
 from pyovn.diagnostics.network.hosts import all_hosts, host_at
 from pyovn.diagnostics.network.view import PAIRED
 from pyovn.diagnostics.network.words import Command, called, command, nbctl, nearest, on_host, set_port
@@ -67,14 +68,15 @@ def no_addresses(question: Question, port: LogicalPort, row: nb.LogicalSwitchPor
         yield Evidence(fact, Row("Logical_Switch", called(switch), "other_config", switch.northbound), (remedy,))
     else:
         fact = f"the addresses of {port.name} do not begin with a MAC address ({listed})" if listed else f"{called(port)} has no addresses"
-        remedy = nbctl("lsp-set-addresses", port.name, "MAC IP" if listed else "unknown")
+        secured = port.security if addresses_in(port.security) and "/" not in "".join(port.security) else ()
+        remedy = nbctl("lsp-set-addresses", port.name, *secured or ["MAC IP" if listed else "unknown"])
         yield Evidence(f"{fact}, so its switch sends it nothing", _of(row, "addresses"), (remedy,))
 
 
 def missing_type(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     """The cause if the port has the options of a localnet or router port, but no type."""
     for option, kind in ((SwitchPortOptions.network_name, "localnet"), (SwitchPortOptions.router_port, "router")):
-        if option in row.options and not row.type and not port.chassis:
+        if option in row.options and row.type not in (kind, "l2gateway", "switch") and not port.chassis:
             remedy = nbctl("lsp-set-type", port.name, kind)
             yield Evidence(f"{called(port)} has options:{option}, but not the type {kind}", _of(row, "type"), (remedy,))
 
@@ -88,9 +90,13 @@ def missing_tag(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort
 
 def wrong_mac(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     """The cause if the `attached-mac` of the local interface differs from the port's MAC address."""
-    for ids in (each.external_ids for each in question.interfaces if InterfaceIds.iface_id(each.external_ids) == port.name):
-        if fault := ports.wrong_mac(_subject(port, row), port.addresses, port.security, parse_mac(InterfaceIds.attached_mac(ids))):
-            yield fault
+    plugged = [each for each in question.interfaces if InterfaceIds.iface_id(each.external_ids) == port.name]
+    for name, ids in ((each.name, each.external_ids) for each in plugged):
+        mac = parse_mac(InterfaceIds.attached_mac(ids))
+        if fault := ports.wrong_mac(_subject(port, row), port.addresses, port.security, mac):
+            unbound_ports = question.southbound.where(sb.PortBinding, "chassis", None, columns="logical_port type mac")
+            owner = ports.port_with_mac((each for each in unbound_ports if not each.type), mac)
+            yield ports.foreign_interface(port.name, name, owner) if owner else fault
 
 
 def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
@@ -208,6 +214,9 @@ def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort)
     # Ignore interfaces whose `iface-id` names an existing port, because that is not a misspelling.
     iface_ids = {name: iface_id for name, iface_id in iface_ids.items() if question.network.port(iface_id) is None}
     near = nearest(port.name, iface_ids.values(), 0.7)
+    for each in question.interfaces:
+        if parse_mac(InterfaceIds.attached_mac(each.external_ids)) in macs_in(port.addresses):
+            return ports.unplugged(_subject(port, row), each.name, InterfaceIds.iface_id(each.external_ids))
     device = port.name if port.name in iface_ids else next((name for name in iface_ids if iface_ids[name] in near[:1]), "")
     return ports.unplugged(_subject(port, row), device, iface_ids.get(device, ""))
 

@@ -9,13 +9,13 @@ from pyovn.core.listing import some_of
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.attachments import (
-    disabled_router,
     lacks_localnet,
-    subnet_of,
     unattached,
     without_localnet,
     without_router,
 )
+from pyovn.diagnostics.explain.causes.hosts import gateway_faults
+from pyovn.diagnostics.explain.causes.router_ports import disabled_router, missing_router, subnet_of
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, address_of, is_within, mac_in, parse_address
@@ -65,7 +65,25 @@ def unanswered(question: Question, leg: Leg) -> Evidence:
         found = disabled_router(question, row) if row else None
         if found is not None:
             return found
-    return _not_beside(question, leg, leg.next_hop)
+    is_gateway = leg.next_hop != leg.destination
+    cause = missing_router(question, switch, leg.next_hop, is_next_hop=True) or _moved_gateway(question, leg) if is_gateway else None
+    return cause or _not_beside(question, leg, leg.next_hop)
+
+
+def _moved_gateway(question: Question, leg: Leg) -> Evidence | None:
+    """The cause if a VM's stated routes lead to an address that the only router of its subnet does not have."""
+    switch, guest = question.network.datapath(leg.port.datapath), question.network.guests.get(leg.port.name)
+    if guest is None or leg.next_hop not in [route.via for route in guest.routes]:
+        return None
+    routers = [(port, own) for port, own in question.routers(switch) if ip_address(leg.next_hop) in own.network]
+    if not routers:
+        return without_router(question, leg.port, leg.source)
+    (port, own), *others = routers
+    if others or str(own.ip) == leg.next_hop:
+        return None
+    fact = f"{called(leg.port)} uses the router {leg.next_hop}, but the router port {port.name} has {own.ip}"
+    remedy = nbctl("add", "Logical_Router_Port", port.name, "networks", atom(f"{leg.next_hop}/{own.network.prefixlen}"))
+    return Evidence(fact, Row("Logical_Router_Port", port.name, "networks"), (remedy,))
 
 
 def _not_beside(question: Question, leg: Leg, address: str) -> Evidence:
@@ -92,16 +110,25 @@ def no_such_address(question: Question, switch: Datapath, address: str) -> Evide
     decided = Row("Logical_Router" if switch.is_router else "Logical_Switch", called(switch), "ports", switch.northbound)
     if question.network.localnets(switch.uuid) and lacks_localnet(question, switch):
         return without_localnet(question, switch)
-    if found := in_port_security(question, switch, address):
+    if found := in_port_security(question, switch, address) or missing_router(question, switch, address, is_next_hop=False):
         return found
     undescribed = [port for port in ports if not port.kind and missing_guest(question.network, port)]
     if names := [port.name for port in undescribed if port.addresses and not ips_of(port) and port not in ends]:
         fact = f"the databases have no IP address for {some_of(names)}; use {names[0]}@{address} if you mean that port"
         return Evidence(fact, decided, fate=Fate.PERHAPS_LOST, missing=missing_place(question.network, address))
     fact = f"no port on {place(switch)} has the address {address}"
+    for port in ports:
+        if not port.kind and (entries := [each for each in port.security if address in each.split()]):
+            return _only_secured(port, entries, f"{fact}, which only the port_security of {called(port)} lists")
     if address in question.goal.addresses and any(not port.security and port not in ends for port in undescribed):
         fact += f"; if a VM has added it, as keepalived does, ask about VM@{address}"
     return Evidence(fact, decided)
+
+
+def _only_secured(port: LogicalPort, entries: list[str], fact: str) -> Evidence:
+    """The cause for an address that these entries of a port's `port_security` have, but its `addresses` lack."""
+    remedy = nbctl("lsp-set-addresses", port.name, *dict.fromkeys([*entries, *port.addresses]))
+    return Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses"), (remedy,))
 
 
 def in_port_security(question: Question, switch: Datapath, address: str) -> Evidence | None:
@@ -122,6 +149,8 @@ def closed_port(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
     found = disabled_router(question, row) or unattached(question, leg, port) if port and row else None
     if found is None and port is not None and PortOptions.chassis_redirect_port in port.options and last.stage == Stage.LR_IN_ADMISSION:
+        if cause := next(gateway_faults(question, port), None):
+            return cause
         fact = f"{port.name} is a gateway port, which accepts packets only on its gateway chassis"
         return Evidence(fact, Row("Logical_Router_Port", port.name, "gateway_chassis"))
     direction = "in" if last.stage == Stage.LR_IN_ADMISSION else "out"
@@ -137,6 +166,11 @@ def unknown(question: Question, leg: Leg, last: TraceStep) -> Evidence:
             return _other_mac(side, peer)
     if lacks_localnet(question, last.datapath):
         return without_localnet(question, last.datapath)
+    for port in question.network.ports(last.datapath.uuid, ""):
+        if entries := [each for each in port.security if each.lower().startswith(mac)]:
+            return _only_secured(
+                port, entries, f"no port of switch {name} has the MAC address {mac}; only the port_security of {called(port)} lists it"
+            )
     return Evidence(f"no port of switch {name} has the MAC address {mac}", Row("Logical_Switch", name, "ports", last.datapath.northbound))
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.endpoints.lookup import INTERNET
 from pyovn.diagnostics.endpoints.translations import is_inside_address
@@ -13,7 +14,8 @@ from pyovn.diagnostics.explain.causes.balancing import bypassed, hairpin, is_mis
 from pyovn.diagnostics.explain.causes.dropped import dropped
 from pyovn.diagnostics.explain.causes.floating_ips import centralized_floating_ips
 from pyovn.diagnostics.explain.causes.hosts import host_faults
-from pyovn.diagnostics.explain.causes.mac_bindings import stale_bindings
+from pyovn.diagnostics.explain.causes.lost_replies import blaming_nat
+from pyovn.diagnostics.explain.causes.mac_bindings import contradicted_bindings, stale_bindings
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.outside import (
     answered_by_host,
@@ -25,10 +27,14 @@ from pyovn.diagnostics.explain.causes.outside import (
     without_snat,
 )
 from pyovn.diagnostics.explain.causes.permissions import arp_blocked
+from pyovn.diagnostics.explain.causes.physical_routers import unlike_stated_routers
+from pyovn.diagnostics.explain.causes.router_ports import peer_of, sides_of
+from pyovn.diagnostics.explain.causes.unused_routes import cut_off_router
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.liveness import doubtful_hosts
 from pyovn.diagnostics.network.words import nbctl
+from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.northd.pipeline import Stage
 
@@ -54,6 +60,7 @@ def _blaming_stale_bindings(question: Question, found: list[Evidence]) -> Iterat
 
 
 def _on_path(question: Question) -> Iterator[Evidence]:
+    yield from cut_off_router(question)
     yield from no_common_path(question)
     yield from unknown_outside(question)
     there, back = question.there, question.back
@@ -81,6 +88,7 @@ def _on_path(question: Question) -> Iterator[Evidence]:
         yield from private_source(question, there)
         yield from without_snat(question, there)
         yield from unannounced_router(question, there)
+        yield from _outside(question, there)
     yield from port_faults(question, there.departed if there and there.arrived else question.goal.port)
     if back is not None:
         yield from host_faults(question, back)
@@ -91,9 +99,16 @@ def _on_path(question: Question) -> Iterator[Evidence]:
         if back.arrived or is_translated or (is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)):
             yield from wrong_reply_source(question, back)
         if not back.arrived:
-            yield _dropped(question, back)
+            yield blaming_nat(question, back, _dropped(question, back))
+        yield from _outside(question, back)
     if question.later is not None and not question.later.arrived:
         yield _dropped(question, question.later)
+
+
+def _outside(question: Question, leg: Leg) -> Iterator[Evidence]:
+    """The causes for a packet that leaves for a physical network as it should, but is lost there."""
+    yield from unlike_stated_routers(question, leg)
+    yield from contradicted_bindings(question, leg)
 
 
 def _dropped(question: Question, leg: Leg) -> Evidence:
@@ -113,6 +128,9 @@ def no_common_path(question: Question) -> Iterator[Evidence]:
             yield from behind_disabled_router(question, goal.port)
         outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "
         reason = ": no connected switch has a port of type localnet" if goal.port or is_inside_address(question.network, goal) else ""
+        for switch in physical_ports(question.network):
+            lost = [side.name for side in sides_of(question, switch) if peer_of(question, side) is None]
+            reason = f": {some_of(lost)} should lead to a router, but its router port does not exist" if lost else reason
         yield Evidence(f"{outside}no physical network leads to {goal.name}{reason}")
     elif not start.addresses or not goal.addresses:
         yield Evidence(f"{(goal if start.addresses else start).name} has no IP address")

@@ -34,6 +34,7 @@ from pyovn.diagnostics.reach.walk import Step
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas import nb, sb
+from pyovn.schemas.nb_settings import LoadBalancerOptions
 from pyovn.schemas.sb_settings import PortOptions
 
 
@@ -167,21 +168,27 @@ def without_gateway(question: Question, router: str, switch: str, fact: str) -> 
     return Evidence(f"{fact}, but no port with a gateway chassis, where it would apply", decided, (remedy,))
 
 
-def _applied(question: Question, leg: Leg, stage: Stage) -> nb.NAT | None:
+def applied_rule(question: Question, leg: Leg, stage: Stage) -> nb.NAT | None:
     """The last NAT rule that a packet matched in a stage."""
     return next(filter(None, (question.of_router(table, nb.NAT, "nat") for table in reversed(leg.tables) if table.stage == stage)), None)
 
 
-def _rule(row: nb.NAT, column: str) -> Row:
+def rule_row(row: nb.NAT, column: str) -> Row:
     return Row("NAT", f"{row.type} {row.external_ip}", column, row.uuid)
 
 
 def by_nat(question: Question, there: Leg, fact: str) -> Evidence:
     """The cause if a NAT rule translates only the request or only the reply."""
-    if rule := _applied(question, there, Stage.LR_IN_DNAT):
-        return Evidence(f"{fact}: the {rule.type} rule for {rule.logical_ip} translates only the request", _rule(rule, "logical_ip"))
-    if question.back and (rule := _applied(question, question.back, Stage.LR_OUT_SNAT)):
-        return Evidence(f"{fact}: the {rule.type} rule for {rule.logical_ip} translates only the reply", _rule(rule, "logical_ip"))
+    if rule := applied_rule(question, there, Stage.LR_IN_DNAT):
+        return Evidence(f"{fact}: the {rule.type} rule for {rule.logical_ip} translates only the request", rule_row(rule, "logical_ip"))
+    if question.back and (rule := applied_rule(question, question.back, Stage.LR_OUT_SNAT)):
+        return Evidence(f"{fact}: the {rule.type} rule for {rule.logical_ip} translates only the reply", rule_row(rule, "logical_ip"))
+    source = question.back.seen_source if question.back and there.seen_destination == there.destination else ""
+    for row in question.northbound.where(nb.LoadBalancer) if source else ():
+        if LoadBalancerOptions.use_stateless_nat(row.options) and source in map(without_port, row.vips):
+            name, remedy = question.balancer_name(row), nbctl("remove", "Load_Balancer", row.uuid, "options", "use_stateless_nat")
+            fact += f": load balancer {name} has use_stateless_nat, so it translates every reply of its backends"
+            return Evidence(fact, Row("Load_Balancer", name, "options", row.uuid), (remedy,))
     return Evidence(fact)
 
 
@@ -194,7 +201,7 @@ def only_for_snat(question: Question, leg: Leg, last: TraceStep) -> Evidence | N
     if not rules or any(rule.type != "snat" for rule in rules) or address in balanced(question.network):
         return None
     fact = f"{called(router)} has only a snat rule for {address}, which lets in replies but no new connections"
-    return Evidence(fact, _rule(rules[0], "type"))
+    return Evidence(fact, rule_row(rules[0], "type"))
 
 
 def without_snat(question: Question, leg: Leg) -> Iterator[Evidence]:
@@ -241,19 +248,32 @@ def private_source(question: Question, leg: Leg) -> Iterator[Evidence]:
     if source != leg.source and any(port in gateways_of_one_host(question.network, each)[1:] for each in ips_of(port)):
         fact = f"it leaves router {called(router)} with the address {source}"
         yield Evidence(f"{fact}, and the databases do not show whether the host's provider bridge translates that", fate=Fate.PERHAPS_LOST)
-    elif (applied := _applied(question, leg, Stage.LR_OUT_SNAT)) and applied.uuid in {rule.uuid for rule in rules} and source != leg.source:
+    elif (
+        (applied := applied_rule(question, leg, Stage.LR_OUT_SNAT))
+        and applied.uuid in {rule.uuid for rule in rules}
+        and source != leg.source
+    ):
         fact = f"it leaves with the address {source}, to which external machines cannot reply: {port.name} is on {own.network}"
-        yield Evidence(fact, _rule(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, f"external_ip={atom(str(own.ip))}"),))
+        yield Evidence(fact, rule_row(applied, "external_ip"), (nbctl("set", "NAT", applied.uuid, f"external_ip={atom(str(own.ip))}"),))
     elif fitting is not None:
         fact = f"{problem}: {called(router)} has a {fitting.type} rule for it"
         found = without_gateway(question, router.uuid, leg.departed.datapath, fact)
-        yield found or Evidence(f"{fact}, which does not apply at {port.name}", _rule(fitting, "external_ip"))
+        yield found or _not_applied(fitting, f"{fact}, which does not apply at {port.name}", str(own.ip), str(own.network))
     elif rules := [rule for rule in rules if rule.type == "snat" and (":" in rule.logical_ip) == question.ipv6]:
         fact = f"{problem}: the snat rule of {called(router)} is for {some_of([rule.logical_ip for rule in rules])}"
-        yield Evidence(fact, _rule(rules[0], "logical_ip"), (remedy,))
+        yield Evidence(fact, rule_row(rules[0], "logical_ip"), (remedy,))
     else:
         row = Row("Logical_Router", called(router), "nat", router.northbound)
         yield Evidence(f"{problem}: {called(router)} has no snat rule", row, (remedy,))
+
+
+def _not_applied(rule: nb.NAT, fact: str, own: str, subnet: str) -> Evidence:
+    """The cause for a rule that covers a source but has not translated it. `own` and `subnet` are those of the router's uplink."""
+    prefix = parse_address(rule.logical_ip)
+    if rule.type != "snat" and prefix and prefix.has_subnet:
+        return Evidence(f"{fact}: only snat accepts a subnet", rule_row(rule, "type"), (nbctl("set", "NAT", rule.uuid, "type=snat"),))
+    is_foreign = rule.type == "snat" and not is_within(rule.external_ip, subnet)
+    return Evidence(fact, rule_row(rule, "external_ip"), (nbctl("set", "NAT", rule.uuid, f"external_ip={atom(own)}"),) * is_foreign)
 
 
 def _sources(network: ReadNetwork, router: str) -> list[nb.NAT]:

@@ -103,11 +103,7 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         if found := by_stateless(question, last.datapath, f"{subject} the reply", need):
             return found
     if is_invalid and leg is question.later:
-        fact = (
-            f"{subject} it as invalid from the second packet on: the reply has bypassed conntrack, "
-            "for example through an allow-stateless ACL"
-        )
-        return _by_datapath(question, last, Evidence(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound)))
+        return _by_datapath(question, last, _untracked_reply(question, last.datapath, subject))
     if is_invalid:
         fact = f"{subject} the reply from {leg.seen_source} as invalid: it matches no request that conntrack has seen at this port"
         return Evidence(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
@@ -122,6 +118,18 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         return _by_default(question, leg, last)
     decided = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
     return Evidence(acl.with_match(f"{subject} it{_when(question, leg)}"), decided, (_allow(question, leg, last, acl),))
+
+
+def _untracked_reply(question: Question, switch: Datapath, subject: str) -> Evidence:
+    """The cause if conntrack finds the sender's second packet invalid, because it has not seen the reply."""
+    fact = f"{subject} it as invalid from the second packet on: the reply has bypassed conntrack"
+    steps = [step for step in question.back.tables if step.datapath is switch] if question.back else []
+    for held in filter(None, (acl_behind(question, step) for step in steps)):
+        if held.row.action == "allow-stateless":
+            decided = Row("ACL", f"{held.holder} {held.row.direction} {held.row.priority}", "action", held.row.uuid)
+            remedy = nbctl("set", "ACL", held.row.uuid, "action=allow-related")
+            return Evidence(f"{fact} through an allow-stateless ACL: {held.title}", decided, (remedy,))
+    return Evidence(f"{fact}, for example through an allow-stateless ACL", Row("Logical_Switch", called(switch), "acls", switch.northbound))
 
 
 def _by_datapath(question: Question, last: TraceStep, cause: Evidence) -> Evidence:

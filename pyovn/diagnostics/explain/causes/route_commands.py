@@ -15,6 +15,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, is_within, text_of
 from pyovn.diagnostics.network.links import distances
 from pyovn.diagnostics.network.words import nbctl, nbctl_rule
+from pyovn.diagnostics.outside.routers import external_gateways, stated_routers
 from pyovn.diagnostics.reach.values import INPORT
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6
@@ -85,6 +86,13 @@ def routes_for(question: Question, last: TraceStep) -> list[nb.LogicalRouterStat
     return sorted(fitting, key=lambda route: -ip_network(route.ip_prefix, strict=False).prefixlen)
 
 
+def source_routes_for(question: Question, last: TraceStep) -> list[nb.LogicalRouterStaticRoute]:
+    """The static routes for a packet's source address."""
+    source, table = text_of(last.packet[slot.IPV6_SRC if question.ipv6 else slot.NW_SRC], ipv6=question.ipv6), route_table(question, last)
+    rows = [row for row in static_routes(question, last.datapath) if row.route_table in ("", table)]
+    return [route for route in rows if route.policy == "src-ip" and is_within(source, route.ip_prefix)]
+
+
 def network_of(question: Question, destination: str, router: Datapath | None = None) -> str:
     """The subnet that contains the destination, among the ports of one router or of all. Empty if there is none."""
     own = {port.name for port in question.network.ports(router.uuid)} if router else None
@@ -111,6 +119,15 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
                 learned.add(str(address))
     passed = {table.datapath.uuid for table in leg.tables}
     known = learned - {ip for _, ip in beside} if outward else {ip for other, ip in beside if other not in passed}
+    for port in outward if not known else ():
+        side = network.peer(port)
+        gateways = external_gateways(network, side.datapath) if side and stated_routers(network, side.datapath) else []
+        known |= {
+            str(each) for each in gateways if each.ipv6 == question.ipv6 and any(own.covers(each) for own in addresses_in(port.addresses))
+        }
+    if len(known) > 1:
+        # Of several neighbors, the one that no other route uses is probably meant.
+        known -= {route.nexthop for route in static_routes(question, router)}
     return known.pop() if len(known) == 1 else "NEXTHOP"
 
 

@@ -5,11 +5,10 @@ from __future__ import annotations
 from ipaddress import ip_network
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row, lost_if
-from pyovn.catalogue.uplinks import bfd_without_host
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import GAP, Datapath, LogicalPort
-from pyovn.diagnostics.endpoints.lookup import ips_of
+from pyovn.diagnostics.endpoints.lookup import ips_of, owners
 from pyovn.diagnostics.explain.causes import route_commands as commands
 from pyovn.diagnostics.explain.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
 from pyovn.diagnostics.explain.causes.balancing import missing_backend
@@ -17,29 +16,26 @@ from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.neighbors import in_port_security, no_such_address
 from pyovn.diagnostics.explain.causes.outside import only_for_snat
 from pyovn.diagnostics.explain.causes.route_commands import destination_of, network_of
+from pyovn.diagnostics.explain.causes.router_ports import missing_router
+from pyovn.diagnostics.explain.causes.unused_routes import ROUTE, route_row, unused_route
 from pyovn.diagnostics.explain.external_router import routed_back
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import address_of, is_private, is_within, text_of
-from pyovn.diagnostics.network.links import has_gateway
 from pyovn.diagnostics.network.stages import ROUTING
 from pyovn.diagnostics.network.view import PHYSICAL
-from pyovn.diagnostics.network.words import called, nbctl
+from pyovn.diagnostics.network.words import atom, called, nbctl, place
 from pyovn.diagnostics.outside.facts import lacks_route, missing_guest, missing_routes
 from pyovn.diagnostics.outside.guests import may_use
-from pyovn.diagnostics.outside.routers import stated_routers
+from pyovn.diagnostics.outside.routers import external_gateways, stated_routers
 from pyovn.diagnostics.outside.segments import segment_name
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.northd.pipeline import Stage
-from pyovn.packet.address_list import split_words
 from pyovn.schemas import nb
+from pyovn.schemas.nb_settings import GlobalOptions, RouterPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 
-ROUTE, POLICY = "Logical_Router_Static_Route", "Logical_Router_Policy"
-
-
-def _route(router: Datapath, row: nb.LogicalRouterStaticRoute, column: str = "nexthop") -> Row:
-    return Row(ROUTE, f"{called(router)} {row.ip_prefix}", column, row.uuid)
+POLICY = "Logical_Router_Policy"
 
 
 def unrouted(question: Question, leg: Leg, last: TraceStep) -> Evidence:
@@ -47,45 +43,57 @@ def unrouted(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     router, destination = last.datapath, destination_of(last)
     if (route := question.of_router(last, nb.LogicalRouterStaticRoute, "static_routes")) and route.nexthop == "discard":
         fact = f"the route {route.ip_prefix} of {called(router)} discards packets to {destination}"
-        return Evidence(fact, _route(router, route), (commands.route_removal(question, router, route),))
+        return Evidence(fact, route_row(router, route), (commands.route_removal(question, router, route),))
     return _missing(question, leg, last, f"{called(router)} has no route to {destination}")
+
+
+def unused_routes(question: Question, leg: Leg, step: TraceStep) -> Evidence | None:
+    """The cause if a router has a route for a packet, but does not use it."""
+    for route in (*commands.routes_for(question, step), *commands.source_routes_for(question, step)):
+        if cause := unused_route(question, step.datapath, route):
+            is_hop_wrong = cause.row == route_row(step.datapath, route)
+            return replace(cause, remedy=(commands.route_change(question, leg, step, route),)) if is_hop_wrong else cause
+    return None
+
+
+def _denied(question: Question, router: Datapath, destination: str) -> str:
+    """A clause about the entry of `ic-route-denylist` that keeps a router on a transit switch from learning a route; empty if none does."""
+    network = question.network
+    for row in question.northbound.where(nb.NBGlobal, columns="options"):
+        entries = (GlobalOptions.ic_route_denylist(row.options) or GlobalOptions.ic_route_blacklist(row.options)).split(",")
+        covering = [entry.strip() for entry in entries if is_within(destination, entry.strip())]
+        if covering and GlobalOptions.ic_route_learn(row.options):
+            if any(network.remote_ports(side.datapath) for side in network.peers(router.uuid)):
+                return f"; ovn-ic learns no route within {covering[0]}, which is in options:ic-route-denylist of NB_Global"
+    return ""
 
 
 def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Evidence:
     """Explain why a router has no usable route for a packet."""
     router, destination, table = last.datapath, destination_of(last), commands.route_table(question, last)
-    for route in commands.routes_for(question, last):
-        fault, column = _fault(question, router, route)
-        if fault:
-            remedy = nbctl("clear", ROUTE, route.uuid, column)
-            remedy = commands.route_change(question, leg, last, route) if column == "nexthop" else remedy
-            fact = f"{called(router)} does not use its route {route.ip_prefix} via {route.nexthop}: {fault}"
-            return Evidence(fact, _route(router, route, column), (remedy,))
+    if cause := unused_routes(question, leg, last):
+        return cause
     is_inside = question.receiver(leg) is not None or is_private(destination)
     prefix = network_of(question, destination) or str(ip_network(destination if is_inside else "::/0" if question.ipv6 else "0.0.0.0/0"))
     words = "lr-route-add", question.record(router), prefix, commands.next_hop(question, leg, router)
     decided = Row("Logical_Router", called(router), "static_routes", router.northbound)
     remedy = nbctl(*commands.route_options(table), *words)
-    return cut_off(question, leg) or Evidence(f"{fact} in the route table {table}" if table else fact, decided, (remedy,))
+    fact += (f" in the route table {table}" if table else "") + _denied(question, router, destination)
+    return cut_off(question, leg) or _in_other_table(question, last, fact) or Evidence(fact, decided, (remedy,))
 
 
-def _fault(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> tuple[str, str]:
-    """The reason why a route is not used, and the responsible column."""
-    ports = [port for port in question.network.ports(router.uuid) if port.kind != "chassisredirect"]
-    port = route.output_port
-    if port and port not in [each.name for each in ports]:
-        return f"its output_port {port} is not a port of this router", "output_port"
-    if not port and not any(
-        is_within(route.nexthop, word) for each in ports for entry in each.addresses for word in split_words(entry)[1:]
-    ):
-        return "no port of the router is on the network of the next hop", "nexthop"
-    sessions = question.northbound.where(nb.BFD, "_uuid", route.bfd, columns="status logical_port dst_ip") if route.bfd else []
-    session = next(iter(sessions), None)
-    if session is not None and session.status != "up":
-        if (own := question.network.port(session.logical_port)) and not has_gateway(own):
-            return bfd_without_host(own.name, session.dst_ip).sentence, "bfd"
-        return f"BFD says that the next hop is {session.status or 'unknown'}", "bfd"
-    return "", ""
+def _in_other_table(question: Question, last: TraceStep, fact: str) -> Evidence | None:
+    """The cause if a router has a route for a packet, but in a table that none of its ports uses."""
+    router, destination, table = last.datapath, destination_of(last), commands.route_table(question, last)
+    routes = [row for row in commands.static_routes(question, router) if row.route_table not in ("", table)]
+    names = [port.name for port in question.network.ports(router.uuid)] if routes else []
+    used = {RouterPortOptions.route_table(row.options) for row in question.northbound.among(nb.LogicalRouterPort, "name", names)}
+    for route in routes:
+        if route.route_table not in used and route.policy != "src-ip" and is_within(destination, route.ip_prefix):
+            remedy = nbctl("set", ROUTE, route.uuid, f"route_table={atom(table)}")
+            fact += f"; its route {route.ip_prefix} is in the table {route.route_table}, which no port uses"
+            return Evidence(fact, route_row(router, route, "route_table"), (remedy,))
+    return None
 
 
 def by_policy(question: Question, leg: Leg, last: TraceStep) -> Evidence:
@@ -96,7 +104,16 @@ def by_policy(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         return Evidence(f"a routing policy of {name} drops packets to {destination_of(last)}")
     decided = Row(POLICY, f"{name} {row.priority}", "match", row.uuid)
     remedy = commands.policy_exception(question, leg, last, row)
-    return Evidence(f"the routing policy {row.priority} of {name} drops it: {row.match}", decided, (remedy,))
+    return Evidence(f"the routing policy {row.priority} of {name} drops it: {row.match}{_marker(leg, row)}", decided, (remedy,))
+
+
+def _marker(leg: Leg, policy: nb.LogicalRouterPolicy) -> str:
+    """A clause about the rule that has set the mark which a policy matches; empty if it matches none."""
+    for step in reversed(leg.tables):
+        if "pkt.mark" in policy.match and "pkt.mark =" in step.actions:
+            kind = "routing policy" if step.datapath.is_router else "QoS rule"
+            return f"; a {kind} of {place(step.datapath)} has marked it: {step.match}"
+    return ""
 
 
 def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
@@ -111,7 +128,10 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     here = [each for each in leg.tables if each.datapath is last.datapath]
     if question.goal.port is None and lacks_localnet(question, beyond):
         return without_localnet(question, beyond)
-    if cause := in_port_security(question, beyond, text_of(last.next_hop(ipv6=question.ipv6), ipv6=question.ipv6)):
+    hop = text_of(last.next_hop(ipv6=question.ipv6), ipv6=question.ipv6)
+    if cause := in_port_security(question, beyond, hop):
+        return cause
+    if hop != address and (cause := missing_router(question, beyond, hop, is_next_hop=True)):
         return cause
     if chosen := _chosen(question, leg, here):
         return replace(chosen, sentence=f"no port has the address {chosen.sentence}")
@@ -119,8 +139,7 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     is_nobody = cause.is_lost and not cause.remedy
     if not is_nobody:
         return cause
-    translated = missing_backend(question, leg, address) or _nowhere_translated(question, here, address)
-    return translated or only_for_snat(question, leg, last) or cause
+    return nowhere_translated(question, leg) or only_for_snat(question, leg, last) or cause
 
 
 def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
@@ -145,10 +164,13 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
     if missing and leg.seen_destination not in ips_of(port) and may_use(port, address_of(leg.seen_destination)):
         return Evidence(f"{what} goes to {where}, whose VM may have {leg.seen_destination}", fate=Fate.PERHAPS_LOST, missing=missing)
     if not routed and leg.next_hop != leg.destination and leg.seen_destination not in ips_of(port):
-        return _to_next_hop(leg, port, f"{what} goes to {where}", missing)
+        return _lost_gateway(question, leg, port) or _to_next_hop(leg, port, f"{what} goes to {where}", missing)
     if not routed or leg.seen_destination in ips_of(port):
         return Evidence(f"it arrives at {where} instead", decided)
     chosen = _chosen(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])
+    for step in routed:
+        if (cause := unused_routes(question, leg, step)) and port.kind in PHYSICAL:
+            return cause
     if chosen is None:
         return cut_off(question, leg) or Evidence(f"it arrives at {where} instead", decided)
     if port.kind not in PHYSICAL:
@@ -170,6 +192,15 @@ def _is_refused_outside(question: Question, leg: Leg) -> bool:
     return leg.seen_destination == there.source and leg.seen_source != there.destination
 
 
+def _lost_gateway(question: Question, leg: Leg, port: LogicalPort) -> Evidence | None:
+    """The cause if a VM on a physical network sends to a router whose logical port is broken, and which is no physical one."""
+    network = question.network
+    is_physical = leg.next_hop in map(str, external_gateways(network, port.datapath))
+    if port.kind not in PHYSICAL or is_physical:
+        return None
+    return missing_router(question, network.datapath(port.datapath), leg.next_hop, is_next_hop=True)
+
+
 def _to_next_hop(leg: Leg, port: LogicalPort, fact: str, missing: str) -> Evidence:
     """The cause for a packet that a VM sends to a router outside, or to another VM."""
     fact = f"{fact}, because {leg.source} uses the router {leg.next_hop}"
@@ -178,16 +209,23 @@ def _to_next_hop(leg: Leg, port: LogicalPort, fact: str, missing: str) -> Eviden
     return Evidence(f"{fact}, and that VM would have to forward it", fate=lost_if(not missing), missing=missing)
 
 
-def _nowhere_translated(question: Question, tables: list[TraceStep], address: str) -> Evidence | None:
-    """The cause if a NAT rule translates to an address that no port has."""
-    hint = next((table.hint for table in tables if table.stage == Stage.LR_IN_DNAT), "")
-    row = question.northbound.hinted(nb.NAT, hint)
-    if row is None:
+def nowhere_translated(question: Question, leg: Leg) -> Evidence | None:
+    """The cause if a load balancer or a NAT rule has translated a request to an address that no port has."""
+    address = leg.seen_destination
+    if leg is not question.there or address == leg.destination or owners(question.network, address):
         return None
-    router = question.record(tables[0].datapath)
-    remedy = nbctl("lr-nat-del", router, row.type, row.external_ip)
-    decided = Row("NAT", f"{row.type} {row.external_ip}", "logical_ip", row.uuid)
-    return Evidence(f"{row.external_ip} is translated to {address}, which no port has", decided, (remedy,))
+    if cause := missing_backend(question, leg, address):
+        return cause
+    for step in (step for step in reversed(leg.tables) if step.stage in (Stage.LR_IN_DNAT, Stage.LR_IN_UNSNAT)):
+        row = question.of_router(step, nb.NAT, "nat")
+        if row is not None and is_within(address, row.logical_ip):
+            port = question.network.port(row.logical_port or "")
+            own = [each for each in ips_of(port) if (":" in each) == question.ipv6] if port else []
+            remedy = nbctl("lr-nat-del", question.record(step.datapath), row.type, row.external_ip)
+            remedy = nbctl("set", "NAT", row.uuid, f"logical_ip={atom(own[0])}") if own else remedy
+            decided = Row("NAT", f"{row.type} {row.external_ip}", "logical_ip", row.uuid)
+            return Evidence(f"{row.external_ip} is translated to {address}, which no port has", decided, (remedy,))
+    return None
 
 
 def _chosen(question: Question, leg: Leg, tables: list[TraceStep]) -> Evidence | None:
@@ -207,7 +245,7 @@ def _chosen(question: Question, leg: Leg, tables: list[TraceStep]) -> Evidence |
             return Evidence(fact, decided, (commands.policy_exception(question, leg, table, policy),))
         if table.stage in ROUTING and (route := question.of_router(table, nb.LogicalRouterStaticRoute, "static_routes")):
             fact = f"{route.nexthop}, the next hop of {name}'s route {route.ip_prefix}"
-            return Evidence(fact, _route(router, route), (commands.route_change(question, leg, table, route),))
+            return Evidence(fact, route_row(router, route), (commands.route_change(question, leg, table, route),))
     return None
 
 
@@ -218,6 +256,11 @@ def looping(question: Question, leg: Leg) -> Evidence:
     routes = [(row, each) for each in circle if (row := question.of_router(circle[each], nb.LogicalRouterStaticRoute, "static_routes"))]
     if not routes:
         return Evidence(fact)
+    for step in circle.values():
+        if cause := unused_routes(question, leg, step):
+            return replace(cause, sentence=f"{fact}: {cause.sentence}")
+    if cause := cut_off(question, leg):
+        return cause
     row, router = max(routes, key=lambda each: circle[each[1]].priority)
-    decided, remedy = _route(router, row), commands.route_removal(question, router, row)
+    decided, remedy = route_row(router, row), commands.route_removal(question, router, row)
     return Evidence(f"{fact}: {called(router)} has the route {row.ip_prefix} via {row.nexthop}", decided, (remedy,))

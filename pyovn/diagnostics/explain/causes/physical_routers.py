@@ -1,0 +1,84 @@
+"""Finds the rows that contradict the physical routers which the user has stated. Without them, any next hop and VLAN is taken to work."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.catalogue.evidence import Evidence, Fate, Row
+from pyovn.core.listing import some_of
+from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.explain.causes.unused_routes import ROUTE, route_row
+from pyovn.diagnostics.explain.packet_trace import Leg
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.addresses import address_of, is_private, text_of
+from pyovn.diagnostics.network.stages import ROUTING
+from pyovn.diagnostics.network.words import atom, called, nbctl
+from pyovn.diagnostics.outside.facts import missing_place
+from pyovn.diagnostics.outside.routers import (
+    best_routes,
+    connected_routers,
+    external_gateways,
+    stated_machines,
+    stated_routers,
+)
+from pyovn.diagnostics.outside.segments import joined, segment_name
+from pyovn.northd.pipeline import Stage
+from pyovn.schemas import nb
+
+
+def unlike_stated_routers(question: Question, leg: Leg) -> Iterator[Evidence]:
+    """The causes for a packet that leaves for a physical network, where no stated router takes it."""
+    network, port = question.network, leg.departed
+    if not network.outside.router or not leg.arrived or port is None or port.kind != "localnet":
+        return
+    resolving = [step for step in leg.tables if step.stage == Stage.LR_IN_ARP_RESOLVE]
+    hop = text_of(resolving[-1].next_hop(ipv6=question.ipv6), ipv6=question.ipv6) if resolving else leg.next_hop
+    if not stated_routers(network, port.datapath):
+        yield from _on_other_vlan(question, port, hop)
+    elif all(router.complete for router in connected_routers(network, port.datapath)) and hop != leg.seen_destination:
+        if hop in map(str, external_gateways(network, port.datapath)):
+            yield from _private_on_internet(question, leg, port)
+        elif resolving:
+            yield from _to_nobody(question, leg, port, hop)
+
+
+def _on_other_vlan(question: Question, port: LogicalPort, hop: str) -> Iterator[Evidence]:
+    network = question.network
+    name, vlan = network.segment(port)
+    for router in network.outside.router:
+        for own in router.interfaces:
+            if joined(network, own.network) == joined(network, name) and own.address.partition("/")[0] == hop:
+                there = f"on VLAN {own.vlan}" if own.vlan else "without a VLAN"
+                fact = f"{called(port)} leads to {segment_name((name, vlan))}, but the physical router {router.name} has {hop} {there}"
+                words = ("set", f"tag_request={own.vlan}") if own.vlan else ("clear", "tag_request", "tag")
+                remedy = nbctl(words[0], "Logical_Switch_Port", port.name, *words[1:])
+                yield Evidence(fact, Row("Logical_Switch_Port", port.name, "tag_request"), (remedy,))
+
+
+def _private_on_internet(question: Question, leg: Leg, port: LogicalPort) -> Iterator[Evidence]:
+    """The cause if only the default route of the physical routers leads to the private destination of a request."""
+    network, address = question.network, leg.seen_destination
+    missing, first = missing_place(network, address), stated_routers(network, port.datapath)[0]
+    if leg is question.there and question.goal.port is None and missing and is_private(address):
+        router, route = next(best_routes(network, first, address_of(address)))
+        if route is None or not route.prefix.mask:
+            fact = f"no port, VIP or NAT rule has {address}, and the physical router {router.name} sends it to the internet"
+            yield Evidence(fact, fate=Fate.PERHAPS_LOST, missing=missing)
+
+
+def _to_nobody(question: Question, leg: Leg, port: LogicalPort, hop: str) -> Iterator[Evidence]:
+    """The cause if the next hop of a route is no stated router or machine, and has not answered ARP either."""
+    network, address = question.network, address_of(hop)
+    ports = (each.name for each, _ in network.routers(port.datapath))
+    if hop in stated_machines(network) or any((address.ip, address.ipv6) in network.mac_bindings(name) for name in ports):
+        return
+    known = sorted({str(own) for own in external_gateways(network, port.datapath) if own.ipv6 == address.ipv6})
+    near = [str(own) for own in external_gateways(network, port.datapath) if own.ipv6 == address.ipv6 and own.covers(address)] or known
+    for step in reversed(leg.tables):
+        route = question.of_router(step, nb.LogicalRouterStaticRoute, "static_routes") if step.stage in ROUTING else None
+        if route and route.nexthop == hop:
+            fact = f"{hop}, the next hop of {called(step.datapath)}'s route {route.ip_prefix}, is not an address of a physical router"
+            remedy = (nbctl("set", ROUTE, route.uuid, f"nexthop={atom(near[0])}"),) if near else ()
+            fact += f"; they have {some_of(known)}" if known else ""
+            yield Evidence(fact, route_row(step.datapath, route), remedy, Fate.PERHAPS_LOST, missing=missing_place(network, hop))
+            return

@@ -1,0 +1,191 @@
+"""Says why ovn-northd does not use a static route: no port leads to its next hop, or its BFD session is down."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.catalogue.evidence import Evidence, Row
+from pyovn.catalogue.uplinks import bfd_without_host
+from pyovn.core.value import replace
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
+from pyovn.diagnostics.endpoints.lookup import ips_of
+from pyovn.diagnostics.endpoints.translations import is_inside_address, translating
+from pyovn.diagnostics.explain.causes import router_ports
+from pyovn.diagnostics.explain.causes.hosts import gateway_faults
+from pyovn.diagnostics.explain.causes.route_commands import nat_rules, static_routes
+from pyovn.diagnostics.explain.causes.router_ports import subnet_of, subnet_on
+from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.addresses import addresses_in, is_within, parse_address
+from pyovn.diagnostics.network.links import has_gateway, own_addresses
+from pyovn.diagnostics.network.stages import REFUSING
+from pyovn.diagnostics.network.view import datapath_of
+from pyovn.diagnostics.network.words import atom, called, nbctl
+from pyovn.diagnostics.outside.routers import external_gateways
+from pyovn.schemas import nb, sb
+from pyovn.schemas.nb_settings import SwitchPortOptions
+
+ROUTE = "Logical_Router_Static_Route"
+_SESSION = "status logical_port dst_ip"
+
+
+def route_row(router: Datapath, row: nb.LogicalRouterStaticRoute, column: str = "nexthop") -> Row:
+    return Row(ROUTE, f"{called(router)} {row.ip_prefix}", column, row.uuid)
+
+
+def unused_route(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
+    """The cause if a route is not used. If the next hop itself seems wrong, it has no remedy."""
+    cause = _without_port(question, router, route) or _without_session(question, router, route)
+    fact = f"{called(router)} does not use its route {route.ip_prefix} via {route.nexthop}"
+    return cause and replace(cause, sentence=f"{fact}: {cause.sentence}")
+
+
+def _ports(question: Question, router: Datapath) -> list[LogicalPort]:
+    return [port for port in question.network.ports(router.uuid) if port.kind != "chassisredirect"]
+
+
+def _leads_to(port: LogicalPort, address: str) -> bool:
+    is_link_local = is_within(address, "fe80::/64")
+    return is_link_local or any(is_within(address, own.with_length) for own in addresses_in(port.addresses))
+
+
+def _without_port(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
+    ports, name, hop = _ports(question, router), route.output_port, route.nexthop
+    if parse_address(hop) is None or "/" in hop:
+        return None
+    if name and name not in [port.name for port in ports]:
+        row = question.northbound.named(nb.LogicalRouterPort, name)
+        cause = router_ports.disabled_router(question, row) if row else _deleted_port(question, router, route)
+        fact, remedy = f"its output_port {name} is not a port of this router", nbctl("clear", ROUTE, route.uuid, "output_port")
+        return cause or Evidence(fact, route_row(router, route, "output_port"), (remedy,))
+    if name:
+        # Any address of the right family will do, and each port has a link-local IPv6 address.
+        ports = [port for port in ports if port.name == name]
+        if ":" in hop or any(":" not in own for own in ips_of(ports[0])):
+            return None
+    elif any(_leads_to(port, hop) for port in ports):
+        return None
+    for port in ports:
+        row, side = question.northbound.named(nb.LogicalRouterPort, port.name), question.network.peer(port)
+        beyond = question.network.datapath(side.datapath) if side else None
+        if row and beyond and (name or _has_next_hop(question, router, beyond, hop)):
+            return router_ports.without_subnet(question, row, beyond, subnet_on(question, beyond, hop))
+    fact = "no port of the router is on the network of the next hop"
+    return _deleted_port(question, router, route) or Evidence(fact, route_row(router, route))
+
+
+def _has_next_hop(question: Question, router: Datapath, beyond: Datapath, hop: str) -> bool:
+    """Whether a next hop is on a switch or peer router, or the router's SNAT address shows that it is on its physical network."""
+    network, address = question.network, parse_address(hop)
+    assert address is not None
+    if address.ip in own_addresses(network, beyond.uuid) or hop in map(str, external_gateways(network, beyond.uuid)):
+        return True
+    sources = (rule.external_ip for rule in nat_rules(question, router) if rule.type == "snat")
+    is_uplink = bool(network.localnets(beyond.uuid)) and not network.ports(beyond.uuid, "")
+    return is_uplink and any(is_within(source, str(subnet_of(hop))) for source in sources)
+
+
+def _deleted_port(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
+    """The cause if a switch still has its link to the router port by which a route has left."""
+    existing = {row.name for row in question.northbound.where(nb.LogicalRouterPort, columns="name")}
+    for side in question.northbound.where(nb.LogicalSwitchPort, "type", "router"):
+        name = SwitchPortOptions.router_port(side.options)
+        binding = question.network.port(side.name) if name and name not in existing and route.output_port in (None, name) else None
+        if binding is None:
+            continue
+        switch = question.network.datapath(binding.datapath)
+        former = router_ports.former_router(question, side, subnet_on(question, switch, route.nexthop))
+        is_own = former is not None and former.uuid == router.northbound
+        if is_own and (route.output_port or _has_next_hop(question, router, switch, route.nexthop)):
+            return router_ports.dangling(question, side, route.nexthop)
+    return None
+
+
+def _session_row(session: nb.BFD, column: str) -> Row:
+    return Row("BFD", f"{session.logical_port} {session.dst_ip}", column, session.uuid)
+
+
+def _corrected(session: nb.BFD, column: str, value: str, fact: str) -> Evidence:
+    return Evidence(fact, _session_row(session, column), (nbctl("set", "BFD", session.uuid, f"{column}={atom(value)}"),))
+
+
+def _without_session(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
+    sessions = question.northbound.where(nb.BFD, "_uuid", route.bfd, columns=_SESSION) if route.bfd else []
+    session = next(iter(sessions), None)
+    if session is None or session.status == "up" or session.dst_ip != route.nexthop:
+        return None
+    decided, remedy = route_row(router, route, "bfd"), nbctl("clear", ROUTE, route.uuid, "bfd")
+    ports = _ports(question, router)
+    port = next(
+        (each for each in ports if each.name == route.output_port or (not route.output_port and _leads_to(each, route.nexthop))), None
+    )
+    if port and port.name != session.logical_port:
+        return _corrected(session, "logical_port", port.name, f"its BFD session is on {session.logical_port}, and not on {port.name}")
+    if port and not has_gateway(port):
+        return Evidence(bfd_without_host(port.name, session.dst_ip).sentence, decided, (remedy,))
+    fact = f"BFD says that the next hop is {session.status or 'unknown'}"
+    cause = next(_silent_peer(question, port, session.dst_ip), None) if port else None
+    return replace(cause, sentence=f"{fact}, and {cause.sentence}") if cause else Evidence(fact, decided, (remedy,))
+
+
+def _silent_peer(question: Question, port: LogicalPort, address: str) -> Iterator[Evidence]:
+    """The reasons for which a router port hears no BFD packets from an address, as far as the databases show them."""
+    network, side = question.network, question.network.peer(port)
+    if side is None:
+        yield from (router_ports.unlinked(question, row) for row in router_ports.free_ports(question) if row.name == port.name)
+        return
+    switch = network.datapath(side.datapath)
+    peers = [peer for peer, own in network.routers(switch.uuid) if str(own) == address]
+    if not peers:
+        yield from filter(None, [router_ports.missing_router(question, switch, address, is_next_hop=True)])
+    for each in (port, *peers):
+        yield from gateway_faults(question, each, switch)
+    for peer in peers:
+        yield from _session_back(question, peer, port)
+
+
+def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> Iterator[Evidence]:
+    """The reasons for which the logical router at the far end of a BFD session does not run its half."""
+    northbound, own = question.northbound, ips_of(port)
+    router = question.network.datapath(peer.datapath)
+    if not has_gateway(peer) and own:
+        yield bfd_without_host(peer.name, own[0])
+    for route in static_routes(question, router):
+        for session in northbound.where(nb.BFD, "_uuid", route.bfd, columns=_SESSION) if route.bfd else ():
+            if session.dst_ip in own and session.logical_port != peer.name:
+                fact = f"the BFD session of {called(router)} is on {session.logical_port}, and not on {peer.name}"
+                yield _corrected(session, "logical_port", peer.name, fact)
+            elif route.nexthop in own and session.dst_ip != route.nexthop:
+                yield _corrected(session, "dst_ip", route.nexthop, f"the BFD session of {peer.name} is with {session.dst_ip}")
+            elif session.dst_ip in own and route.nexthop not in own:
+                fact = f"{called(router)} runs no session back, because its route {route.ip_prefix} has the next hop {route.nexthop}"
+                yield Evidence(fact, route_row(router, route), (nbctl("set", ROUTE, route.uuid, f"nexthop={atom(session.dst_ip)}"),))
+    sessions = [row for row in northbound.where(nb.BFD, "logical_port", peer.name, columns=_SESSION) if row.dst_ip in own]
+    if all(row.status == "admin_down" for row in sessions) and own:
+        fact = f"no route of {called(router)} uses a BFD session with {own[0]}, so {peer.name} does not answer"
+        routes = [route for route in static_routes(question, router) if route.nexthop in own]
+        words = "--may-exist", "--bfd", "lr-route-add", question.record(router)
+        remedy = nbctl(*words, routes[0].ip_prefix if routes else "SUBNET", own[0], peer.name)
+        yield Evidence(fact, Row("Logical_Router", called(router), "static_routes", router.northbound), (remedy,))
+
+
+def cut_off_router(question: Question) -> Iterator[Evidence]:
+    """The causes if a request for a router's address, NAT address or VIP does not get to that router, which has lost its port."""
+    network, there, goal = question.network, question.there, question.goal
+    if not is_inside_address(network, goal) or (there and (there.arrived or (there.resolved and there.tables[-1].stage in REFUSING))):
+        return
+    address, northbound = goal.addresses[0], question.northbound
+    free = [row for row in router_ports.free_ports(question) if router_ports.covers(row, address)]
+    visited = {step.datapath.northbound for step in there.tables} if there and there.resolved else set()
+    owners = {network.datapath(each).northbound for each in translating(network, address)}
+    for rule in northbound.where(nb.NAT, "external_ip", address):
+        owners |= {row.uuid for row in northbound.where(nb.LogicalRouter, "nat", rule.uuid, columns="")}
+    for port in free:
+        row = router_ports.router_of(question, port)
+        if row and row.uuid not in visited and (row.uuid in owners or router_ports.has_address(port, address)):
+            yield router_ports.unlinked(question, port)
+    for router in map(datapath_of, network.southbound.where(sb.DatapathBinding)):
+        if router.is_router and router.northbound in owners - visited:
+            routes = [route for route in static_routes(question, router) if is_within(route.nexthop, str(subnet_of(address)))]
+            causes = (_without_port(question, router, route) for route in routes)
+            for cause in (each for each in causes if each and each.row and each.row.table != ROUTE):
+                yield replace(cause, sentence=f"{address} belongs to router {called(router)}, but {cause.sentence}")
