@@ -129,8 +129,9 @@ class Wires:
         """Whether the first packet of a new connection arrives, and whether it is answered. For TCP, one more segment must also pass in
         each direction.
         """
-        for name in self.network.nodes:
-            self.network.must(name, "ovs-appctl dpctl/flush-conntrack")
+        for name, node in self.network.nodes.items():
+            if node.vswitchd.running:
+                self.network.must(name, "ovs-appctl dpctl/flush-conntrack")
         there = self.carry(sender, packet, receiver, hop)
         back = there if there is None or there[1].is_reply else self.carry(there[0], there[1].turned(), sender)
         is_answered = back == (sender, packet.turned())

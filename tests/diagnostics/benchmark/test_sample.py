@@ -1,0 +1,31 @@
+"""A small sample of the benchmark: no verdict is wrong, no fix does harm, and most causes are found."""
+
+from collections import Counter
+
+import pytest
+
+from tests.diagnostics.benchmark import sites
+from tests.diagnostics.benchmark.score import marks
+from tests.diagnostics.benchmark.trial import Trial
+from tests.diagnostics.test_catalogue import lab_with, pings
+from tests.diagnostics.test_harmless_fixes import why
+
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore:.*fork.*:DeprecationWarning")]
+COUNT = 8
+
+
+@pytest.mark.parametrize("seed", [15])
+def test_tools_find_most_generated_mistakes_and_do_no_harm(seed):
+    trial = Trial(sites.build(seed), seed)
+    unchanged = trial.prepare()
+    assert unchanged["working"] and not unchanged["alarms"] and not unchanged["wrong"]
+    cases = list(trial.cases(COUNT))
+    counts = Counter(name for case in cases for name in marks(case))
+    assert len(cases) == COUNT and not [name for name in counts if name.startswith(("wrong", "harmful", "crash", "raw"))], cases
+    assert counts["named"] >= COUNT - 2 and counts["restored"] >= 3, counts
+
+
+@pytest.mark.xfail(strict=True, reason="an address that no row has is assumed to be a machine outside, as a note says")
+def test_address_of_a_deleted_floating_ip_is_not_reached():
+    lab = lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2\nlr-nat-del r1 dnat_and_snat 172.16.0.2")
+    assert pings(lab, "172.16.0.2") == why(lab, "vm1 172.16.0.2")["reached"]

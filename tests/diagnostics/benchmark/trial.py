@@ -1,0 +1,235 @@
+"""Makes mistakes on one site, and records the tools' output and the effect of their fixes on real frames."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from random import Random
+
+from pyovn.schemas import sb
+from tests.diagnostics.benchmark import tools
+from tests.diagnostics.benchmark.forks import Crash, in_fork
+from tests.diagnostics.benchmark.generate import HOST_KINDS, Generator, Mistake, names_of
+from tests.diagnostics.benchmark.site import Probe, Site
+
+WORKING, BLOCKED, MAX_TRIED = 24, 12, 50
+"""The numbers of connections that are wanted of each sort, and of those that are tried."""
+NEAR, WATCHED, WATCHED_BLOCKED = 3, 6, 2
+"""The connections that are probed after a mistake, and the working and the blocked ones that are probed after a fix."""
+MAX_SHARE, HOST_SHARE = 1 / 8, 1 / 20
+"""The largest share of one table in the kept mistakes of a site, and that of each kind of fault on a host."""
+MAX_ATTEMPTS = 3
+"""The mistakes that are made for each one that is wanted."""
+MAX_ROUNDS = 4
+"""How often a user asks again after a fix that was not enough."""
+HISTORY_STEP, PREVIEW_STEP = 12, 40
+"""One in so many mistakes is also asked with `--history`, or with the test of the fix. Both take seconds."""
+
+
+class Trial:
+    def __init__(self, site: Site, seed: int) -> None:
+        self.site, self.seed, self.random = site, seed, Random(seed)
+        self.working: dict[Probe, set[str]] = {}
+        """The names and addresses on the path of each working connection."""
+        self.blocked: list[Probe] = []
+        self.findings: set[tools.Finding] = set()
+        self.generator = None
+
+    def prepare(self) -> dict:
+        """Choose the connections, and run the tools on the unchanged network."""
+        site, wrong = self.site, []
+        for central in set(site.centrals.values()):
+            site.lab.must(central, "ovn-nbctl set-connection ptcp:6641")
+        for probe in self._shuffled()[:MAX_TRIED]:
+            if len(self.working) == WORKING:
+                break
+            if not (site.works(probe) and site.works(probe, 1)):
+                self.blocked.append(probe)
+                continue
+            answer = tools.why(site, probe, on_hosts=False)
+            if answer["verdict"] == "no":
+                wrong.append(f"{site.question(probe, answer['host'])}: {answer['sentence']}")
+            else:
+                self.working[probe] = self._words(probe, answer)
+        del self.blocked[BLOCKED:]
+        site.settle(1)
+        self.findings = set(self._findings(list(site.centrals)))
+        site.forget_megaflows()
+        self.generator = Generator(site, self.random)
+        alarms = sorted(f"{each.tool}: {each.text}" for each in self.findings if each.is_error)
+        return {"seed": self.seed, "network": site.kind, "working": len(self.working), "alarms": alarms, "wrong": wrong}
+
+    def _shuffled(self) -> list[Probe]:
+        """The candidates in an order in which each target, and each sort of sender, comes early."""
+        probes, seen = self.random.sample(self.site.candidates, len(self.site.candidates)), Counter()
+
+        def rank(probe: Probe) -> int:
+            is_internet = probe.receiver is not None and not probe.receiver.node
+            key = (probe.address, probe.sender.switch if is_internet else not probe.sender.node)
+            seen[key] += 1
+            return seen[key]
+
+        return sorted(probes, key=rank)
+
+    def _words(self, probe: Probe, answer: dict) -> set[str]:
+        words = {probe.source, probe.address, *probe.traffic.split("/")}
+        words |= {word for end in (probe.sender, probe.receiver) if end for word in (end.name, end.node, self.site.ports.get(end.name))}
+        words |= {word for hop in answer.get("way", ()) for word in hop.values()}
+        return words - {"", None}
+
+    def _findings(self, hosts: list[str]) -> list[tools.Finding]:
+        found = [each for host in hosts if host in self.site.centrals.values() for each in tools.problems(self.site, host)]
+        return found + [each for host in hosts for each in tools.doctor(self.site, host)]
+
+    def cases(self, count: int) -> Iterator[dict]:
+        """The records of up to `count` kept mistakes. No kind gets more than its share, and one that rarely breaks anything is rarely
+        drawn.
+        """
+        kinds, seen, kept, tried = self.generator.kinds(), set(), Counter(), Counter()
+        while kinds and self.working and kept.total() < count and len(seen) < count * MAX_ATTEMPTS:
+            (kind,) = self.random.choices(kinds, [((kept[each] + 0.5) / (tried[each] + 1)) ** 2 for each in kinds])
+            drawn = (self.generator.draw(kind) for _ in range(30))
+            mistake = next((each for each in drawn if each and (each.host, each.command) not in seen), None)
+            if mistake:
+                seen.add((mistake.host, mistake.command))
+                tried[kind] += 1
+                try:
+                    record = in_fork(self.case, len(seen), mistake)
+                except Crash as crash:
+                    record = {"crash": str(crash)}
+                if record:
+                    kept[kind] += 1
+                    yield {"seed": self.seed, "network": self.site.kind, "number": len(seen), "mistake": mistake._asdict(), **record}
+            if not mistake or kept[kind] >= count * (HOST_SHARE if kind in HOST_KINDS else MAX_SHARE):
+                kinds.remove(kind)
+
+    def make(self, mistake: Mistake) -> bool:
+        """Make a mistake. Returns False if it is refused, or changes no southbound row."""
+        site = self.site
+        if mistake.command.startswith("stop "):
+            site.lab.stop(mistake.host, mistake.command.removeprefix("stop "))
+            site.settle(20)
+            return True
+        before = site.rows(site.centrals[mistake.host], sb.SCHEMA)
+        if site.lab.sh(mistake.host, mistake.command).status:
+            return False
+        site.lab.wait(0.3)
+        if mistake.kind not in HOST_KINDS and site.rows(mistake.host, sb.SCHEMA) == before:
+            return False
+        self._settle(mistake)
+        return True
+
+    def _settle(self, mistake: Mistake) -> None:
+        """Wait until BFD, health checks and the sessions of hosts have followed a change."""
+        is_slow = mistake.kind in HOST_KINDS and mistake.kind != "host: interface"
+        self.site.settle(20 if is_slow else 8 if self.site.kind == "campus" else 4 if "Chassis" in mistake.kind else 1)
+
+    def _nearest(self, mistake: Mistake, random: Random) -> list[Probe]:
+        """The working connections, with those first that have most to do with the mistake. Rare words count most."""
+        uses = Counter(word for words in self.working.values() for word in words)
+        weights = dict.fromkeys(mistake.near, 1) | dict.fromkeys(mistake.parents, 1) | dict.fromkeys(mistake.own, 3)
+
+        def closeness(probe: Probe) -> float:
+            return sum(weight / uses[word] ** 0.5 for word, weight in weights.items() if word in self.working[probe]) * random.uniform(1, 2)
+
+        return sorted(self.working, key=closeness, reverse=True)
+
+    def case(self, number: int, mistake: Mistake) -> dict | None:
+        """Make a mistake, and record everything about it. None if no connection near it breaks."""
+        site, random = self.site, Random(f"{self.seed} {number}")
+        if not self.make(mistake):
+            return None
+        nearest = self._nearest(mistake, random)
+        probe = next((each for each in nearest[:NEAR] if not site.works(each)), None)
+        if probe is None:
+            return None
+        answer = tools.why(site, probe, on_hosts=True)
+        record = {"question": site.question(probe, site.centrals[answer["host"]]), "why": answer, "deleted": self._deleted(mistake)}
+        record["undescribed"] = tools.why_on(site, probe, answer["host"], is_described=False)["verdict"]
+        other = random.choice([each for each in nearest[:WATCHED] if each != probe] or [probe])
+        if site.works(other) and (second := tools.why(site, other, on_hosts=False))["verdict"] == "no" and site.works(other):
+            record["wrong_no"] = f"{site.question(other, second['host'])}: {second['sentence']}"
+        hosts = list(dict.fromkeys([site.centrals[mistake.host], mistake.host]))
+        findings = [each for each in self._findings(hosts) if each not in self.findings]
+        record["findings"] = [each._asdict() for each in findings]
+        watched = [*nearest[: WATCHED // 2], *random.sample(nearest, min(len(nearest), WATCHED // 2))]
+        watched += sorted(self.blocked, key=lambda each: (each.sender != probe.sender) + (each.address != probe.address))[:WATCHED_BLOCKED]
+        watched = list(dict.fromkeys(watched))
+        site.forget_megaflows()
+        record |= self._fixes_of_why(mistake, probe, answer, watched, is_tested=random.randrange(PREVIEW_STEP) == 0)
+        others = [each for each in findings if tools.is_command(each.fix) and each.fix not in answer.get("remedy", ())]
+        if others:
+            finding = random.choice(others)
+            record["other_fix"] = finding._asdict() | self._judged(mistake, probe, {"remedy": [finding.fix], "host": finding.host}, watched)
+        if mistake.kind not in HOST_KINDS and random.randrange(HISTORY_STEP) == 0:
+            record["history"] = tools.why_on(site, probe, mistake.host, "--history --no-preview").get("history", {})
+        answer.pop("way", None)
+        return record
+
+    def _deleted(self, mistake: Mistake) -> list[str]:
+        """The UUIDs and names of the rows that a mistake has deleted, such as the ports of a router."""
+        central = self.site.centrals[mistake.host]
+        now, before = self.site.rows(central), self.generator.zones[central]
+        return [
+            name for table, rows in before.items() for uuid, row in rows.items() if uuid not in now[table] for name in names_of(row)[:2]
+        ]
+
+    def _fixes_of_why(self, mistake: Mistake, probe: Probe, answer: dict, watched: list[Probe], *, is_tested: bool) -> dict:
+        """Try the untested fix. If that closes or opens other traffic, the fix that `why` prints after its own test decides."""
+        if not tools.has_command(answer):
+            return {}
+        result = self._judged(mistake, probe, answer, watched, rounds=MAX_ROUNDS)
+        if not (is_tested or result["closed"] or result["opened"]):
+            return {"fix": result}
+        tested = tools.why_on(self.site, probe, answer["host"], "")
+        found = {"untested_fix": result, "tested": {key: tested.get(key) for key in ("remedy", "effect", "opens", "closes", "advice")}}
+        if tools.has_command(tested):
+            found["fix"] = result if tested["remedy"] == result["commands"] else self._judged(mistake, probe, tested, watched)
+            found["fix"] = found["fix"] | {"opened": [each for each in found["fix"]["opened"] if not _is_listed(each, tested)]}
+        return found
+
+    def _judged(self, mistake: Mistake, probe: Probe, answer: dict, watched: list[Probe], rounds: int = 1) -> dict:
+        """Run a fix in a fork, and compare the watched connections with their state without it."""
+        watched = [each for each in watched if each != probe]
+        result, outcomes = in_fork(self._fixed, mistake, probe, answer, watched, rounds)
+        states = dict(zip(watched, outcomes))
+        changed = [each for each, works in states.items() if works != (each in self.working)]
+        before = in_fork(lambda: [self.site.works(each) and self.site.works(each) for each in changed]) if changed else []
+        for each, worked in zip(changed, before):
+            if worked != states[each]:
+                result["closed" if worked else "opened"].append(self.site.question(each, self.site.centrals[answer["host"]]))
+        return result
+
+    def _fixed(self, mistake: Mistake, probe: Probe, answer: dict, watched: list[Probe], rounds: int):
+        site, result = self.site, {"commands": [], "error": "", "restores": False, "closed": [], "opened": []}
+        for remaining in reversed(range(rounds)):
+            for command in answer["remedy"]:
+                result["commands"].append(command)
+                result["error"] = result["error"] or tools.run_fix(site, command, answer["host"])
+            self._settle(mistake)
+            result["restores"] = site.works(probe)
+            if result["restores"] or result["error"] or not remaining:
+                break
+            answer = tools.why(site, probe, on_hosts=True)
+            result["then"] = answer["sentence"]
+            if not tools.has_command(answer) or answer["remedy"][-1] in result["commands"]:
+                break
+        if mistake.kind not in HOST_KINDS and _values(site.rows(mistake.host)) == _values(self.generator.zones[mistake.host]):
+            return result, []
+        return result, [site.works(each, 1 + (each in self.working)) for each in watched]
+
+
+def _values(tables: dict) -> set[str]:
+    return {repr(row) for rows in tables.values() for row in rows.values()}
+
+
+def _is_listed(question: str, answer: dict) -> bool:
+    """Whether an answer lists a sender and protocol among the traffic that its fix opens."""
+    sender, _, traffic = question.split()
+    for change in answer.get("changes", ()):
+        line = change["line"]
+        has_traffic = re.search(rf"\b(all|{traffic.partition('/')[0]})\b", line["traffic"])
+        if change["change"].startswith("gained") and sender.partition("@")[0] in line["senders"] and has_traffic:
+            return True
+    return False
