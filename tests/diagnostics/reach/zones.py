@@ -21,8 +21,9 @@ from pyovn.cli.why.invocation import NO, YES
 from pyovn.cli.why.replies import answer_to
 from pyovn.cli.zones import Zones
 from pyovn.diagnostics.network.outside_model import DEFAULTS
-from pyovn.diagnostics.policy.expectations import FAILED, OK, check, parse_expectations
+from pyovn.diagnostics.policy.expectations import OK, check, parse_expectations
 from pyovn.diagnostics.zones.catalog import LoadedSource
+from pyovn.logical.tables import Table
 from pyovn.ovsdb.client.local import Local
 from pyovn.packet.flow import ICMP
 from pyovn.schemas import nb, sb
@@ -147,8 +148,8 @@ class AllZones:
             return "wrong: half a path", line
         if (never.result == OK and arrives) or (must.result == OK and not is_answered):
             return "wrong check", line
-        if must.result == FAILED and why.certain and why.reached and why.always:
-            return "wrong: must fails", line
+        if why.verdict is not answer_across(self._whole, words, ["no-preview"]).verdict:
+            return "wrong: all zones give another verdict", line
         if not why.certain:
             return "unknown together", line
         is_answered = is_answered or (why.reached and why.always is False and retry())
@@ -179,9 +180,19 @@ def _compare(wires, zones, together, question):
     packet = Packet(int(ip_address(source)), int(ip_address(address)), kind.number, kind.source_port, kind.port)
     fates = [wires.exchange(sender, packet, receiver) for _ in range(wires.attempts)]
     arrives, real = any(fate[0] for fate in fates), any(fate[1] for fate in fates)
-    others = (Packet(*packet[:3], kind.source_port + step, kind.port) for step in range(1, 40))
-    retry = partial(any, (wires.exchange(sender, other, receiver)[1] for other in others))
+    retry = partial(_is_sometimes_answered, wires, sender, packet, receiver)
     return _one_by_one(wires, zones, *question, real=real), together.compare(f"{source} {address} {kind}", arrives, real, retry)
+
+
+def _is_sometimes_answered(wires, sender, packet, receiver):
+    """Try other source ports. Remove the learned flows of `affinity_timeout` first, which would keep the backend."""
+    for step in range(1, 40):
+        for host in HOSTS:
+            wires.network.must(host, f"ovs-ofctl -O OpenFlow15 del-flows br-int table={Table.CHECK_LB_AFFINITY:d}")
+        other = packet._replace(source_port=packet.source_port + step)
+        if any(wires.exchange(sender, other, receiver)[1] for _ in range(wires.attempts)):
+            return True
+    return False
 
 
 def _one_by_one(wires, zones, sender, target, kind, *, real):
