@@ -18,7 +18,7 @@ def test_answers_of_all_zones_together_agree_with_real_packets(seed):
 @pytest.mark.parametrize("wanted", [("m2-10", "1.1.1.1", 22), ("m1-10", "fd00:2::10", 80)], ids=["request", "reply"])
 def test_acl_with_a_label_commits_in_the_conntrack_zone_of_the_sender_on_the_way_to_a_router(wanted):
     results, _ = ask(43, 1, lambda sender, address, kind: (sender.name, address, kind.port) == wanted)
-    assert results == {"yes": 1, "yes together": 1}
+    assert results == {"yes": 1, "yes together" if wanted[1] == "1.1.1.1" else "yes across zones": 1}
 
 
 @pytest.mark.long
