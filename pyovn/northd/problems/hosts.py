@@ -214,7 +214,7 @@ def physical(db: Engine, ref: str) -> Iterator[Problem]:
         fact = f'options:network_name: no host maps the network "{network}" to a bridge'
         remedy = f"ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings={quote(network)}:BRIDGE"
         switch = topology.switch_of(db, ref)
-        segments = (db.get(LogicalSwitchPort, each) for each in topology.ports_of_type(db, switch, "localnet")) if switch else ()
+        segments = (db.get(LogicalSwitchPort, each) for each in topology.wires(db, switch)) if switch else ()
         mapped = {name for each in segments if each and _NETWORKS(db, name := SwitchPortOptions.network_name(each.options))}
         if meant and meant not in mapped:
             fact, remedy = f"{fact}; did you mean {meant}?", nbctl("set", PORT, row.name, f"options:network_name={meant}")

@@ -4,8 +4,9 @@ from collections import Counter
 
 import pytest
 
-from tests.diagnostics.benchmark import sites
+from tests.diagnostics.benchmark import sites, tools
 from tests.diagnostics.benchmark.score import marks
+from tests.diagnostics.benchmark.site import Probe
 from tests.diagnostics.benchmark.trial import Trial
 from tests.diagnostics.test_catalogue import lab_with, pings
 from tests.diagnostics.test_harmless_fixes import why
@@ -29,3 +30,12 @@ def test_tools_find_most_generated_mistakes_and_do_no_harm(seed):
 def test_address_of_a_deleted_floating_ip_is_not_reached():
     lab = lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2\nlr-nat-del r1 dnat_and_snat 172.16.0.2")
     assert pings(lab, "172.16.0.2") == why(lab, "vm1 172.16.0.2")["reached"]
+
+
+@pytest.mark.xfail(strict=True, reason="the engine lets a router without a gateway chassis answer another one, but --pipeline does not")
+def test_ping_of_a_router_that_has_lost_its_gateway_chassis_is_not_predicted_to_pass():
+    site = sites.build(1601)
+    probe = Probe(site.wires.machines["m1-11"], None, "203.0.113.13", "icmp")
+    site.works(probe)
+    site.lab.must("node1", "ovn-nbctl --wait=hv clear Logical_Router_Port r3-s9 ha_chassis_group")
+    assert site.works(probe) or tools.why(site, probe, on_hosts=False)["verdict"] != "yes"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.diagnostics.test_catalogue import lab_with, pings
+from tests.diagnostics.test_catalogue import lab_with, pings, problems
 from tests.diagnostics.test_harmless_fixes import why
 from tests.diagnostics.why.small_network import type_in
 
@@ -16,6 +16,11 @@ CASES = {
     "narrow uplink": ("set Logical_Router_Port r1-outside networks=172.16.0.1/30", "1.1.1.1", "r1-outside has 172.16.0.1/30"),
     "uplink without an address": ("clear Logical_Router_Port r1-outside networks", "1.1.1.1", "r1-outside has no address"),
     "unused route table": ("lr-route-del r1 -- --route-table=blue lr-route-add r1 0.0.0.0/0 172.16.0.254", "1.1.1.1", "no port uses"),
+    "misspelled gateway": (
+        "node1# ovn-nbctl set Gateway_Chassis $(ovn-nbctl --bare --columns=_uuid list Gateway_Chassis) chassis_name=nod1",
+        "1.1.1.1",
+        "it is assigned to nod1",
+    ),
     "wrong VLAN": ("set Logical_Switch_Port outside-physical tag_request=7", "1.1.1.1", "uplink has 172.16.0.254 without a VLAN"),
     "wrong next hop": (f"{SET_ROUTE} 172.16.0.253", "1.1.1.1", "is not an address of a physical router"),
     "floating IP for a subnet": (
@@ -56,3 +61,13 @@ def test_notes_and_clauses_name_the_rows_that_were_looked_for():
 
 def test_vlan_tag_of_a_port_without_a_parent_is_ignored():
     assert pings(lab_with("set Logical_Switch_Port vm1 tag_request=7"), "10.0.2.2")
+
+
+def test_segment_without_hosts_is_no_error_beside_a_mapped_one():
+    (problem,) = problems(lab_with("lsp-add-localnet-port outside spare physnet2"))
+    assert problem["severity"] == "warning" and "did you mean" not in problem["text"]
+
+
+def test_disabled_router_is_not_mistaken_for_port_security():
+    lab = lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2 -- set Logical_Router r1 enabled=false")
+    assert "port_security" not in why(lab, "internet 172.16.0.2 tcp/80")["sentence"]

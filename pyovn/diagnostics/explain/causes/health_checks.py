@@ -10,9 +10,13 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.checks.health_checks import probed_from, router_addresses
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of, owners
+from pyovn.diagnostics.explain.causes.router_ports import mac_for
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.balancers import balancers_of, without_port
+from pyovn.diagnostics.network.words import atom, nbctl
+from pyovn.packet import slot
+from pyovn.packet.address import format_mac
 from pyovn.schemas import nb
 
 
@@ -40,7 +44,9 @@ def unprobed(question: Question, row: nb.LoadBalancer, backends: str, fact: str)
 
 
 def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
-    """The cause if a switch has answered ARP for the next hop, because that address is the source of health checks."""
+    """The cause if a switch has answered ARP for the next hop, because that address is the source of health checks, or has the
+    MAC address of their source.
+    """
     if "$svc_monitor_mac" not in last.match:
         return None
     mappings = _mappings(question, [])
@@ -49,6 +55,11 @@ def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Evidence |
             probed = probed_from(question.network, mapping) if leg.next_hop in mapping and without_port(key) else None
             if probed and probed[0].datapath == last.datapath.uuid and str(probed[1]) == leg.next_hop:
                 return _wrong_source(question, row, without_port(key), probed[0], leg.next_hop)
+    for port, own in question.network.routers(last.datapath.uuid):
+        if own.mac == last.packet[slot.ETH_DST]:
+            fact = f"{port.name} has the MAC address {format_mac(own.mac)}, which options:svc_monitor_mac reserves for health checks"
+            remedy = nbctl("set", "Logical_Router_Port", port.name, f"mac={atom(mac_for(str(own)))}")
+            return Evidence(fact, Row("Logical_Router_Port", port.name, "mac"), (remedy,))
     return None
 
 

@@ -79,11 +79,22 @@ def _no_gateway(question: Question, port: LogicalPort) -> Evidence:
     column, record, wanted = _assignment(question, port)
     hosts = all_hosts(question.network)
     fault = without_host([Gateway(column, record, is_stranded(question.network, port))], wanted, hosts)
+    fault = replace(fault, remedy=_renamed_member(question, column, hosts) or fault.remedy)
     reasons = doubtful_hosts(question.network)
     if any(host.name in wanted and reasons.get(question.network.host_number(host.uuid)) == WITHOUT_SWITCH for host in hosts):
         # A switch that has lost its ovn-controller still forwards with its old flows.
         return replace(fault, fate=Fate.PERHAPS_LOST)
     return replace(fault, fate=lost_if(not wanted or is_registered(wanted, hosts) or needs_tunnel(question)))
+
+
+def _renamed_member(question: Question, column: Row, hosts: list[Host]) -> tuple[str, ...]:
+    """The fix if the name of a Gateway_Chassis row shows which host it had. `lrp-set-gateway-chassis` would collide with that name."""
+    row = question.northbound.named(nb.LogicalRouterPort, column.name) if column.column == "gateway_chassis" else None
+    for member in question.northbound.among(nb.GatewayChassis, "_uuid", row.gateway_chassis) if row else ():
+        for host in hosts:
+            if member.name == f"{column.name}-{host.name}" and member.chassis_name != host.name:
+                return (nbctl("set", "Gateway_Chassis", member.uuid, f"chassis_name={atom(host.name)}"),)
+    return ()
 
 
 def _assignment(question: Question, port: LogicalPort) -> tuple[Row, str, list[str]]:

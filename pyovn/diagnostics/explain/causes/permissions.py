@@ -11,6 +11,7 @@ from pyovn.diagnostics.clouds.needs import Allow, AllowAddress
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import INTERNET, ips_of
 from pyovn.diagnostics.explain.causes.machines import disabled
+from pyovn.diagnostics.explain.causes.router_ports import dangling, disabled_router, peer_of
 from pyovn.diagnostics.explain.causes.sender_groups import unseen_sender
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
@@ -298,6 +299,11 @@ def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)
     if row is not None and row.enabled is False:
         return next(disabled(question, port, row))
+    if row is not None and row.type == "router" and not port.security:
+        # A port that leads to no working router is closed like a disabled one.
+        peer = peer_of(question, row)
+        if cause := disabled_router(question, peer) if peer else dangling(question, row, leg.next_hop or leg.destination):
+            return cause
     packet, ipv6 = last.packet, last.packet[slot.ETH_TYPE] == ETH_IPV6
     mac = format_mac(packet[slot.ETH_SRC if sends else slot.ETH_DST])
     at = (slot.IPV6_SRC if ipv6 else slot.NW_SRC) if sends else (slot.IPV6_DST if ipv6 else slot.NW_DST)

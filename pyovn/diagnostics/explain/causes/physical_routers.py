@@ -73,7 +73,8 @@ def _to_nobody(question: Question, leg: Leg, port: LogicalPort, hop: str) -> Ite
     if hop in stated_machines(network) or any((address.ip, address.ipv6) in network.mac_bindings(name) for name in ports):
         return
     known = sorted({str(own) for own in external_gateways(network, port.datapath) if own.ipv6 == address.ipv6})
-    near = [str(own) for own in external_gateways(network, port.datapath) if own.ipv6 == address.ipv6 and own.covers(address)] or known
+    subnets = [own for _, own in network.routers(port.datapath)]
+    near = [each for each in known if any(own.covers(address_of(each)) for own in subnets)]
     for step in reversed(leg.tables):
         route = question.of_router(step, nb.LogicalRouterStaticRoute, "static_routes") if step.stage in ROUTING else None
         if route and route.nexthop == hop:

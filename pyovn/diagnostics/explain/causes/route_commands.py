@@ -7,7 +7,7 @@ from ipaddress import ip_interface, ip_network
 
 from pyovn.diagnostics.clouds.needs import RemoveRoute
 from pyovn.diagnostics.database.fetch import present
-from pyovn.diagnostics.database.ports import Datapath
+from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
 from pyovn.diagnostics.explain.causes.permissions import HIGHEST, make_room, match_for
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
@@ -119,16 +119,20 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
                 learned.add(str(address))
     passed = {table.datapath.uuid for table in leg.tables}
     known = learned - {ip for _, ip in beside} if outward else {ip for other, ip in beside if other not in passed}
-    for port in outward if not known else ():
-        side = network.peer(port)
-        gateways = external_gateways(network, side.datapath) if side and stated_routers(network, side.datapath) else []
-        known |= {
-            str(each) for each in gateways if each.ipv6 == question.ipv6 and any(own.covers(each) for own in addresses_in(port.addresses))
-        }
+    known = {each for port in outward for each in _stated_gateways(question, port)} or known
     if len(known) > 1:
         # Of several neighbors, the one that no other route uses is probably meant.
         known -= {route.nexthop for route in static_routes(question, router)}
     return known.pop() if len(known) == 1 else "NEXTHOP"
+
+
+def _stated_gateways(question: Question, port: LogicalPort) -> Iterator[str]:
+    """The addresses that the user's physical routers have in the subnets of a router port."""
+    network, side = question.network, question.network.peer(port)
+    if side and stated_routers(network, side.datapath):
+        for gateway in external_gateways(network, side.datapath):
+            if gateway.ipv6 == question.ipv6 and any(own.covers(gateway) for own in addresses_in(port.addresses)):
+                yield str(gateway)
 
 
 def _neighbors(question: Question, router: Datapath) -> Iterator[tuple[str, str]]:

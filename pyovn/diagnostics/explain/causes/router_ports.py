@@ -21,6 +21,7 @@ from pyovn.diagnostics.network.addresses import is_within
 from pyovn.diagnostics.network.links import own_addresses
 from pyovn.diagnostics.network.words import atom, called, nbctl, nearest, place, set_port
 from pyovn.diagnostics.outside.routers import external_gateways, is_provider_network
+from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
@@ -127,7 +128,8 @@ def unlinked(question: Question, port: nb.LogicalRouterPort, switch: Datapath | 
 
 def _switch_for(question: Question, port: nb.LogicalRouterPort) -> Datapath | None:
     """The only switch that seems meant for an unattached router port: one of its ports nearly names it, a router there has the next
-    hop of one of the port's routes, or the port is called after it.
+    hop of one of the port's routes, the port is called after it, or it has only a port to a physical network and the router port has a
+    route.
     """
     network, router = question.network, router_of(question, port)
     rows = question.northbound.where(nb.LogicalSwitchPort, columns="name type options")
@@ -139,6 +141,8 @@ def _switch_for(question: Question, port: nb.LogicalRouterPort) -> Datapath | No
         switches |= {side.datapath for side in present(binding and network.peer(binding))}
     if not switches:
         switches = {each.uuid for each in network.switches() if _is_called_after(port.name, each.name)}
+    if not switches and hops:
+        switches = {each for each, ports in physical_ports(network).items() if len(ports) == len(network.ports(each))}
     found = network.datapath(min(switches)) if len(switches) == 1 else None
     return None if found is None or found.is_router else found
 
