@@ -7,7 +7,7 @@ import pytest
 
 from pyovn.core.machine import NEVER, Closed, Reading, Slow
 from pyovn.ovsdb.data.difference import set_difference
-from pyovn.ovsdb.protocol.jsonrpc import Reply, Request
+from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode
 from pyovn.ovsdb.serving import download, request
 from pyovn.ovsdb.serving.download import BATCH_ROWS
 from pyovn.ovsdb.serving.encodings import SHARED_BYTES
@@ -255,3 +255,20 @@ def test_client_with_conditions_downloads_its_rows_instead_of_resuming_across_a_
     writer.call("transact", NB, *common_rows(11))
     assert not client.call("monitor_cond_since", NB, "n", monitor(1), latest)[0]
     assert client.call("monitor_cond_since", NB, "o", {"Address_Set": [{}]}, latest)[0]
+
+
+def test_long_requests_and_ended_sessions_of_a_crowd_are_handled_over_several_iterations():
+    writer, clients = crowd(20)
+    machine, audience = writer.server, writer.server.databases[NB].audience
+    slow_down(machine)
+    for each in clients:
+        data = encode(Request("monitor_cond", [NB, "m" * 3000, monitor(each.port)], 1))
+        each.send(data[:2000])
+        each.send(data[2000:])
+    assert sum(bool(session.framer.pending or session.frames or session.watches) for session in machine.sessions.values()) < 4
+    list(iterations(machine, *clients))
+    assert [len(each.heard) for each in clients] == [1] * 20
+    for each in clients:
+        machine.receive(each.port, Closed(""), 0.0)
+    left = [len(audience.sessions) for _ in iterations(machine)]
+    assert len(left) > 4 and left[-1] == 0

@@ -6,8 +6,9 @@ transaction. Slow or busy clients do not delay others. All work for a client goe
 session only.
 
 No crowd of clients silences the server. In one iteration of the event loop, each of these gets one share of time (`core/budget.py`): new
-requests, each of the three queues of waiting requests, the downloads, and the updates for a commit. Requests wait while updates are left
-over, so that these cannot pile up. Probes are answered at once. A single transaction is never divided.
+requests, each of the three queues of waiting requests, the downloads, and the updates for a commit. So do long input and the removal of
+monitors, if many clients come or go at once. Requests wait while updates are left over, so that these cannot pile up. Probes are answered
+at once. A single transaction is never divided.
 """
 
 from __future__ import annotations
@@ -28,13 +29,14 @@ from pyovn.ovsdb.engine.lock import Locks
 from pyovn.ovsdb.protocol.jsonrpc import Message, Notify, ProtocolError, Reply, Request, decode, encode
 from pyovn.ovsdb.protocol.reconnect import LATE_S
 from pyovn.ovsdb.protocol.undecoded import decode_long
+from pyovn.ovsdb.serving.audience import Audience
 from pyovn.ovsdb.serving.monitor import CommitCache
 from pyovn.ovsdb.serving.rbac import Actor
 from pyovn.ovsdb.serving.request import answer, cancel, run_transaction
 from pyovn.ovsdb.serving.rights import largest_request, may_lock
 from pyovn.ovsdb.serving.served import Forward, Served, ServerState
 from pyovn.ovsdb.serving.serverdb import forget, record, set_connected
-from pyovn.ovsdb.serving.session import Session, Share
+from pyovn.ovsdb.serving.session import Session, Share, Watch
 
 log = logging.getLogger("jsonrpc")
 
@@ -58,6 +60,8 @@ DOWNLOAD_S = 5.0
 MAX_READ_AHEAD = 16
 PROBE_BYTES = 200
 """While a client waits for rows, up to `MAX_READ_AHEAD` further requests are read, and those of at most this size may be probes."""
+SHORT_BYTES = 1024
+"""Input of this size is split into messages even if the share of time is used up."""
 
 MONITOR_METHODS = frozenset(("monitor", "monitor_cond", "monitor_cond_since", "monitor_cond_change"))
 
@@ -106,6 +110,10 @@ class Server(ServerState):
         self._held: Queue = {}
         """Those whose next request is of any other kind."""
         self._unread: set[Session] = set()
+        self._unframed: dict[Session, list[bytes]] = {}
+        """Input for which there was no time when it arrived."""
+        self._leaving: deque[tuple[Audience, Watch]] = deque()
+        """The monitors of ended sessions that are still in their database's index."""
         self._updated: Queue = {}
         """The sessions that a commit has reached since the last round of updates began."""
         self._round: deque[Session] = deque()
@@ -186,10 +194,13 @@ class Server(ServerState):
     def tick(self, now: float) -> None:
         """Answer waiting requests, expire waits, probe silent clients, and disconnect those that do not answer."""
         self._now = max(self._now, now)
+        has_input = bool(self._unframed)
+        if has_input:
+            self._frame_some()
         queues = [queue for queue in (self._held, self._changing, self._joining) if queue]
         for queue in queues:
             self._serve_queue(queue)
-        self._has_output = bool(queues and self._new_commits)
+        self._has_output = bool((has_input or queues) and self._new_commits)
         if self._encodings.age(now) > LARGE:
             self.had_bulk = True
         for port in self._timers.pop_expired(now):
@@ -200,7 +211,7 @@ class Server(ServerState):
 
     def due(self) -> float:
         """The earliest deadline of any session, or the current time if requests or unsent updates are waiting."""
-        if self._has_output or self._round or self._updated:
+        if self._has_output or self._round or self._updated or self._unframed or self._leaving:
             return self._now
         due = min(self._timers.earliest(), self._encodings.due)
         if self._held or self._changing or self._downloads:
@@ -211,7 +222,6 @@ class Server(ServerState):
     def take(self) -> list[tuple[int, bytes | Close | Reading]]:
         """Retry transactions that a commit may have unblocked, then return the output."""
         self._settle()
-        self._deadline = None
         if self._downloads:
             self._continue_downloads()
         if self._round or self._updated:
@@ -221,11 +231,14 @@ class Server(ServerState):
             busy, self._busy = self._busy, {}
             for session in busy:
                 self._output(session)
+        if self._leaving:
+            self._deadline = None
+            self._remove_monitors()
         if self._untrimmed:
             self._trim_histories()
         if self._encodings.due == NEVER:
             self._encodings.age(self._now)
-        effects, self._effects = self._effects, []
+        effects, self._effects, self._deadline = self._effects, [], None
         return effects
 
     # Output
@@ -362,6 +375,20 @@ class Server(ServerState):
 
     def _arrived(self, session: Session, data: bytes) -> None:
         session.note_activity(self._now)
+        if session in self._unframed or (len(data) > SHORT_BYTES and not self._has_time()):
+            self._unframed.setdefault(session, []).append(data)
+            self._choose_reading(session)
+        else:
+            self._frame(session, data)
+
+    def _frame_some(self) -> None:
+        self._deadline = None
+        for session in tuple(self._unframed):
+            if not self._has_time():
+                break
+            self._run_for(session, self._frame, b"".join(self._unframed.pop(session)))
+
+    def _frame(self, session: Session, data: bytes) -> None:
         session.framer.largest = largest_request(session)
         frames = session.framer.take(data)
         if not session.frames:
@@ -390,6 +417,9 @@ class Server(ServerState):
         """Whether there is time for a request of the kind that waits in `queue`."""
         if self._round or (queue is self._joining and self._admission_time() > self._now):
             return False
+        return self._has_time()
+
+    def _has_time(self) -> bool:
         if self._deadline is None:
             self._deadline = self.budget.deadline()
         return not self.budget.has_passed(self._deadline)
@@ -441,6 +471,7 @@ class Server(ServerState):
         """A session with unanswered requests is read only if it waits for rows, which may take longer than its probe interval."""
         frames = session.frames
         is_wanted = not frames or (session not in self._held and len(frames) < MAX_READ_AHEAD and sum(map(len, frames)) <= LARGE)
+        is_wanted = is_wanted and session not in self._unframed
         if is_wanted is (session in self._unread):
             (self._unread.discard if is_wanted else self._unread.add)(session)
             self._effects.append((session.port, Reading(is_wanted)))
@@ -498,6 +529,11 @@ class Server(ServerState):
             self.disconnect(session, f"database {name} was removed or converted")
         self._busy[session] = None
 
+    def _remove_monitors(self) -> None:
+        while self._leaving and self._has_time():
+            audience, watch = self._leaving.popleft()
+            audience.leave(watch)
+
     def _end(self, session: Session) -> None:
         """Remove a session. Its locks go to the next waiters, and its forwarded transactions are canceled."""
         abandoned, session.forwarded = session.forwarded, []
@@ -507,11 +543,13 @@ class Server(ServerState):
         self.sessions.pop(session.port, None)
         self._timers.forget(session.port)
         for watch in session.watches.values():
-            self.databases[watch.database].audience.leave(watch)
+            self._leaving.append((self.databases[watch.database].audience, watch))
+        self._remove_monitors()
         for queue in (self._parking, self._slow, self._held, self._changing, self._joining, self._updated):
             queue.pop(session, None)
         self._downloads.pop(session, None)
         self._unread.discard(session)
+        self._unframed.pop(session, None)
         for name, new_owner in self.locks.forget(session):
             self.notify_owner(name, new_owner)
 

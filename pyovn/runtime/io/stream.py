@@ -35,8 +35,9 @@ STREAMS, LISTENERS, ACCEPTED = counter("stream_open"), counter("pstream_open"), 
 BACKLOG_LIMIT = 1024 * 1024
 """The size of the output backlog, in bytes, above which a peer counts as slow."""
 
+TLS_RECORD = 16384
 WRITE_PARTS = 64
-ACCEPT_BATCH = 64
+ACCEPT_BATCH = 32
 """The number of connections accepted in one loop iteration, which bounds the time for their TLS handshakes."""
 LISTEN_BACKLOG = 1024
 ACCEPT_AGAIN_S = 1.0
@@ -298,8 +299,20 @@ class Stream:
         if not size:
             self.fail("")
         else:
-            self.deliver(bytes(self._loop.buffer[:size]))
+            self.deliver(bytes(self._loop.buffer[: self._read_records(size) if size == TLS_RECORD else size]))
             self._read_decrypted()
+
+    def _read_records(self, size: int) -> int:
+        """TLS returns one record at a time. Add the following ones to the `size` bytes in the buffer, and return the new size. An error or
+        the end of the stream shows again at the next read.
+        """
+        with contextlib.suppress(OSError):
+            while isinstance(self._sock, ssl.SSLSocket) and size + TLS_RECORD <= self.read_size:
+                more = self._sock.recv_into(self._loop.buffer[size:], TLS_RECORD)
+                size += more
+                if more < TLS_RECORD:
+                    break
+        return size
 
     def _read_decrypted(self) -> None:
         """Read the data that TLS has already decrypted and buffered, because epoll does not report it."""
