@@ -313,3 +313,24 @@ def test_a_client_that_resumes_its_session_is_accepted(identity: TlsSettings, ve
         session = near.session
         resumed.append(far.session_reused)
     assert resumed == [False, True]
+
+
+def test_clients_that_gave_up_in_the_listen_queue_get_no_handshake(loop: Loop, identity: TlsSettings) -> None:
+    accepted: list[Stream] = []
+    listener = listen(loop, Remote("pssl", host="127.0.0.1", port=0), accepted.append, tls=Tls(identity))
+    for _ in range(5):
+        socket.create_connection(("127.0.0.1", listener.port)).close()
+    with socket.create_connection(("127.0.0.1", listener.port)) as patient:
+        loop.run(until=lambda: bool(accepted), timeout_s=PATIENCE_S)
+        assert [stream.name for stream in accepted] == [f"ssl:127.0.0.1:{patient.getsockname()[1]}"]
+    accepted[0].close()
+    listener.close()
+
+
+def test_records_that_wait_are_delivered_in_order(loop: Loop, identity: TlsSettings) -> None:
+    _, far, stream = connect(loop, Tls(identity), Tls(identity))
+    data = os.urandom(40 * 16384)
+    stream.send(data)
+    stream.flush()
+    assert loop.run(until=lambda: len(far.data) >= len(data), timeout_s=PATIENCE_S) and far.data == data
+    stream.close()

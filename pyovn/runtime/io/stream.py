@@ -15,6 +15,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
+from typing import Any
 
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
@@ -37,9 +38,10 @@ BACKLOG_LIMIT = 1024 * 1024
 
 TLS_RECORD = 16384
 WRITE_PARTS = 64
-ACCEPT_BATCH = 32
+ACCEPT_BATCH = 16
 """The number of connections accepted in one loop iteration, which bounds the time for their TLS handshakes."""
 LISTEN_BACKLOG = 1024
+TCP_ESTABLISHED = 1
 ACCEPT_AGAIN_S = 1.0
 """Seconds to wait after the system refused to accept a connection because of too many open files."""
 WORD_OF_NO_TLS = os.strerror(errno.ENOPROTOOPT)
@@ -408,11 +410,22 @@ class Listener:
         self._again_at = self._loop.now() + ACCEPT_AGAIN_S
         self._loop.add(self)
 
+    def _next_connection(self, listener: socket.socket) -> tuple[socket.socket, Any]:
+        """Skip TLS clients that have given up while they were queued. Their handshakes would delay those behind them until these
+        give up too, so that a busy server would admit nobody.
+        """
+        for _ in range(LISTEN_BACKLOG):
+            sock, address = listener.accept()
+            if self.tls is None or sock.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 1)[0] == TCP_ESTABLISHED:
+                return sock, address
+            sock.close()
+        raise BlockingIOError
+
     def _on_readable(self) -> None:
         assert self._sock is not None
         for _ in range(ACCEPT_BATCH):
             try:
-                sock, address = self._sock.accept()
+                sock, address = self._next_connection(self._sock)
             except (BlockingIOError, ConnectionError):
                 return
             except OSError as error:
