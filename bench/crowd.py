@@ -17,6 +17,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import Any, NamedTuple
 
 from pyovn.ovsdb.engine.history import NO_TRANSACTION
@@ -28,6 +29,8 @@ ROWS = re.compile(rb'\{"id":(\d+),"result":\[(true|false),"([0-9a-f-]{36})"')
 PROBE, PROBE_REPLY = b'{"id":"echo","method":"echo","params":[]}', b'{"id":"echo","result":[],"error":null}'
 TIMER_S = 0.1
 READS_A_TURN = 64
+HANDSHAKES_A_TURN = 4
+"""Real hosts have a processor each. Here, one client's handshake must not make the others miss the server's probes."""
 WOULD_BLOCK = (ssl.SSLWantReadError, ssl.SSLWantWriteError, BlockingIOError)
 
 
@@ -58,6 +61,7 @@ class Client:
     steps: deque[Sequence[Asked]] = field(default_factory=deque)
     awaited: int = 0
     is_in_step: bool = False
+    is_downloading: bool = False
     unsent: bytes = b""
     tail: bytes = b""
     monitors: dict[bytes, bytes] = field(default_factory=dict)
@@ -73,6 +77,7 @@ class Crowd:
         self.clients: list[Client] = []
         self.counts: Counter[str] = Counter()
         self._calls: deque[Callable[[], object]] = deque()
+        self._dialing: dict[Client, None] = {}
         self._selector = selectors.DefaultSelector()
         self._is_over = False
         self._thread = threading.Thread(target=self._run, daemon=True)
@@ -108,12 +113,24 @@ class Crowd:
             while self._calls:
                 self._calls[0]()
                 self._calls.popleft()
-            for key, _ in self._selector.select(TIMER_S / 10):
-                self._serve(key.data)
+            ready = [key.data for key, _ in self._selector.select(0 if self._dialing else TIMER_S / 10)]
+            connecting = sorted((each for each in ready if not each.reconnect.connected), key=lambda each: each.reconnect.since)
+            for client in (*(each for each in ready if each.reconnect.connected), *connecting[:HANDSHAKES_A_TURN]):
+                self._serve(client)
+            for client in list(islice(self._dialing, max(0, HANDSHAKES_A_TURN - len(connecting)))):
+                del self._dialing[client]
+                self._expire(client)
             if time.monotonic() >= timers_at:
                 timers_at = time.monotonic() + TIMER_S
-                for client in self.clients:
-                    self._expire(client)
+                self._run_timers()
+
+    def _run_timers(self) -> None:
+        now = time.monotonic()
+        for client in [each for each in self.clients if each.reconnect.due() <= now]:
+            if client.reconnect.state is State.BACKOFF:
+                self._dialing[client] = None
+            else:
+                self._expire(client)
 
     def _expire(self, client: Client) -> None:
         if client.sock and client.reconnect.due() <= time.monotonic():
@@ -199,6 +216,7 @@ class Crowd:
         elif (found := ROWS.match(head)) and found[1] in client.monitors:
             monitor = client.monitors[found[1]]
             client.known[monitor] = found[3]
+            client.is_downloading |= found[2] == b"false" and b"," not in monitor
             if b"," not in monitor:
                 self.counts["resumed" if found[2] == b"true" else "downloaded"] += 1
         elif head.startswith(b'{"id":"echo","method"'):
@@ -207,14 +225,14 @@ class Crowd:
 
     def _step(self, client: Client) -> None:
         if not client.steps:
-            client.is_in_step, client.first = True, client.again
+            client.is_in_step, client.is_downloading, client.first = True, False, client.again
             return
         texts = []
         for text, ident, monitor in client.steps.popleft():
             if monitor:
                 client.monitors[ident] = monitor
                 before, _, after = text.rpartition(NO_TRANSACTION.encode())
-                text = before + client.known.pop(monitor, NO_TRANSACTION.encode()) + after
+                text = before + client.known.get(monitor, NO_TRANSACTION.encode()) + after
             texts.append(text)
         self._ask(client, texts)
 
@@ -245,4 +263,7 @@ class Crowd:
         if client.sock is not None:
             self._selector.unregister(client.sock)
             client.sock.close()
+        if client.is_downloading:
+            client.known.clear()
+            client.is_downloading = False
         client.sock, client.awaited, client.is_in_step, client.unsent, client.tail = None, 0, False, b"", b""

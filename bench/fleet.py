@@ -3,13 +3,15 @@
     python bench/fleet.py [--of NAME] [--only PART,...] [--clients N] [--real N] [--times N] [--distributed] [--monitor-all]
                           [--keep DIR] [--json] [HOSTS]
 
-The cloud is that of `fleet_network.py`. `--real` hosts run ovn-controller and ovs-vswitchd. The other hosts, or `--clients` of them, are
-light clients (`crowd.py`), which replay the requests of the same implementation's ovn-controller. All use TLS and RBAC. The parts are:
+The cloud is that of `fleet_network.py`. `--real` hosts run ovn-controller and ovs-vswitchd. The other hosts are light clients (`crowd.py`),
+which replay the requests of the same implementation's ovn-controller. `--clients` sets another number of them, and they repeat if there are
+more than hosts. All use TLS and RBAC. The parts are:
 
     one       after a restart of the server, ten hosts connect one after the other
     changes   single changes while all hosts are connected; the median of `--times` rounds after a first one, which measures the silence
     floods    hosts write MAC bindings and FDB rows, one in each transaction
-    storm     all hosts start at once, all connections are cut, and the server is restarted
+    start     all hosts start at once
+    storm     all hosts reconnect at once after a restart of the server, and again after their connections are cut
     relays    two relays stand in front of upstream's Raft cluster, which loses its leader; then a relay is lost
     gateway   a gateway starts with all routers
 
@@ -50,10 +52,6 @@ BUSY = 0.2
 """The share of a core that the probes of a crowd may take while the server counts as idle."""
 
 
-def light_hosts(site: Site, asked: argparse.Namespace) -> range:
-    return range(asked.real, min(site.shape.hosts, asked.real + asked.clients))
-
-
 def one(site: Site, asked: argparse.Namespace) -> Figures:
     site.new_crowd()
     site.server.stop("sb")
@@ -72,7 +70,7 @@ def one(site: Site, asked: argparse.Namespace) -> Figures:
 def attach(site: Site, asked: argparse.Namespace) -> None:
     """Connect all hosts without their initial rows, so that upstream's server can take part too."""
     site.new_crowd()
-    for number in light_hosts(site, asked):
+    for number in site.light_hosts(asked.real, asked.clients):
         site.crowd.add(site.client(number, has_rows=False))
         assert wait_until(lambda: site.crowd.behind < 50)
     assert wait_until(lambda: not site.crowd.behind)
@@ -90,7 +88,7 @@ def acknowledge(site: Site, asked: argparse.Namespace) -> None:
     """A round of `nb_cfg`."""
     count = site.central.count_up([])
     assert wait_until(lambda: select(site.central, "SB_Global", "nb_cfg")[0]["nb_cfg"] == count)
-    for number, client in zip(light_hosts(site, asked), site.crowd.clients):
+    for number, client in zip(site.light_hosts(asked.real, asked.clients), site.crowd.clients):
         row = {"nb_cfg": count, "nb_cfg_timestamp": int(1e3 * time.time())}
         site.crowd.write(client, sb.SCHEMA, [network.update("Chassis_Private", "name", network.host_name(number), **row)])
 
@@ -188,13 +186,13 @@ def floods(site: Site, asked: argparse.Namespace) -> Figures:
 
 def rush(site: Site, title: str, cause: Callable[[], object], began_with: float | None = None) -> Figures:
     """The figures until all hosts are in step again after `cause`. `began_with` is the CPU time before it, if the server is a new one."""
-    start, before = time.monotonic(), site.server.cpu_s("sb") if began_with is None else began_with
+    began, before = time.monotonic(), site.server.cpu_s("sb") if began_with is None else began_with
     cause()
     counts, lost = site.crowd.counts.copy(), site.lost_connections()
     with site.probed(site.server, "sb"):
         wait_until(lambda: not site.crowd.behind, STORM_S)
     counts = site.crowd.counts - counts
-    yield f"{title}: elapsed, s", time.monotonic() - start
+    yield f"{title}: elapsed, s", time.monotonic() - began
     yield f"{title}: CPU, s", site.server.cpu_s("sb") - before
     yield f"{title}: hosts not in step", site.crowd.behind
     yield f"{title}: connections lost", site.lost_connections() - lost + counts["closed"]
@@ -203,24 +201,31 @@ def rush(site: Site, title: str, cause: Callable[[], object], began_with: float 
     yield f"{title}: the longest silence, s", site.longest_silence_s
 
 
+def start(site: Site, asked: argparse.Namespace) -> Figures:
+    site.new_crowd()
+    clients = [site.client(number, "cold") for number in site.light_hosts(asked.real, asked.clients)]
+    yield from rush(site, "all hosts start", lambda: site.new_crowd(clients))
+
+
 def storm(site: Site, asked: argparse.Namespace) -> Figures:
     site.new_crowd()
-    clients = [site.client(number, "cold") for number in light_hosts(site, asked)]
-    yield from rush(site, "all hosts start", lambda: site.new_crowd(clients))
-    yield from rush(site, "all connections are cut", site.crowd.cut)
-    site.server.stop("sb")
-    assert wait_until(lambda: not any(client.is_in_step for client in site.crowd.clients))
+    clients = [site.client(number) for number in site.light_hosts(asked.real, asked.clients)]
     site.central.stop("northd")
-    yield from rush(site, "the server restarts", site.serve, 0.0)
+    site.server.stop("sb")
+    yield from rush(site, "the server restarts", lambda: (site.serve(), site.new_crowd(clients)), 0.0)
     yield "the server's peak memory, MB", megabytes(site.server, "sb", "VmHWM")
     time.sleep(3 * PROBE_INTERVAL_S)
     yield "its memory with all hosts at rest, MB", megabytes(site.server, "sb")
+    yield from rush(site, "all connections are cut", site.crowd.cut)
     site.central.compile(site.server.remote("sb"))
 
 
 def gateway(site: Site, asked: argparse.Namespace) -> Figures:
     name = network.GATEWAYS[0]
     host = site.host(name, site.shape.hosts, site.remotes[0], [])
+    # On a busy machine, upstream's ovn-controller misses the probes while it computes, and begins again.
+    set_probes(site, 0)
+    host.vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-remote-probe-interval=0")
     before, count = host.cpu_s("switch"), site.central.count_up([])
     site.start_controller(host, name)
     private = uuids(site.central, "Chassis_Private")[name]
@@ -231,9 +236,10 @@ def gateway(site: Site, asked: argparse.Namespace) -> Figures:
     yield "a gateway's start: ovs-vswitchd, s", host.cpu_s("switch") - before
     yield "a gateway's ovn-controller, MB", megabytes(host, "agent")
     host.close()
+    set_probes(site, PROBE_INTERVAL_S)
 
 
-PARTS = {"one": one, "gateway": gateway, "storm": storm, "changes": changes, "floods": floods, "relays": behind_relays}
+PARTS = {"one": one, "gateway": gateway, "start": start, "storm": storm, "changes": changes, "floods": floods, "relays": behind_relays}
 
 
 def measured(programs: Path, asked: argparse.Namespace) -> Figures:
@@ -252,7 +258,7 @@ def options(kept: Path) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--of", default="", metavar="NAME")
     parser.add_argument("--only", type=lambda text: set(text.split(",")), default={"one", "changes", "floods"}, metavar="PART,...")
-    parser.add_argument("--clients", type=int, default=10_000)
+    parser.add_argument("--clients", type=int, default=0)
     parser.add_argument("--real", type=int, default=2)
     parser.add_argument("--times", type=int, default=3)
     parser.add_argument("--distributed", action="store_true")
@@ -263,8 +269,8 @@ def options(kept: Path) -> argparse.Namespace:
     asked = parser.parse_args()
     if not asked.only.issubset(PARTS):
         parser.error(f"the parts are {', '.join(PARTS)}")
-    if asked.hosts < asked.real + SINGLE_HOSTS or asked.clients < 1 or asked.times < 1:
-        parser.error(f"there must be {SINGLE_HOSTS} more hosts than real ones, and at least one client and one round")
+    if asked.hosts < asked.real + SINGLE_HOSTS or asked.clients < 0 or asked.times < 1:
+        parser.error(f"there must be {SINGLE_HOSTS} more hosts than real ones, and at least one round")
     if "relays" in asked.only and "PYOVN_REFERENCE" not in os.environ:
         parser.error("the part `relays` needs PYOVN_REFERENCE")
     return asked

@@ -112,7 +112,7 @@ def behind_relays(site: Site, asked: argparse.Namespace) -> Figures:
     site.central.sb = front.client(RELAYS[-1])
     for host in site.hosts:
         host.point_to(",".join(site.remotes))
-    clients = [site.client(number) for number in range(asked.real, min(site.shape.hosts, asked.real + asked.clients))]
+    clients = [site.client(number) for number in site.light_hosts(asked.real, asked.clients)]
     start, before = time.monotonic(), front.cpu_s(*RELAYS)
     site.new_crowd(clients)
     assert wait_until(lambda: not site.crowd.behind)

@@ -12,6 +12,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
+from itertools import cycle, islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
@@ -226,6 +227,10 @@ class Site(ExitStack):
         self._recorded = json.loads(file.read_text())
         for request in (request for step in self._recorded["again"] for request in step if request["method"] == "monitor_cond_since"):
             request["params"][3] = NO_TRANSACTION
+
+    def light_hosts(self, real: int, count: int) -> list[int]:
+        """The numbers of `count` hosts that are not real, or of all for 0."""
+        return list(islice(cycle(range(real, self.shape.hosts)), count or self.shape.hosts - real))
 
     def client(self, number: int, kind: str = "again", *, has_rows: bool = True) -> Client:
         """A light client that begins with the requests `cold` or `again`. Without `has_rows`, it asks only for later changes."""

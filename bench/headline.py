@@ -107,6 +107,23 @@ TABLES = {
             "ovn-controller's memory, MB": "Memory of one `ovn-controller` (MB)",
         },
     ),
+    "fleet": Table(
+        "fleet.py --only one,changes,floods --real 0",
+        ("500", "--times 1 12"),
+        "{column}|{row}",
+        DAEMONS,
+        {
+            "a host's download, MB": "A host's download (MB)",
+            "one host reconnects after a restart, ms": "One host reconnects after a restart (ms of CPU)",
+            "a port is added, ms": "A port is added (ms of CPU)",
+            "a round of nb_cfg, ms": "A round of `nb_cfg` (ms of CPU)",
+            "a chassis is added, ms": "A chassis is added (ms of CPU)",
+            "a host gets its first VM, ms": "A host gets its first VM (ms of CPU)",
+            "a tenant is added, ms": "A tenant is added (ms of CPU)",
+            "a MAC binding in a flood, ms": "A MAC binding in a flood (ms of CPU)",
+            "the longest silence during changes, s": "Longest silence during these changes (s of CPU)",
+        },
+    ),
     "controller": Table(
         "host.py --rounds 3",
         ("", "8 8 8 8"),
