@@ -106,6 +106,10 @@ _PARTS = (
         "Keeps its conntrack zone for up to 20 seconds, in case it returns. If the database is empty, or the host's gateway groups lack "
         "the new row, that time begins when `ovn-northd` has corrected it.",
     ),
+    Entry(
+        "The host is not a member of an HA chassis group",
+        "Does not download the group's `ref_chassis`. Each host therefore has three monitors of the southbound database.",
+    ),
     Entry("A packet has a wrong IP version or length", "Sends no reply."),
     Entry(
         "The row of a route's BFD session says up when ovn-controller starts",
@@ -166,6 +170,15 @@ _PARTS = (
         "`external_ids:system-id`.",
     ),
     Heading("OVSDB-SERVER"),
+    Paragraph(
+        "Under `ovn-ctl`, a standalone southbound server keeps recent transactions (`--keep-history`), so that a host whose connection "
+        "was cut gets only the changes that it missed."
+    ),
+    Paragraph(
+        "A server that keeps transactions, such as a relay, also sends `update3` notifications without rows: after a change of "
+        "conditions, and before a client's last transaction id would leave the history."
+    ),
+    Paragraph('While a client waits for its turn to download rows, an `echo` with the id "echo" is answered ahead of earlier requests.'),
     Paragraph("The additional request `look_ahead` follows a chain of rows in one round trip, for `ovn-controller`'s monitor conditions."),
     Paragraph("The additional request `list_watched` tells `pyovn why` and `pyovn doctor` which hosts have a session."),
     Paragraph(

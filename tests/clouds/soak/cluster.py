@@ -1,5 +1,6 @@
 """Three central nodes with a cluster of upstream's ovsdb-server, and an ovn-northd on the first two."""
 
+import os
 import time
 import uuid
 
@@ -9,6 +10,8 @@ from tests.waiting import PATIENCE_S, eventually
 
 ADDRESSES = ("10.255.0.251", "10.255.0.252", "10.255.0.253")
 NORTHBOUND, SOUTHBOUND = (",".join(f"tcp:{address}:{port}" for address in ADDRESSES) for port in (6641, 6642))
+SERVER = f"{os.environ['PYOVN_REFERENCE']}/sbin/ovsdb-server" if "PYOVN_REFERENCE" in os.environ else OVSDB_SERVER
+"""A comparison with upstream needs the same server. With Debian's, a member that was cut off forces another election when it returns."""
 _DATABASES = {"nb": "OVN_Northbound", "sb": "OVN_Southbound"}
 
 
@@ -22,7 +25,7 @@ class Member(Node):
 
     def start_databases(self, joins=ADDRESSES[0]):
         """Start the servers that do not run. A new member joins the cluster at `joins`, unless that is its own address."""
-        options = [] if self.upstream else [f"--cluster-server={OVSDB_SERVER}"]
+        options = [] if self.upstream else [f"--cluster-server={SERVER}"]
         for name in _DATABASES:
             options += [f"--db-{name}-cluster-local-addr={self.address}", f"--db-{name}-create-insecure-remote=yes"]
             options += [f"--db-{name}-election-timer=3000"] + [f"--db-{name}-cluster-remote-addr={joins}"] * (joins != self.address)
