@@ -53,7 +53,8 @@ class Machine:
         subprocess.run(self.words(line), check=True, cwd=self.work, stdout=subprocess.DEVNULL)
 
     def start(self, line: str) -> None:
-        self.run(f"{line} --detach --no-chdir -vconsole:off")
+        name, _, rest = line.partition(" ")
+        self.run(f"{name} -vconsole:off --detach --no-chdir {rest}")
 
     def start_central(self) -> None:
         for name, module in (("ovnnb_db", nb), ("ovnsb_db", sb), ("conf", vswitch)):

@@ -57,8 +57,8 @@ def vm_commands(vm: int, *, joins: bool = False) -> list[str]:
     tenant, network, host = _place(vm)
     addresses = "~".join(_addresses(tenant, network, host))
     if joins:
-        port = f'--id=@port create Logical_Switch_Port name=vm{vm} addresses="{addresses}" port_security="{addresses}"'
-        return [port, f"add Logical_Switch net{tenant}-{network} ports @port", f"add Port_Group group{tenant} ports @port"]
+        port = f'--id=@vm{vm} create Logical_Switch_Port name=vm{vm} addresses="{addresses}" port_security="{addresses}"'
+        return [port, f"add Logical_Switch net{tenant}-{network} ports @vm{vm}", f"add Port_Group group{tenant} ports @vm{vm}"]
     port = [f"lsp-add net{tenant}-{network} vm{vm}", f"lsp-set-addresses vm{vm} {addresses}", f"lsp-set-port-security vm{vm} {addresses}"]
     return [*port, f"lr-nat-add router{tenant} dnat_and_snat {_floating_ip(vm)} {addresses.split('~')[1]}"]
 
