@@ -160,13 +160,16 @@ class HeldChanges:
         return connected
 
 
-def _linked(db: Engine, subject: str) -> list[str]:
+def _linked(db: Engine, subject: str) -> tuple[str, ...]:
     """The local datapaths whose changes must be held together with `subject` because they are linked to it. Provider
     networks are exempt.
     """
-    if not is_local(db, subject) or LOCALNETS(db, subject):
-        return []
-    return [peer for peer in _peers(db, subject) if not LOCALNETS(db, peer)]
+    return _linked_to(db, subject) if is_local(db, subject) else ()
+
+
+@query
+def _linked_to(db: Engine, datapath: str) -> tuple[str, ...]:
+    return () if LOCALNETS(db, datapath) else tuple(peer for peer in _peers(db, datapath) if not LOCALNETS(db, peer))
 
 
 def _peers(db: Engine, datapath: str) -> list[str]:

@@ -21,7 +21,7 @@ from pyovn.controller.lflow.names import PORT_GROUP_NAMES
 from pyovn.controller.lflow.variables import expanded
 from pyovn.controller.ref_chassis import ListingGroup, OwnGroup, own_groups
 from pyovn.ovsdb.row import Table, tables_of
-from pyovn.query import Engine, each, index, some
+from pyovn.query import Engine, each, index, query, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import PortOptions
 
@@ -210,14 +210,22 @@ GROUPS = index((sb.LogicalDPGroup, _memberships))
 """The datapath groups of each datapath in use here."""
 
 
-def _of_groups(db: Engine, datapath: str) -> Iterator[Need]:
-    reason, groups = Reason(datapath, True), GROUPS(db, datapath)
-    if len(groups) > MANY:
-        yield from ((reason, OF_ANY_GROUP), (reason, all_rows(sb.LoadBalancer)))
-        return
-    for ref in groups:
-        yield _equal(reason, sb.LogicalFlow, "logical_dp_group", ref)
-        yield from (_equal(reason, sb.LoadBalancer, column, ref) for column in BALANCER_GROUPS)
+@query
+def _is_in_many_groups(db: Engine, datapath: str) -> bool:
+    return len(GROUPS(db, datapath)) > MANY
+
+
+def _of_many_groups(db: Engine, datapath: str) -> Iterator[Need]:
+    if _is_in_many_groups(db, datapath):
+        yield from ((Reason(datapath, True), clause) for clause in (OF_ANY_GROUP, all_rows(sb.LoadBalancer)))
+
+
+def _of_group(db: Engine, ref: str) -> Iterator[Need]:
+    clauses = [Clause(sb.LoadBalancer, column, "==", ref) for column in BALANCER_GROUPS]
+    clauses.append(Clause(sb.LogicalFlow, "logical_dp_group", "==", ref))
+    for datapath in local_members(db, ref):
+        if not _is_in_many_groups(db, datapath):
+            yield from ((Reason(datapath, True), clause) for clause in clauses)
 
 
 def names_sets(row: sb.LogicalFlow) -> bool:
@@ -274,7 +282,8 @@ NEEDS = each(
     (Process, _of_host_gateways),
     (LOCAL, _of_links),
     (LOCAL, _of_datapath),
-    (GROUPS, _of_groups),
+    (GROUPS, _of_many_groups),
+    (sb.LogicalDPGroup, _of_group),
     (SET_USERS, _of_set),
     (sb.AdvertisedRoute, _of_route),
 )
