@@ -39,3 +39,11 @@ def test_ping_of_a_router_that_has_lost_its_gateway_chassis_is_not_predicted_to_
     site.works(probe)
     site.lab.must("node1", "ovn-nbctl --wait=hv clear Logical_Router_Port r3-s9 ha_chassis_group")
     assert site.works(probe) or tools.why(site, probe, on_hosts=False)["verdict"] != "yes"
+
+
+def test_gateway_of_a_vlan_that_has_lost_its_router_is_not_taken_for_a_physical_one():
+    site = sites.build(1610)
+    probe = Probe(site.wires.machines["m1-11"], site.wires.machines["internet"], "1.1.1.1", "udp/53")
+    site.lab.must("node1", "ovn-nbctl --wait=hv lrp-del r1-s1")
+    answer = tools.why(site, probe, on_hosts=False)
+    assert not site.works(probe) and answer["verdict"] != "yes" and "no router port r1-s1" in answer["sentence"]

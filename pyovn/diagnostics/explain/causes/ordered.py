@@ -27,7 +27,7 @@ from pyovn.diagnostics.explain.causes.outside import (
     without_snat,
 )
 from pyovn.diagnostics.explain.causes.permissions import arp_blocked
-from pyovn.diagnostics.explain.causes.physical_routers import unlike_stated_routers
+from pyovn.diagnostics.explain.causes.physical_routers import former_gateway, unlike_stated_routers
 from pyovn.diagnostics.explain.causes.router_ports import peer_of, sides_of
 from pyovn.diagnostics.explain.causes.unused_routes import cut_off_router
 from pyovn.diagnostics.explain.packet_trace import Leg
@@ -107,6 +107,7 @@ def _on_path(question: Question) -> Iterator[Evidence]:
 
 def _outside(question: Question, leg: Leg) -> Iterator[Evidence]:
     """The causes for a packet that leaves for a physical network as it should, but is lost there."""
+    yield from former_gateway(question, leg)
     yield from unlike_stated_routers(question, leg)
     yield from contradicted_bindings(question, leg)
 

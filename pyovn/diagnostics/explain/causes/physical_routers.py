@@ -6,7 +6,9 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.listing import some_of
+from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import LogicalPort
+from pyovn.diagnostics.explain.causes.router_ports import missing_router, peer_of, sides_of
 from pyovn.diagnostics.explain.causes.unused_routes import ROUTE, route_row
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
@@ -18,6 +20,7 @@ from pyovn.diagnostics.outside.routers import (
     best_routes,
     connected_routers,
     external_gateways,
+    is_provider_network,
     stated_machines,
     stated_routers,
 )
@@ -40,6 +43,22 @@ def unlike_stated_routers(question: Question, leg: Leg) -> Iterator[Evidence]:
             yield from _private_on_internet(question, leg, port)
         elif resolving:
             yield from _to_nobody(question, leg, port, hop)
+
+
+def former_gateway(question: Question, leg: Leg) -> Iterator[Evidence]:
+    """The cause if a VM's gateway is taken to be a physical router, although its switch has a link to a router port that is gone or has
+    no address.
+    """
+    network, port = question.network, leg.departed
+    if not leg.arrived or port is None or port.kind != "localnet" or port.datapath != leg.port.datapath or leg.port.kind:
+        return
+    stated = [own.address.partition("/")[0] for router in stated_routers(network, port.datapath) for own in router.interfaces]
+    if leg.next_hop in (leg.destination, *stated) or is_provider_network(network, port.datapath):
+        return
+    peers = [peer_of(question, side) for side in sides_of(question, port.datapath)]
+    if any(peer is None or not peer.networks for peer in peers):
+        if cause := missing_router(question, network.datapath(port.datapath), leg.next_hop, is_next_hop=True):
+            yield replace(cause, fate=Fate.PERHAPS_LOST)
 
 
 def _on_other_vlan(question: Question, port: LogicalPort, hop: str) -> Iterator[Evidence]:
