@@ -45,6 +45,7 @@ class _Inquiry:
 
     def __init__(self, call: QuestionRun, words: Sequence[str], log: Log) -> None:
         self.call, self.log, self._tests = call, log, count(1)
+        self._holders: dict[str, str] = {}
         # Without traffic, each answer would also list all traffic that passes.
         self.words = words if words[2:] or words[1] in SERVICES else [*words, "icmp"]
         self.backup = state_in(call.host.records(nb.SCHEMA, call.options["backup"])[0]) if "backup" in call.options else None
@@ -70,7 +71,7 @@ class _Inquiry:
             return trial.outcome(rows)
 
         northbound = scratch(nb, (Change(*key, None, row) for key, row in present.items()))
-        trial = Trial(Preview(northbound, scratch(sb, southbound), outside=outside), present, ask)
+        trial = Trial(Preview(northbound, scratch(sb, southbound), outside=outside), present, ask, self._holders)
         return Search(self.log.timeline, test, self.words[:2]), trial
 
     def history(self, search: Search, result: str, *notes: str) -> History:
@@ -128,6 +129,8 @@ class _Inquiry:
             return None
         try:
             network = call.network()
+            virtual = network.southbound.where(sb.PortBinding, "type", "virtual")
+            self._holders = {row.logical_port: row.virtual_parent for row in virtual if row.virtual_parent}
             return outcome_of(lambda: amend(self.answer(network, call.options, interfaces))), sessions(network)
         except Unreachable as error:
             self.log = self.log._replace(notes=(*self.log.notes, f"the hosts were not examined, because {error.remote} does not answer"))

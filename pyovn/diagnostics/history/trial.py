@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from enum import IntEnum
 from typing import NamedTuple
 
@@ -54,9 +54,11 @@ def outcome_of(ask: Callable[[], Answer]) -> Outcome:
 class Trial:
     """Moves a `Preview` from state to state, so that its ovn-northd compiles only the differences."""
 
-    def __init__(self, preview: Preview, rows: Rows, ask: Callable[[Fetch, Fetch], Answer]) -> None:
-        """`rows` are those with which the preview was made. `ask` answers the question from a northbound and a southbound database."""
-        self.preview, self._rows, self._ask = preview, rows, ask
+    def __init__(self, preview: Preview, rows: Rows, ask: Callable[[Fetch, Fetch], Answer], holders: Mapping[str, str]) -> None:
+        """`rows` are those with which the preview was made. `ask` answers the question from a northbound and a southbound database.
+        `holders` names the VM that has each virtual port now, which is assumed for all states.
+        """
+        self.preview, self._rows, self._ask, self._holders = preview, rows, ask, holders
         self._bound = {row.logical_port: row for row in preview.stores[1].rows(sb.PortBinding).values() if row.chassis}
 
     def outcome(self, rows: Rows) -> Outcome:
@@ -90,4 +92,8 @@ class Trial:
             for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
                 if row.chassis is None:
                     updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": was.chassis, "up": was.up}))
+        for name, holder in self._holders.items():
+            for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
+                if row.virtual_parent is None:
+                    updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"virtual_parent": holder}))
         return updates

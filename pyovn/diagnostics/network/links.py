@@ -59,9 +59,13 @@ def has_disabled_gateway(network: ReadNetwork, switch: str) -> bool:
 
 @remembered
 def disabled_addresses(network: ReadNetwork, switch: str) -> set[int]:
-    """The addresses that disabled routers have on a switch. They answer nobody, and no machine outside has them."""
-    networks = (text for row in _disabled_router_ports(network, switch) for text in row.networks)
-    return {own.ip for own in map(parse_address, networks) if own}
+    """The addresses that disabled routers have on a switch, also by NAT. They answer nobody, and no machine outside has them."""
+    northbound, texts = network.northbound, list[str]()
+    for port in _disabled_router_ports(network, switch):
+        texts += port.networks
+        for router in northbound.where(nb.LogicalRouter, "ports", port.uuid):
+            texts += (rule.external_ip for rule in northbound.among(nb.NAT, "_uuid", router.nat))
+    return {own.ip for own in map(parse_address, texts) if own}
 
 
 def _disabled_router_ports(network: ReadNetwork, switch: str) -> list[nb.LogicalRouterPort]:

@@ -380,6 +380,17 @@ def test_change_that_fails_only_with_these_hosts_is_found(net):
 
 
 @pytest.mark.long
+def test_earlier_states_have_the_present_holder_of_a_virtual_port(net):
+    virtual = "lsp-add db vip -- lsp-set-addresses vip '02:00:00:00:02:09 10.0.2.9' -- lsp-set-type vip virtual"
+    rules = """acl-add db to-lport 1 'outport == "vip"' drop -- lsp-set-options vip virtual-ip=10.0.2.9 virtual-parents=vm2"""
+    type_in(net, f"{virtual} -- {rules}\nnode2# ip netns exec vm2 ip addr add 10.0.2.9/24 dev vm2")
+    net.must("node1", "ip netns exec vm1 ping -c 2 -W 1 10.0.2.9")
+    type_in(net, NO_ROUTER)
+    history = in_lab(net, options="--no-preview vm1 10.0.2.9")
+    assert history["before"].startswith("yes") and "enabled" in rows(history)[0], history
+
+
+@pytest.mark.long
 def test_fault_of_a_host_is_not_blamed_on_a_transaction(net):
     type_in(net, "ls-add other\nnode1# ovs-vsctl set Interface vm1 external_ids:iface-id=vm-1")
     history = in_lab(net, options="vm1 vm2")

@@ -233,3 +233,13 @@ def test_port_that_only_reserves_a_vip_is_not_blamed_for_a_missing_listener(net)
     type_in(net, "lsp-add db vip -- lsp-set-addresses vip '02:00:00:00:02:09 10.0.2.9'")
     type_in(net, """lb-add service 10.0.2.9:80 10.0.2.2:80 -- ls-lb-add db service -- acl-add db to-lport 5 'outport == "vip"' drop""")
     assert asked(net, "--no-preview vm1 10.0.2.9 tcp/99")["sentence"].endswith("for tcp/80, not for tcp/99")
+
+
+@pytest.mark.parametrize("sender", ["internet", "172.16.0.254"])
+@pytest.mark.parametrize("mistake", ["set Logical_Router r1 enabled=false", "lrp-set-enabled r1-outside disabled"])
+def test_floating_ip_of_a_disabled_router_is_blamed_on_that_router(net, ordinary_only, sender, mistake):
+    type_in(net, f"lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2 -- {mistake}")
+    found = asked(net, f"{sender} 172.16.0.2 tcp/80")
+    assert found["certain"] and not found["reached"] and found["row"]["column"] == "enabled", found
+    type_in(net, "\n".join(f"node1# {command}" for command in found["remedy"]))
+    assert net.sh("outside", "nc -z -w1 172.16.0.2 80").status == 0

@@ -29,7 +29,7 @@ from pyovn.diagnostics.explain.causes.outside import (
 from pyovn.diagnostics.explain.causes.permissions import arp_blocked
 from pyovn.diagnostics.explain.causes.physical_routers import former_gateway, unlike_stated_routers
 from pyovn.diagnostics.explain.causes.router_ports import peer_of, sides_of
-from pyovn.diagnostics.explain.causes.unused_routes import cut_off_router
+from pyovn.diagnostics.explain.causes.unused_routes import cut_off_router, disabled_owner
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.liveness import doubtful_hosts
@@ -60,6 +60,7 @@ def _blaming_stale_bindings(question: Question, found: list[Evidence]) -> Iterat
 
 
 def _on_path(question: Question) -> Iterator[Evidence]:
+    yield from disabled_owner(question)
     yield from cut_off_router(question)
     yield from no_common_path(question)
     yield from unknown_outside(question)

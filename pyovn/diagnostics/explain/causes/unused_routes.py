@@ -168,6 +168,21 @@ def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> I
         yield Evidence(fact, Row("Logical_Router", called(router), "static_routes", router.northbound), (remedy,))
 
 
+def disabled_owner(question: Question) -> Iterator[Evidence]:
+    """The cause if a request for a NAT address is lost, and the router that has the rule is disabled, or its port for that address is."""
+    northbound, goal = question.northbound, question.goal
+    if goal.port is not None or not goal.addresses or (question.there and question.there.arrived):
+        return
+    address = goal.addresses[0]
+    routers = [
+        row for rule in northbound.where(nb.NAT, "external_ip", address) for row in northbound.where(nb.LogicalRouter, "nat", rule.uuid)
+    ]
+    ports = northbound.among(nb.LogicalRouterPort, "_uuid", [uuid for row in routers for uuid in row.ports])
+    causes = [router_ports.disabled_router(question, port) for port in ports if router_ports.covers(port, address)]
+    if all(causes):
+        yield from (replace(cause, sentence=f"{address} is a NAT address, but {cause.sentence}") for cause in causes if cause)
+
+
 def cut_off_router(question: Question) -> Iterator[Evidence]:
     """The causes if a request for a router's address, NAT address or VIP does not get to that router, which has lost its port."""
     network, there, goal = question.network, question.there, question.goal
