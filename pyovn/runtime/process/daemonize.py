@@ -14,9 +14,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from pyovn.runtime.process import monitor
-from pyovn.runtime.process.descriptors import memfd_create
 from pyovn.runtime.process.pidfile import check_free, make_pidfile
 from pyovn.runtime.process.privileges import become, raise_open_files_limit
+from pyovn.runtime.process.restart_state import keep_files, lasting_file
 from pyovn.runtime.process.title import title
 
 RESTARTING_SIGNALS = {signal.SIGABRT, signal.SIGALRM, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGPIPE, signal.SIGSEGV}
@@ -69,7 +69,7 @@ def _start_first(daemon: Daemon) -> None:
         daemon.startup_fd = _fork_and_wait()
         os.setsid()
     if daemon.monitor:
-        _fork_monitored(daemon, memfd_create("backtrace"))
+        _fork_monitored(daemon, lasting_file("backtrace"))
 
 
 def complete(daemon: Daemon) -> None:
@@ -119,8 +119,8 @@ def _fork_monitored(daemon: Daemon, trace: int, crashes: int = 0) -> None:
     if daemon.startup_fd >= 0:
         os.close(daemon.startup_fd)
         _close_standard_streams()
-    os.set_inheritable(trace, True)
-    monitor.replace_process(title()[0], pid, f"{trace} {crashes} {started}")
+    keep_files()
+    monitor.replace_process(title()[0], pid, f"{crashes} {started}")
 
 
 def _resume_monitoring(daemon: Daemon, report: str) -> None:
@@ -128,13 +128,13 @@ def _resume_monitoring(daemon: Daemon, report: str) -> None:
     the child. Otherwise exit.
     """
     *numbers, started = report.split()
-    pid, status, trace, crashes = map(int, numbers)
+    pid, status, crashes = map(int, numbers)
     number = os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0
     died = f"pid {pid} died, " + (f"killed ({signal.strsignal(number)})" if number else f"exit status {os.WEXITSTATUS(status)}")
     if number not in RESTARTING_SIGNALS and os.waitstatus_to_exitcode(status) != CRASHED:
         log.info("%s, exiting", died)
         os._exit(1 if number else os.WEXITSTATUS(status))
-    os.set_inheritable(trace, False)
+    trace = lasting_file("backtrace")
     _log_trace(trace, number)
     log.error("%d crashes: %s, restarting", crashes + 1, died)
     # Wait before the restart, so that a program that always crashes does not use up the CPU.
