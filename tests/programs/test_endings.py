@@ -130,6 +130,11 @@ def test_problems_reads_a_pipe(folder):
     assert result == (1, f"pyovn problems: {PORTS} errors found\n")
 
 
-@pytest.mark.parametrize(("name", "reason"), [("missing.db", "No such file or directory"), (".", "Is a directory")])
-def test_problems_names_a_file_that_it_cannot_read(folder, name, reason):
-    assert run(folder, f"pyovn problems --nb={name}") == (1, f"pyovn problems: {name}: {reason}\n")
+def test_problems_names_a_file_that_it_cannot_read(folder):
+    assert run(folder, "pyovn problems --nb=missing.db") == (1, "pyovn problems: missing.db: No such file or directory\n")
+
+
+def test_problems_names_a_directory_without_databases(folder):
+    (folder / "empty").mkdir(exist_ok=True)
+    status, error = run(folder, "pyovn problems --nb=empty")
+    assert status == 1 and error.startswith("pyovn problems: empty has no usable database")
