@@ -20,7 +20,7 @@ from pyovn.diagnostics.reach.physical_router import Forwarded, forwarded
 from pyovn.diagnostics.reach.segments import on_other_segment
 from pyovn.diagnostics.reach.space import Box, subtract, tidy
 from pyovn.diagnostics.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, same_host, write
-from pyovn.diagnostics.reach.walk import SetWalk, effect
+from pyovn.diagnostics.reach.walk import SetWalk, Step, effect
 from pyovn.logical.actions import balance, flow
 from pyovn.logical.actions.reader import subfield_of
 from pyovn.logical.tables import Pipeline
@@ -142,8 +142,19 @@ def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host
             for near, boxes in cases(packets.fields[HOST], far):
                 further = _cleared(packets.copy(boxes))
                 further.fields[HOST] = host
-                if not walk.context.on_hosts or (is_mapped(network, near, localnet) and is_mapped(network, host, localnet)):
+                usable = segments_of(network, side.datapath, near)
+                leaving = localnet if localnet in usable else usable[0]
+                if not walk.context.on_hosts or (is_mapped(network, near, leaving) and is_mapped(network, host, localnet)):
+                    if leaving != localnet:
+                        _note_departure(walk, further, near, leaving)
                     _enter(walk, further, localnet)
+
+
+def _note_departure(walk: SetWalk, packets: PacketSet, host: int, localnet: LogicalPort) -> None:
+    """Record that packets leave a host by a localnet port without a logical flow, so that their change of segments is examined."""
+    fields = packets.copy().fields
+    fields[HOST], fields[OUTPORT] = host, walk.network.port_number(localnet.name)
+    walk.forwarded.append(Step(walk.network.datapath(localnet.datapath), fields, packets.boxes, actions="output;"))
 
 
 def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:

@@ -117,3 +117,10 @@ def test_learning_on_several_segments_causes_no_doubt_unless_hosts_disagree():
 def test_node_port_behind_routes_with_symmetric_replies_gets_no_yes(seed, node):
     results, _, _ = ask(seed, 1, lambda *question: question == ("internet", node, KINDS[1]), is_described=True)
     assert results in ({"unknown": 1}, {"no": 1})
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_described", [True, False])
+def test_bridged_redirection_leaves_by_the_segment_of_the_sending_host(is_described):
+    results, wrong, _ = ask(15000, 2, lambda *question: question == ("m1-10", "m9-30", KINDS[0]), is_described=is_described)
+    assert not wrong and results["yes"]
