@@ -35,7 +35,8 @@ def monitor(name, columns=("name", "addresses")):
 def crowd(clients, rows=0, **how):
     writer = Client(new_server(empty_database(), **how), 0)
     writer.call("transact", NB, *common_rows(rows), *(insert(str(port)) for port in range(1, clients + 1)))
-    return writer, [Client(writer.server, port) for port in range(1, clients + 1)]
+    writer.server.admit = lambda session: setattr(session, "probe_interval_s", 0.0)
+    return writer, [Client(writer.server, port, f"tcp:192.0.2.1:{port}") for port in range(1, clients + 1)]
 
 
 def slow_down(machine):
@@ -227,6 +228,16 @@ def test_new_client_waits_while_many_downloads_are_stuck(ending):
     writer.server.tick(writer.server.due())
     deliver(writer.server, late)
     assert len(late.heard) == 1
+
+
+def test_client_on_the_unix_socket_does_not_wait_for_stuck_downloads():
+    writer, clients = crowd(MAX_DOWNLOADS + 1, 2 * BATCH_ROWS)
+    for each in clients:
+        each.send(Request("monitor_cond", [NB, "m", monitor(each.port)], 1))
+        writer.server.receive(each.port, Slow(True), 0.0)
+    writer.send(Request("monitor_cond", [NB, "m", monitor(0)], 1))
+    list(iterations(writer.server, writer))
+    assert len(writer.heard[-1].result["Address_Set"]) == 2 * BATCH_ROWS
 
 
 def test_client_that_gets_no_updates_is_kept_able_to_resume(monkeypatch):

@@ -55,7 +55,7 @@ SHARE_NS = 20_000_000
 
 MAX_DOWNLOADS = 16
 DOWNLOAD_S = 5.0
-"""A new client waits while `MAX_DOWNLOADS` are in progress. A download counts only for this long, so that stuck clients block nobody."""
+"""A new remote client waits while `MAX_DOWNLOADS` are in progress. A download counts only for this long, because it may be stuck."""
 
 MAX_READ_AHEAD = 16
 PROBE_BYTES = 200
@@ -465,7 +465,8 @@ class Server(ServerState):
     def _queue_for(self, session: Session, message: Message | None) -> Queue:
         if not isinstance(message, Request) or message.method not in MONITOR_METHODS or message.params[:1] == [self._own.schema.name]:
             return self._held
-        return self._changing if session.is_admitted else self._joining
+        # An administrator's commands use the Unix socket, and must not wait behind the hosts.
+        return self._changing if session.is_admitted or session.peer.startswith("unix") else self._joining
 
     def _choose_reading(self, session: Session) -> None:
         """A session with unanswered requests is read only if it waits for rows, which may take longer than its probe interval."""
