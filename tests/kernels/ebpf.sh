@@ -124,6 +124,7 @@ case_vlan_devices_of_a_port() {
     reaches b 10.0.0.9
     batch a "link del trunk.8"
     reaches b 10.0.0.1
+    batch b "link del trunk.8" # Its route to 10.0.0.0/24 would take the replies of later cases.
     vsctl del-port trunk -- clear port g tag
 }
 
