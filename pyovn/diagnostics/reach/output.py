@@ -136,18 +136,19 @@ def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host
     again."""
     network = walk.network
     side = network.peer(gateway) if gateway else None
-    if side:
-        for localnet in segments_of(network, side.datapath, host)[:1]:
-            packets.boxes, far = same_host(packets.fields[HOST], host, packets.boxes)
-            for near, boxes in cases(packets.fields[HOST], far):
-                further = _cleared(packets.copy(boxes))
-                further.fields[HOST] = host
-                usable = segments_of(network, side.datapath, near)
-                leaving = localnet if localnet in usable else usable[0]
-                if not walk.context.on_hosts or (is_mapped(network, near, leaving) and is_mapped(network, host, localnet)):
-                    if leaving != localnet:
-                        _note_departure(walk, further, near, leaving)
-                    _enter(walk, further, localnet)
+    if side is None:
+        return
+    for localnet in segments_of(network, side.datapath, host)[:1]:
+        packets.boxes, far = same_host(packets.fields[HOST], host, packets.boxes)
+        for near, boxes in cases(packets.fields[HOST], far):
+            further = _cleared(packets.copy(boxes))
+            further.fields[HOST] = host
+            usable = segments_of(network, side.datapath, near)
+            leaving = localnet if localnet in usable else usable[0]
+            if not walk.context.on_hosts or (is_mapped(network, near, leaving) and is_mapped(network, host, localnet)):
+                if leaving != localnet:
+                    _note_departure(walk, further, near, leaving)
+                _enter(walk, further, localnet)
 
 
 def _note_departure(walk: SetWalk, packets: PacketSet, host: int, localnet: LogicalPort) -> None:
