@@ -51,7 +51,7 @@ def asked(request: dict[str, Any], text: bytes) -> Asked:
 
 @dataclass(eq=False)
 class Client:
-    """One host. It replays `first` until it has once been in step, and `again` from then on."""
+    """One host. It replays `first` until it has been synchronized once, and `again` from then on."""
 
     context: ssl.SSLContext
     reconnect: Reconnect

@@ -185,7 +185,7 @@ def floods(site: Site, asked: argparse.Namespace) -> Figures:
 
 
 def rush(site: Site, title: str, cause: Callable[[], object], began_with: float | None = None) -> Figures:
-    """The figures until all hosts are in step again after `cause`. `began_with` is the CPU time before it, if the server is a new one."""
+    """The figures until all hosts have caught up after `cause`. `began_with` is the CPU time before it, if the server is a new one."""
     began, before = time.monotonic(), site.server.cpu_s("sb") if began_with is None else began_with
     cause()
     counts, lost = site.crowd.counts.copy(), site.lost_connections()

@@ -86,7 +86,7 @@ class Writer:
 
 
 def after_fault(site: Site, title: str, front: Node, fault: Callable[[], None]) -> Figures:
-    """Cause a fault and change the northbound. The time ends when the last relay has the change, and all hosts are in step."""
+    """Cause a fault and change the northbound. The time ends when the last relay has the change, and all hosts are up to date."""
     start, counts = time.monotonic(), site.crowd.counts.copy()
     with site.probed(front, RELAYS[-1]):
         fault()

@@ -1,4 +1,4 @@
-"""Whole TCP connections through a host with real devices, and the figures for connections that repeat after a pause."""
+"""Opens and closes TCP connections through a host with veth ports, and measures those that repeat after a pause."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class Caller:
         self._listener.settimeout(30)
 
     def connect(self, client: int, server: int) -> float:
-        """Open and close a connection. Returns the seconds for which the three segments of its handshake were on their way."""
+        """Open and close a connection. Returns the total delay of the three segments of its handshake, in seconds."""
         self._port = port = 10000 + (self._port + 7919) % 50000
         base = port << 8
 
