@@ -8,17 +8,19 @@ PEERS := openvswitch-switch openvswitch-common ovn-common
 SYSTEM_PACKAGES := openssl procps uuid-runtime iproute2 iputils-ping isc-dhcp-client bind9-dnsutils tcpdump curl ethtool nftables tshark
 BROWSER := chromium
 TESTS ?= tests
-COMPILED_TESTS := tests/ovsdb tests/query tests/northd tests/runtime tests/vswitch tests/controller/test_lookahead.py tests/controller/test_sequence_numbers.py tests/api/test_stored.py
 WORKERS ?= 2
 KERNELS ?= 6.1 6.12
+KERNEL_SCRIPTS ?= module ebpf oracle
 CLOUDS ?= $(patsubst tests/clouds/test_%.py,%,$(wildcard tests/clouds/test_*.py))
 IMAGE ?= localhost/pyovn
 BUILDER ?= $(if $(shell command -v podman),podman,buildah)
 LOCK := requirements-dev.txt
+# Each set of compiler options has its own directory, so that a build is kept and never mistaken for another.
+BUILT := build/compiled-O$(or $(PYOVN_OPT_LEVEL),2)$(if $(findstring sanitize,$(CFLAGS)),-sanitized)
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
+.PHONY: demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
@@ -78,9 +80,7 @@ test-uplinks: $(VENV)/.developing system
 	tests/kernels/run.sh $(firstword $(KERNELS)) bash tests/kernels/uplinks.sh
 
 test-kernel-%:
-	tests/kernels/run.sh $* bash tests/kernels/module.sh
-	tests/kernels/run.sh $* bash tests/kernels/ebpf.sh
-	tests/kernels/run.sh $* bash tests/kernels/oracle.sh
+	for script in $(KERNEL_SCRIPTS); do tests/kernels/run.sh $* bash tests/kernels/$$script.sh || exit 1; done
 
 # Other people's software on the Debian package, each in a machine of its own: CLIENTS="package podman" chooses some.
 test-clients: $(VENV)/.developing system-clients
@@ -129,24 +129,32 @@ image:
 
 check: lint test
 
-# All suites that .ci/run leaves out, one after the other. Each is a target of its own.
-release-check:
-	$(MAKE) -k -j 1 test-long fuzz-compiled test-kernels test-uplinks test-purge test-clients test-clouds test-dist
+# All suites that .ci/run leaves out, with a table of their results. It resumes an earlier run; RELEASE_CHECK=--help lists its options.
+release-check: $(VENV)/.developing
+	@$(BIN)/python -m tests.suites --kernels $(KERNELS) --clouds $(CLOUDS) --records build/release-check $(RELEASE_CHECK)
 
-# Compiles the modules that setup.py lists with mypyc, in place. Python imports them instead of the sources until `make pure`.
-compiled: $(VENV)/.developing
-	PYOVN_COMPILED=1 $(BIN)/python setup.py -q build_ext --inplace
+# Compiles the modules that setup.py lists with mypyc, without changing what Python imports.
+build-compiled: $(BUILT)/.done
+
+$(BUILT)/.done: setup.py $(VENV)/.developing $(shell find pyovn -name '*.py' 2>/dev/null)
+	$(if $(filter-out pyovn/%,$?),rm -rf $(BUILT))
+	@mkdir -p $(BUILT) && touch $(BUILT)/.begun
+	PYOVN_COMPILED=1 $(BIN)/python setup.py -q build_ext --build-lib $(BUILT)/lib --build-temp $(BUILT)/temp
+	@mv $(BUILT)/.begun $@
+
+# Puts the compiled modules beside their sources. Python imports them instead until `make pure`.
+compiled: build-compiled
+	cp -R --remove-destination $(BUILT)/lib/pyovn .
 
 pure:
-	rm -rf build
+	rm -rf build/lib* build/temp*
 	find pyovn -name '*.so' -delete
 
-# The short tests of the compiled modules, and the long tests that are marked `essential`.
+# The short tests of the compiled modules, and the long tests that are marked `essential`: see tests/schedule.py.
 check-compiled: $(VENV)/.developing system
 	@command -v $(CC) >/dev/null || { echo "there is no C compiler here: the compiled modules are not tried"; exit 0; }; \
 	$(MAKE) compiled || exit 1; \
-	$(PYTEST) tests/test_tidy.py::test_compiled_extensions_are_not_older_than_their_sources $(COMPILED_TESTS) -m 'not long' && \
-	$(PYTEST) tests -m essential; status=$$?; $(MAKE) pure; exit $$status
+	$(PYTEST) tests -m compiled; status=$$?; $(MAKE) pure; exit $$status
 
 # Damaged upcalls and random flows for the compiled switch, under AddressSanitizer.
 fuzz-compiled: $(VENV)/.developing pure
@@ -207,4 +215,4 @@ lock:
 	mv build/lock/versions $(LOCK)
 
 clean: pure
-	rm -rf $(VENV) dist *.egg-info tools/build tools/*.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis .coverage
+	rm -rf $(VENV) build dist *.egg-info tools/build tools/*.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis .coverage

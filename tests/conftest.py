@@ -39,6 +39,12 @@ def pytest_configure(config):
     gc.set_threshold(50_000, 4, 4)
 
 
+def pytest_ignore_collect(collection_path, config):
+    if config.option.markexpr == "compiled" and schedule.has_no_compiled_test(collection_path, config.rootpath):
+        return True
+    return None
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
     if not os.environ.get("PYOVN_REFERENCE"):
@@ -46,6 +52,7 @@ def pytest_collection_modifyitems(config, items):
         items[:] = [item for item in items if not item.get_closest_marker("reference")]
     items.sort(key=schedule.rank)
     schedule.add_markers(items, config.cache)
+    schedule.mark_for_compiled_run(items, config.cache)
 
 
 def pytest_collection_finish():

@@ -1,4 +1,4 @@
-"""Assigns tests to `make quick`, `make test` and `make test-long` by their markers, and orders the files for the workers.
+"""Assigns tests to `make quick`, `test`, `test-long` and `check-compiled` by their markers, and orders the files for the workers.
 
 pyproject.toml describes the markers.
 """
@@ -11,10 +11,19 @@ import pytest
 SAMPLE_STEP = 4
 """`make test` runs one in this many cases of a function or file that is marked `sampled`."""
 
-HEAVY = ("tests/integration/", "tests/histories/", "tests/diagnostics/", "tests/cli/", "tests/api/", "tests/northd/", "tests/lab/")
+HEAVY = (
+    "tests/integration/", "tests/histories/", "tests/diagnostics/", "tests/cli/", "tests/api/", "tests/northd/", "tests/lab/",
+    "tests/programs/", "tests/vswitch/datapath/", "tests/vswitch/",
+)  # fmt: skip
 """The directories with long-running test files. They run first, so that both pytest-xdist workers finish at about the same time, on
 short files.
 """
+
+OF_COMPILED_MODULES = (
+    "tests/ovsdb/", "tests/query/", "tests/northd/", "tests/runtime/", "tests/vswitch/", "tests/controller/test_lookahead.py",
+    "tests/controller/test_sequence_numbers.py", "tests/api/test_stored.py",
+)  # fmt: skip
+"""The tests of the modules that mypyc compiles."""
 
 QUICK_S = 0.03
 """A function is quick unless its cases took longer than this on average when they last ran."""
@@ -41,6 +50,33 @@ def add_markers(items, cache):
                 break
         if function not in not_quick and not item.get_closest_marker("long"):
             item.add_marker(pytest.mark.quick)
+
+
+def mark_for_compiled_run(items, cache):
+    """Mark the essential tests and the short tests of the compiled modules as `compiled`.
+
+    `make test` has run all of the short ones uncompiled, so a sample of the cases of each slow function is enough.
+    """
+    not_quick = set(cache.get(NOT_QUICK, []))
+    cases = Counter()
+    for item in items:
+        function = function_of(item.nodeid)
+        if essential := item.get_closest_marker("essential"):
+            step = essential.kwargs.get("step", 1)
+        elif function.startswith(OF_COMPILED_MODULES) and not item.get_closest_marker("long"):
+            step = SAMPLE_STEP if function in not_quick else 1
+        else:
+            continue
+        if cases[function] % step == 0:
+            item.add_marker(pytest.mark.compiled)
+        cases[function] += 1
+
+
+def has_no_compiled_test(file, root):
+    """Whether a run of the `compiled` tests can save the import of a file."""
+    if not file.match("test_*.py") or str(file.relative_to(root)).startswith(OF_COMPILED_MODULES):
+        return False
+    return "mark.essential" not in file.read_text()
 
 
 def record_durations(reports, cache):

@@ -230,6 +230,7 @@ def check_name(path: Path) -> Iterator[str]:
         yield f"lies more than {MAX_FOLDERS} folders deep"
 
 
+@pytest.mark.essential
 def test_compiled_extensions_are_not_older_than_their_sources() -> None:
     made = max((path.stat().st_mtime for path in (ROOT / "pyovn").glob("compiled*__mypyc.*.so")), default=0.0)
     sources = [path.with_name(f"{path.name.partition('.')[0]}.py") for path in (ROOT / "pyovn").rglob("*/*.so")]

@@ -11,7 +11,7 @@ from pyovn.vswitch.conntrack.table import BAD_CHECKSUM
 from pyovn.vswitch.datapath.python import forward
 from tests.vswitch.board import Board, icmp, make_board, parse_rule, tcp, udp
 
-pytestmark = [pytest.mark.long, pytest.mark.essential]
+pytestmark = [pytest.mark.long, pytest.mark.essential(step=3)]
 
 PORTS = ("p1", "p2", "p3")
 HOSTS = ("10.0.0.1", "10.0.0.2", "10.0.1.1")

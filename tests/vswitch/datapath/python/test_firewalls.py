@@ -16,7 +16,7 @@ from tests.vswitch.board import Board, ethernet, ipv6, make_board, parse_rule, t
 from tests.vswitch.conntrack import frames
 from tests.vswitch.datapath.python.test_exact_match import counters, make_pair
 
-pytestmark = [pytest.mark.long, pytest.mark.essential]
+pytestmark = [pytest.mark.long, pytest.mark.essential(step=3)]
 
 ACK, SYN, SYN_ACK, FIN_ACK, RST = 0x10, 0x02, 0x12, 0x11, 0x04
 FLAGS = (SYN, SYN, SYN_ACK, SYN_ACK, ACK, ACK, ACK, FIN_ACK, RST, 0)

@@ -1,0 +1,222 @@
+"""Runs the suites that CI leaves out, one after the other, and prints a table of their results: `make release-check`.
+
+A suite that has passed on this commit does not run again, so the command resumes an interrupted run. The exit status is 0 only if all
+suites, or all that --only names, have passed on this commit. Some suites need root, PYOVN_REFERENCE, or OVS_TREE and OVN_TREE.
+UPSTREAM, SOAK and OVNKUBE are passed on.
+"""
+
+import argparse
+import hashlib
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+import time
+from fnmatch import fnmatch
+from pathlib import Path
+from typing import NamedTuple
+
+from tests.schedule import OF_COMPILED_MODULES
+
+PASSED, FAILED, SKIPPED, NOT_RUN = "passed", "FAILED", "skipped", "not run"
+COMPILED, SOURCES, OWN_BUILD = "compiled", "sources", "own build"
+"""The modules that a suite tests. One with its own build starts from a checkout without compiled modules."""
+ROOT, REFERENCE = "root", "PYOVN_REFERENCE"
+
+_PYTEST_SUMMARY = re.compile(r"^(?:\d+ \w+(?:, )?)+ in [\d.]+s", re.MULTILINE)
+_SKIPPED_TESTS = re.compile(r"^(\d+) tests were skipped, because .*\n +(.*)", re.MULTILINE)
+_SKIPPED_COMMAND = re.compile(r"^.* is skipped: (.*)", re.MULTILINE)
+_SKIPPED_PART = re.compile(r"\bskipped(?::|, because) (?!this machine lacks)(.*)")
+_UPSTREAM_TOTAL = re.compile(r"^\| All \| (\d+) / (\d+) ", re.MULTILINE)
+
+
+class Suite(NamedTuple):
+    name: str
+    words: tuple[str, ...]
+    """The arguments of `make`."""
+    modules: str
+    needs: tuple[str, ...] = ()
+    """`ROOT`, and the variables that must be set."""
+    settings: str = ""
+    """The user's options for the suite. A result with other options does not count."""
+    uses_reference: bool = False
+    """The other suites do not get `REFERENCE`, with which they would use upstream's programs instead of Debian's."""
+
+
+class Result(NamedTuple):
+    suite: str
+    commit: str
+    modules: str
+    settings: str
+    outcome: str
+    seconds: int = 0
+    note: str = ""
+
+
+def all_suites(options, commit):
+    modules = SOURCES if options.uncompiled else COMPILED
+    if modules == COMPILED:
+        yield Suite("test", ("test", f"TESTS={' '.join(OF_COMPILED_MODULES)}"), COMPILED)
+        # The compiled modules do not accept the simulated event loop of the histories.
+        yield Suite("histories", ("test-long", "TESTS=tests/histories"), SOURCES)
+    yield Suite("test-long", ("test-long",), modules)
+    yield Suite("test-reference", ("test-reference",), modules, (REFERENCE,), uses_reference=True)
+    for kernel in options.kernels:
+        # Only the newest kernel has the timeouts that the oracle needs.
+        scripts = ("module", "ebpf", "oracle") if kernel == options.kernels[-1] else ("module", "ebpf")
+        for script in scripts:
+            yield Suite(f"kernel-{kernel}-{script}", ("system-kernels", f"test-kernel-{kernel}", f"KERNEL_SCRIPTS={script}"), modules)
+    yield Suite("test-migration", ("system-kernels", "test-migration"), modules)
+    yield Suite("test-uplinks", ("test-uplinks",), modules)
+    yield Suite("test-purge", ("test-purge",), modules)
+    for cloud in options.clouds:
+        yield Suite(f"cloud-{cloud}", ("test-clouds", f"CLOUDS={cloud}"), modules, (ROOT,))
+    yield Suite("soak", ("soak",), modules, (ROOT,), os.environ.get("SOAK", ""), uses_reference=True)
+    # That suite resumes by itself, so each commit needs its own directory.
+    chosen, directory = os.environ.get("UPSTREAM", ""), shlex.quote(str(options.records / f"upstream-{commit}-{modules}"))
+    yield Suite("test-upstream", ("test-upstream", f"UPSTREAM=--results {directory} {chosen}"), modules, ("OVS_TREE", "OVN_TREE"), chosen)
+    yield Suite("fuzz-compiled", ("fuzz-compiled",), OWN_BUILD)
+    yield Suite("test-clients", ("test-clients",), OWN_BUILD, (ROOT,), os.environ.get("CLIENTS", ""))
+    yield Suite("test-dist", ("test-dist",), OWN_BUILD)
+
+
+def present_commit():
+    """The checkout's commit, with a digest of any changes to its tracked files."""
+    commit = subprocess.check_output(["git", "rev-parse", "--short=8", "HEAD"], text=True).strip()
+    changes = subprocess.check_output(["git", "diff", "HEAD"])
+    return f"{commit}+{hashlib.sha256(changes).hexdigest()[:4]}" if changes else commit
+
+
+class Records:
+    """The logs of the suites, and a file with a line for each result."""
+
+    def __init__(self, directory):
+        directory.mkdir(parents=True, exist_ok=True)
+        self._directory, self._file = directory, directory / "results.jsonl"
+        lines = self._file.read_text().splitlines() if self._file.exists() else []
+        self._results = [Result(**json.loads(line)) for line in lines]
+
+    def add(self, result):
+        self._results.append(result)
+        with self._file.open("a") as file:
+            file.write(json.dumps(result._asdict()) + "\n")
+
+    def latest(self, suite):
+        """The suite's last result with these modules and settings, on any commit."""
+        key = suite.name, suite.modules, suite.settings
+        for result in reversed(self._results):
+            if (result.suite, result.modules, result.settings) == key:
+                return result
+        return Result(suite.name, "", suite.modules, suite.settings, NOT_RUN)
+
+    def has_passed(self, suite, commit):
+        result = self.latest(suite)
+        return (result.outcome, result.commit) == (PASSED, commit)
+
+    def log_of(self, suite, commit):
+        return self._directory / f"{suite.name}-{commit}.log"
+
+
+def is_given(need):
+    return os.geteuid() == 0 if need == ROOT else bool(os.environ.get(need))
+
+
+def outcome_in(output):
+    """The outcome of a suite that has ended with the status 0, and a note with its counts and the reasons for any skips."""
+    if skipped := _SKIPPED_COMMAND.search(output):
+        return SKIPPED, skipped[1]
+    reasons = [f"{count} skipped: {why}" for count, why in _SKIPPED_TESTS.findall(output)]
+    reasons += dict.fromkeys(f"skipped: {why}" for why in _SKIPPED_PART.findall(output))
+    if summaries := _PYTEST_SUMMARY.findall(output):
+        passed = sum(map(int, re.findall(r"(\d+) passed", " ".join(summaries))))
+    elif total := _UPSTREAM_TOTAL.search(output):
+        passed = int(total[1])
+    elif "skipped, because" in output:
+        passed = 0
+    else:
+        return PASSED, "; ".join(reasons)
+    if not passed:
+        return SKIPPED, "; ".join(reasons) or "no test has passed"
+    return PASSED, "; ".join([f"{passed} passed", *reasons])
+
+
+def run(suite, commit, log):
+    """Put the suite's modules in place, whatever the suite before it has left, and run it."""
+    result = Result(suite.name, commit, suite.modules, suite.settings, SKIPPED)
+    if missing := [need for need in suite.needs if not is_given(need)]:
+        return result._replace(note=f"needs {' and '.join(missing)}")
+    # MAKEFLAGS repeats the variables of the command line, which are in the environment too.
+    hidden = {"MAKEFLAGS", "MFLAGS"} if suite.uses_reference else {"MAKEFLAGS", "MFLAGS", REFERENCE}
+    environment = {name: value for name, value in os.environ.items() if name not in hidden} | {"PYTHONUNBUFFERED": "1"}
+    with log.open("w") as file:
+
+        def make(*words):
+            return subprocess.run(["make", *words], env=environment, stdin=subprocess.DEVNULL, stdout=file, stderr=file).returncode == 0
+
+        is_prepared = make("compiled" if suite.modules == COMPILED else "pure")
+        began = time.monotonic()
+        has_succeeded = is_prepared and make(*suite.words)
+    outcome, note = outcome_in(log.read_text(errors="replace")) if has_succeeded else (FAILED, f"see {log}")
+    if present_commit() != commit:
+        outcome, note = FAILED, f"the checkout has changed during the run; see {log}"
+    return result._replace(outcome=outcome, seconds=round(time.monotonic() - began), note=note)
+
+
+def table(results):
+    lines = ["| Suite | Commit | Modules | Result | Duration | Note |", "| --- | --- | --- | --- | --- | --- |"]
+    for result in results:
+        minutes, seconds = divmod(result.seconds, 60)
+        duration = f"{minutes}:{seconds:02}" if result.outcome in (PASSED, FAILED) else ""
+        name = f"{result.suite} {result.settings}".strip()
+        lines.append(f"| {name} | {result.commit} | {result.modules} | {result.outcome} | {duration} | {result.note.replace('|', '/')} |")
+    return "\n".join(lines)
+
+
+def parse(arguments):
+    parser = argparse.ArgumentParser(prog="python -m tests.suites", description=__doc__)
+    add = parser.add_argument
+    add("--only", nargs="+", metavar="SUITE", help="run only these suites, such as soak or 'cloud-*'; the table still has all")
+    add("--again", action="store_true", help="also run the suites that have passed on this commit")
+    add("--uncompiled", action="store_true", help="test the sources instead of the compiled modules")
+    add("--report", action="store_true", help="run nothing, and only print the table")
+    add("--kernels", nargs="*", default=[], metavar="VERSION", help="the kernels, oldest first")
+    add("--clouds", nargs="*", default=[], metavar="NAME")
+    add("--records", type=Path, required=True, metavar="DIRECTORY", help="where results and logs are kept")
+    return parser.parse_args(arguments)
+
+
+def chosen_from(suites, patterns):
+    for pattern in patterns:
+        if not any(fnmatch(suite.name, pattern) for suite in suites):
+            sys.exit(f"{pattern} is not one of {', '.join(suite.name for suite in suites)}")
+    return [suite for suite in suites if any(fnmatch(suite.name, pattern) for pattern in patterns)]
+
+
+def run_in_turn(suites, commit, records):
+    """A suite that has failed on this commit comes last, so that a resumed run first continues where it has stopped."""
+    try:
+        for suite in sorted(suites, key=lambda each: records.latest(each).commit == commit):
+            log = records.log_of(suite, commit)
+            print(f"{time.strftime('%H:%M')} {suite.name}: ", end="", flush=True)
+            records.add(result := run(suite, commit, log))
+            print(result.outcome, flush=True)
+    except KeyboardInterrupt:
+        print("interrupted; the same command resumes the run")
+    subprocess.run(["make", "-s", "pure"], check=True)
+
+
+def main(arguments):
+    options, commit = parse(arguments), present_commit()
+    suites, records = list(all_suites(options, commit)), Records(options.records)
+    chosen = chosen_from(suites, options.only or ["*"])
+    if not options.report:
+        run_in_turn([suite for suite in chosen if options.again or not records.has_passed(suite, commit)], commit, records)
+    passed = [suite for suite in suites if records.has_passed(suite, commit)]
+    print(f"\n{table(map(records.latest, suites))}\n\n{len(passed)} of {len(suites)} suites have passed on {commit}")
+    return 0 if set(chosen) <= set(passed) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
