@@ -56,6 +56,7 @@ def test_a_second_run_continues_with_the_suites_that_have_no_result_and_then_rep
     assert check("--only", "cloud-b", "--again")[1] == ["test-cloudsb compiled"]
 
 
+@pytest.mark.long
 def test_a_result_counts_only_for_its_commit_modules_and_settings(check, monkeypatch):
     first = suites.present_commit()
     check("--only", "soak", "test-long")
@@ -68,16 +69,19 @@ def test_a_result_counts_only_for_its_commit_modules_and_settings(check, monkeyp
     assert check("--report")[2]["soak --minutes 1"][2] == "not run"
 
 
+@pytest.mark.long
 def test_a_suite_during_which_the_checkout_changes_has_not_passed(check):
     Path("soak.sh").write_text("echo >>Makefile")
     assert check("--only", "soak")[2]["soak"][2] == "FAILED"
 
 
+@pytest.mark.long
 def test_modules_are_compiled_again_after_a_suite_that_removes_them(check):
     assert check("--only", "histories", "test-long")[1] == ["test-long sources", "test-long compiled"]
     assert Path("modules").read_text() == "sources\n"
 
 
+@pytest.mark.long
 def test_suite_without_its_input_is_skipped_until_it_has_it_and_only_it_gets_the_reference(check, monkeypatch):
     status, ran, table = check("--only", "test-reference", "test-upstream")
     assert (status, ran, table["test-upstream"][2:]) == (1, [], ["skipped", "", "needs OVS_TREE and OVN_TREE"])

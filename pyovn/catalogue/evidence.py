@@ -25,10 +25,13 @@ class Row(Value, frozen=True):
     """A column of a database row. A host is its Chassis row."""
 
     table: str
+    """The table, such as `ACL`."""
     name: str
     """The row's name, or another recognizable description."""
     column: str
+    """The column whose value matters."""
     uuid: str = ""
+    """The row's UUID, if it is known."""
 
 
 class Evidence(Value, frozen=True):

@@ -2,6 +2,13 @@
 
 A counter has the name of an upstream counter only if it counts the same event. pyovn-counters(7) lists the counters that
 metrics exporters read.
+
+Translation runs once for each megaflow, so packets are counted in the datapaths, below `vswitch/datapath/`:
+
+- For Python, in `python/forward.py`, and also in `forward` and `forward_alike` of `exact_match.py`, whose cache bypasses that file.
+- For eBPF, by a `Reason` in `ebpf/program/counters.py`, whose counter is named `ebpf_REASON`.
+
+The lab has no `coverage/show`. Tests use `counting()` of `tests/vswitch/test_coverage.py`, and `board.switch.receive_alike` for a batch.
 """
 
 from __future__ import annotations

@@ -37,6 +37,7 @@ COMMANDS = {
     "map": ("pyovn.programs.subcommands.map:main", "show a live map of the network in a browser, and serve Prometheus metrics"),
     "metrics": ("pyovn.programs.subcommands.metrics:main", "print or serve the Prometheus metrics of this host or central node"),
     "graph": ("pyovn.programs.subcommands.graph:main", "draw the logical network and the hosts as text or SVG"),
+    "help": ("pyovn.programs.manual.reader:main", "print a man page, such as `checks`, `json` or `ovn-nb`; `help topics` lists them"),
 }
 """For each command: its function, which takes the arguments and returns the exit status, and its description."""
 READING = ("why", "check", "outside", "problems", "preview", "doctor", "map", "graph")
@@ -55,9 +56,9 @@ def usage() -> str:
 
 def run(words: Sequence[str]) -> int:
     """Run a command line; returns the exit status."""
-    if len(words) > 1 and words[0] == "help":
+    if len(words) > 1 and words[0] == "help" and words[1] in COMMANDS:
         words = [words[1], "--help"]
-    if not words or words[0] in ("-h", "--help", "help"):
+    if not words or words[0] in ("-h", "--help") or list(words) == ["help"]:
         sys.stdout.write(usage())
         return 0
     if words[0] in ("-V", "--version"):

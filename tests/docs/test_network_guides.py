@@ -111,3 +111,22 @@ def test_diagnosis_guide_finds_the_missing_security_group_rule_in_a_copy(tmp_pat
     take_copy(net, copying, tmp_path)
     checked = on_own_machine(tmp_path, checking)
     assert checked.returncode == 0 and "2 of 2 hold" in checked.stdout, checked
+
+
+def test_outside_page_goes_from_unknown_to_yes():
+    page = "docs/reference/outside.md"
+    switches = "web: {subnet: 10.0.1.0/24, dhcp: true, vms: [vm1]}, db: {subnet: 10.0.2.0/24, dhcp: true, vms: [db1]}"
+    net = load(f"hosts: 1\nswitch: {{{switches}}}")
+    net.must("node1", "ip link add uplink up type veth peer name far && ip link set far up")
+    net.must("node1", "ovs-vsctl add-br br-ex -- add-port br-ex uplink")
+    net.must("node1", "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:br-ex")
+    for number, switch in enumerate(("web", "db"), 1):
+        dhcp = net.nbctl("--bare", "--columns=_uuid", "find", "DHCP_Options", f"cidr=10.0.{number}.0/24").strip()
+        net.nbctl("set", "DHCP_Options", dhcp, f"options:router=10.0.{number}.1")
+        net.nbctl("lsp-add-localnet-port", switch, f"{switch}-uplink", "physnet1")
+        net.nbctl("--wait=hv", "set", "Logical_Switch_Port", f"{switch}-uplink", f"tag_request={10 * number}")
+    (model,) = blocks(page, language="toml")
+    net.must("node1", f"cat >outside.toml <<'END'\n{model}END")
+    for (question, shown), status in zip(console(page), (2, 0), strict=True):
+        answer = net.sh("node1", question)
+        assert (answer.status, answer.err) == (status, "") and matches(shown, answer.out), answer

@@ -1,4 +1,7 @@
-"""Tests that the southbound rows equal upstream's exactly: against a running upstream if installed, and against recorded fingerprints."""
+"""Tests that the southbound rows equal upstream's exactly: against a running upstream if installed, and against recorded fingerprints.
+
+`PYOVN_SEEDS=100` runs more random networks.
+"""
 
 from __future__ import annotations
 

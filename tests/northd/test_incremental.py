@@ -1,4 +1,7 @@
-"""Tests that after each random transaction, the southbound database equals the result of a full recompute."""
+"""Tests that after each random transaction, the southbound database equals the result of a full recompute.
+
+`PYOVN_TRANSACTIONS=10000` runs more transactions.
+"""
 
 from __future__ import annotations
 

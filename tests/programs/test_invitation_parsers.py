@@ -1,4 +1,7 @@
-"""Seeded fuzz tests of tokens and invitation messages: any input is either refused or yields a well-typed value."""
+"""Seeded fuzz tests of tokens and invitation messages: any input is either refused or yields a well-typed value.
+
+`PYOVN_FUZZ_CASES=100000` runs more cases.
+"""
 
 import base64
 import json

@@ -102,7 +102,9 @@ def test_switch_forwards_a_miss(run, tmp_path, pattern, is_compiled):
 
 @pytest.mark.parametrize("pattern", FILES[4:7])
 def test_tools_explain_a_drop(run, tmp_path, pattern):
-    assert explains_a_drop(run, install(run, tmp_path, file(pattern)) / "pyovn")
+    pyovn = install(run, tmp_path, file(pattern)) / "pyovn"
+    assert explains_a_drop(run, pyovn)
+    assert "hosts_examined" in run(pyovn, "help", "json")
 
 
 @pytest.mark.parametrize(("project", "has_daemons"), [("", True), ("#subdirectory=tools", False)])
@@ -116,6 +118,7 @@ def test_installation_from_a_git_url_explains_a_drop_and_knows_its_commit(run, t
 def test_one_file_needs_no_installed_library_and_unpacks_itself_once(run, tmp_path):
     assert explains_a_drop(run, PYTHON, "-S", file("*.pyz"))
     assert run(file("*.pyz"), "--version").startswith("pyovn")
+    assert "hosts_examined" in run(PYTHON, "-S", file("*.pyz"), "help", "json")
     cache = tmp_path / "cache/pyovn"
     assert cache.stat().st_mode & 0o777 == 0o700 and len(list(cache.iterdir())) == 1
 

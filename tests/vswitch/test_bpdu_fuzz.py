@@ -1,4 +1,7 @@
-"""Seeded fuzz tests of BPDUs: any frame is either rejected or parsed to a valid value, and none crashes or stalls a bridge."""
+"""Seeded fuzz tests of BPDUs: any frame is either rejected or parsed to a valid value, and none crashes or stalls a bridge.
+
+`PYOVN_FUZZ_CASES=100000` runs more cases.
+"""
 
 import os
 import random

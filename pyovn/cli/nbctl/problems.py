@@ -59,16 +59,45 @@ def report(found: list[Finding], *, has_hosts: bool, is_json: bool) -> str:
     found = sorted(found, key=lambda each: each.severity != ERROR)
     if not is_json:
         return _summary(found)
-    errors = sum(each.severity == ERROR for each in found)
-    counts = {"errors": errors, "warnings": len(found) - errors, "hosts_examined": has_hosts}
-    return dumps({**counts, "problems": [vars(each) for each in found]}, indent=2) + "\n"
+    return dumps(Summary(found, has_hosts=has_hosts), default=vars, indent=2) + "\n"
+
+
+class Summary:
+    """The JSON output. Its attributes are the keys."""
+
+    errors: int
+    """The number of errors."""
+    warnings: int
+    """The number of warnings."""
+    hosts_examined: bool
+    """Whether the southbound database was read, without which the problems of hosts are missing."""
+    problems: list[Finding]
+    """An entry for each row that has a problem, errors first."""
+
+    def __init__(self, found: list[Finding], *, has_hosts: bool) -> None:
+        self.errors = sum(each.severity == ERROR for each in found)
+        self.warnings = len(found) - self.errors
+        self.hosts_examined = has_hosts
+        self.problems = found
 
 
 class Finding:
     """One entry of the output. Its attributes are the keys of the JSON."""
 
-    zone = ""
-    """Set only if several availability zones are examined."""
+    severity: str
+    """`error` or `warning`."""
+    text: str
+    """The description of the problem."""
+    table: str | None
+    """The table of the row that has the problem. Like the next three keys, it is null if it is not known."""
+    row: str | None
+    """The name of that row."""
+    uuid: str | None
+    """Its UUID."""
+    fix: str | None
+    """The command that fixes the problem."""
+    zone: str = ""
+    """The availability zone. Only present if several zones are examined."""
 
     def __init__(self, text: str, problem: Problem | None = None) -> None:
         self.severity = WARNING if problem and problem.is_idle else ERROR

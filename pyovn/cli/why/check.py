@@ -11,7 +11,7 @@ from pyovn.cli.why.invocation import NO, NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, W
 from pyovn.cli.why.readable import readable_table
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_lines
-from pyovn.core.value import replace
+from pyovn.core.value import Value, replace
 from pyovn.diagnostics.database.fetch import typed
 from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.network import view
@@ -128,6 +128,15 @@ def _watch(report: CheckReport, network: WatchedNetwork, patience_s: int) -> int
     return status
 
 
+class CheckSummary(Value, frozen=True):
+    """The JSON output."""
+
+    ok: bool
+    """Whether all lines hold."""
+    results: tuple[CheckResult, ...]
+    """The result of each line. With `--watch`, later reports have only those that have changed."""
+
+
 class CheckReport:
     """The latest result of each expectation."""
 
@@ -143,7 +152,7 @@ class CheckReport:
         news = [new for at, new in enumerate(self.results) if not before or _gist(before[at]) != _gist(new)]
         holding = sum(each.result == OK for each in self.results)
         if news and "json" in options:
-            self._call.out.write(as_json({"ok": holding == len(self.results), "results": news}, None if "watch" in options else 2))
+            self._call.out.write(as_json(CheckSummary(holding == len(self.results), tuple(news)), None if "watch" in options else 2))
         elif news:
             lines = (line for each in news for line in result_lines(readable_table(network, each), "" if "all" in options else "--all"))
             heading = "" if before else HEADING

@@ -8,7 +8,7 @@ from itertools import count
 from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.copies import scratch, without_flows
 from pyovn.cli.why.history_log import Log, find_log
-from pyovn.cli.why.history_text import History, edit_lines, history_lines, time_of, transaction_of
+from pyovn.cli.why.history_text import History, WithHistory, edit_lines, history_lines, time_of, transaction_of
 from pyovn.cli.why.history_undo import with_fix
 from pyovn.cli.why.invocation import NO, SOUTHBOUND, WRONG, YES, QuestionRun, is_file
 from pyovn.cli.why.readable import readable_answer
@@ -156,7 +156,7 @@ def run(call: QuestionRun, words: Sequence[str], interfaces: Sequence[Mapping[st
     if history.causes:
         answer = replace(answer, remedy=(), advice=())
     if "json" in call.options:
-        call.out.write(as_json(fields_of(answer) | {"history": history}))
+        call.out.write(as_json(fields_of(answer) | fields_of(WithHistory(history))))
     else:
         head = [_headline(now), ""] if history.causes else answer_lines(answer)
         call.out.write(as_text([*head, *history_lines(history, everything="all" in call.options)]))

@@ -23,17 +23,24 @@ class Transaction(Value, frozen=True):
     """A transaction, with the keys that `pyovn undo --json` has. Changes that are in no log have no `name`, and `comment` says so."""
 
     name: str
+    """The name by which `pyovn undo` knows the transaction."""
     date_ms: int
+    """The time of the commit, in milliseconds since 1970."""
     comment: str
+    """The client's comment, which usually has its command line."""
     changes: tuple[str, ...] = ()
     """Only the changes that matter; for a suspect, those near the path."""
 
 
 class History(Value, frozen=True):
+    """The search for the transaction that broke a connection."""
+
     file: str
+    """The database file whose log was searched."""
     begins_ms: int
     """The time to which the log reaches back; 0 if it is not known."""
     transactions: int
+    """The number of transactions in the log."""
     tested: int
     """The number of the log's states that were tested. It has one more than it has transactions."""
     result: str
@@ -41,19 +48,34 @@ class History(Value, frozen=True):
     causes: tuple[Transaction, ...] = ()
     """The first one broke the connection. Any others keep it broken without the first."""
     before: str = ""
+    """The answer just before the first cause."""
     after: str = ""
-    """The answers just before and after the first cause. `after` is empty if it is the present answer."""
+    """The answer just after the first cause. Empty if that is the present answer."""
     is_latest: bool = False
     """Whether all later states were tested."""
     suspects: tuple[Transaction, ...] = ()
     """If the result is `depends on hosts`, the latest transactions near the path, to which a host may have reacted."""
     owner: tuple[str, ...] = ()
+    """The cloud that owns the changed rows, with its object."""
     remedy: tuple[str, ...] = ()
+    """The commands that undo the causes."""
     advice: tuple[str, ...] = ()
+    """The necessary change, if no command is known to be safe."""
     effect: str = ""
+    """The effect of the remedy on a copy of the databases."""
     opens: tuple[str, ...] = ()
+    """The other traffic that the remedy allows."""
     closes: tuple[str, ...] = ()
+    """The other traffic that the remedy blocks."""
     notes: tuple[str, ...] = ()
+    """Further findings, and the limits of the search."""
+
+
+class WithHistory(Value, frozen=True):
+    """The key that `--history` adds to the JSON of an answer."""
+
+    history: History
+    """Only with `--history`: the result of the search."""
 
 
 def transaction_of(commit: PastCommit | None, changes: tuple[str, ...] = ()) -> Transaction:

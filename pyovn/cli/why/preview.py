@@ -16,7 +16,7 @@ from pyovn.cli.why.readable import readable_changes
 from pyovn.cli.why.text import HEADING, MAX_LINES, as_json, as_text, fields_of, limit_lines, result_lines, traffic_lines
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
-from pyovn.core.value import replace
+from pyovn.core.value import Value, replace
 from pyovn.diagnostics.database.versions import note_on
 from pyovn.diagnostics.explain.listing import TrafficLine
 from pyovn.diagnostics.network.errors import Unclear
@@ -39,6 +39,15 @@ MAX_WIDTH = 150
 MORE = "--preview=all"
 SIGNS = {"lost": "-", "gained": "+"}
 NO_HOSTS = "the southbound database (OVN_SB_DB) is unreachable, so all ports are assumed to be on one host"
+
+
+class PreviewSummary(Value, frozen=True):
+    """The keys that the JSON output has besides those of `Consequences`."""
+
+    rows: tuple[str, ...]
+    """Lines that describe the changed northbound rows."""
+    newly_failing: tuple[CheckResult, ...]
+    """With `--check`, the lines of the file that the change makes worse."""
 
 
 class Trial(NamedTuple):
@@ -136,7 +145,7 @@ def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, up:
     effects = replace(effects, not_examined=(*not_examined, *effects.not_examined))
     rows = list(change_lines(preview.rows))
     if trial.json:
-        return as_json({"rows": rows, **fields_of(effects), "newly_failing": failing}), refusal
+        return as_json(fields_of(effects) | fields_of(PreviewSummary(tuple(rows), tuple(failing)))), refusal
     effects = replace(effects, reachability=readable_changes(preview.networks()[0], effects.reachability))
     return as_text(
         [*_lines(rows, effects, "" if trial.preview == "all" else MORE), *_check_lines(failing), "Nothing was committed."]

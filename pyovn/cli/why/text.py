@@ -38,14 +38,19 @@ def as_json(answer: object, indent: int | None = 2) -> str:
     return json.dumps(answer, indent=indent, default=fields_of) + "\n"
 
 
+def is_in_json(field: str) -> bool:
+    """False for the abbreviated `*_briefly` fields, and for an internal one."""
+    return not field.endswith("_briefly") and field != "awaits_twin"
+
+
 def fields_of(value: Any) -> dict[str, Any]:
-    """The fields of an answer that appear in its JSON; the abbreviated `*_briefly` fields are left out."""
+    """The fields of an answer that appear in its JSON."""
     fields: dict[str, Any] = {}
     for name in value.__struct_fields__:
         field = getattr(value, name)
         if isinstance(field, Verdict):
             fields |= {"reached": field.reached, "certain": field.certain}
-        elif not name.endswith("_briefly") and name != "awaits_twin":
+        elif is_in_json(name):
             fields[name] = field
     if isinstance(value, Answer) and value.owner:
         # Scripts for earlier releases read the cloud's command from this key.

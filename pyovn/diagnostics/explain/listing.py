@@ -33,9 +33,13 @@ class TrafficLine(Value, frozen=True):
     """Traffic that is the same from each of the senders to each of the targets, except from an endpoint to itself."""
 
     senders: tuple[str, ...]
+    """The names of the senders."""
     targets: tuple[str, ...]
+    """The names of the targets."""
     traffic: str
+    """The protocols and ports, such as `tcp/80,443`."""
     pairs: int
+    """The number of pairs of a sender and a target."""
     senders_briefly: tuple[str, ...]
     """The senders for display, with `switch NAME` in place of the list of all VMs of a switch."""
     targets_briefly: tuple[str, ...]
@@ -62,11 +66,15 @@ class TrafficTable(Value, frozen=True):
     """The traffic between two groups."""
 
     source: str
+    """The group of senders."""
     destination: str
+    """The group of targets."""
     traffic: str
+    """The protocols and ports that were asked about."""
     verdict: Verdict
     """Whether any packet arrives and gets a reply."""
     passes: tuple[TrafficLine, ...]
+    """Traffic that arrives and gets replies."""
     sometimes: tuple[TrafficLine, ...]
     """Traffic that passes for only some backends or next hops."""
     one_way: tuple[TrafficLine, ...]
@@ -76,18 +84,21 @@ class TrafficTable(Value, frozen=True):
     example: Answer | None
     """The explanation for one pair of endpoints from `nothing` or `unknown`."""
     on_no_host: tuple[str, ...]
+    """The ports that are not bound to a host."""
     unknown: tuple[TrafficLine, ...] = ()
     """Traffic that may pass over a path outside OVN."""
     only_ipv4: tuple[TrafficLine, ...] = ()
+    """Traffic that passes only over IPv4, although both endpoints have both families."""
     only_ipv6: tuple[TrafficLine, ...] = ()
-    """Traffic that passes in only one address family, although both endpoints have both."""
+    """Traffic that passes only over IPv6, although both endpoints have both families."""
     notes: tuple[str, ...] = ()
     """Warnings about daemons that have not applied the latest changes, so that the table may not hold yet."""
     unchecked: str = ""
-    """As in `Answer`."""
+    """A line about the hosts for which nothing shows that they are alive."""
 
     @property
     def reached(self) -> bool:
+        """Whether any packet arrives and gets a reply."""
         return self.verdict.reached
 
     @property

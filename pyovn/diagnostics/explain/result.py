@@ -20,6 +20,7 @@ class Hop(Value, frozen=True):
     kind: str
     """`port`, `switch`, `router` or `outside`."""
     name: str
+    """The name of the port, switch, router or network."""
     host: str = ""
     """The chassis that the packet is on. Empty if that is not determined."""
     inport: str = ""
@@ -49,14 +50,19 @@ class Answer(Value, frozen=True):
     """The answer to a question about one kind of packet."""
 
     source: str
+    """The sender."""
     destination: str
+    """The target."""
     traffic: str
+    """The protocol and port, such as `tcp/5432`."""
     sentence: str
+    """The first line of the text output, without the verdict."""
     way: tuple[Hop, ...] = ()
     """The path of the request. If the answer is *no*, it ends where the packet is lost."""
     back: tuple[Hop, ...] = ()
     """The path of the reply."""
     row: Row | None = None
+    """The row that blocks the traffic, if there is one."""
     remedy: tuple[str, ...] = ()
     """If the answer is *no*, the commands that would let the traffic pass."""
     depends: tuple[str, ...] = ()
@@ -75,8 +81,9 @@ class Answer(Value, frozen=True):
     effect: str = ""
     """The effect of the remedy on a copy of the databases. Empty if it was not tried."""
     opens: tuple[str, ...] = ()
+    """The other traffic that the remedy allows."""
     closes: tuple[str, ...] = ()
-    """The other traffic that the remedy allows (`opens`) and blocks (`closes`)."""
+    """The other traffic that the remedy blocks."""
     changes: tuple[object, ...] = ()
     """All traffic that the remedy changes, like the `reachability` of a preview."""
     advice: tuple[str, ...] = ()
@@ -104,6 +111,7 @@ class Answer(Value, frozen=True):
 
     @property
     def reached(self) -> bool:
+        """Whether the packet arrives and its reply returns, according to the databases. A *yes* needs `certain` too."""
         return self.verdict.reached
 
     @property

@@ -22,18 +22,26 @@ class FlowChange(Value, frozen=True):
     """A logical flow that some datapaths gain or lose."""
 
     change: str
+    """`gained` or `lost`."""
     datapaths: tuple[str, ...]
+    """The switches and routers."""
     stage: str
+    """The flow's stage, such as `lr_in_policy`."""
     priority: int
+    """The flow's priority."""
     match: str
+    """The flow's match."""
     actions: str
+    """The flow's actions."""
 
 
 class NewProblem(Value, frozen=True):
     """A new finding of `ovn-nbctl problems`."""
 
     text: str
+    """The description of the problem."""
     remedy: str
+    """The command that fixes it; empty if none is known."""
 
 
 class Consequences(Value, frozen=True):
@@ -42,11 +50,15 @@ class Consequences(Value, frozen=True):
     verdict: str
     """`changed`, `unknown` or `unchanged`. It is `unchanged` only if all pairs of endpoints were compared and `dependencies` is empty."""
     flows: tuple[FlowChange, ...]
+    """The logical flows that are gained or lost."""
     problems: tuple[NewProblem, ...]
+    """The configuration problems that the change causes."""
     reachability: tuple[TrafficChange, ...]
+    """The traffic that is gained or lost."""
     behind: tuple[TrafficChange, ...]
     """Changes in which VMs receive the traffic for VIPs, NAT addresses and external addresses."""
     dependencies: tuple[Dependency, ...]
+    """The conditions on VMs, hosts and physical networks that the change relies on."""
     left_out: tuple[str, ...]
     """Descriptions of the traffic that this run skipped."""
     not_examined: tuple[str, ...] = NOT_EXAMINED

@@ -97,9 +97,13 @@ class Dependency(Value, frozen=True):
     """
 
     table: str
+    """The table of the changed row."""
     row: str
+    """The name of that row."""
     column: str
+    """The changed column or key; empty for the whole row."""
     sentence: str
+    """The condition."""
     ports: tuple[str, ...] = ()
     """The ports that lose their traffic if the condition does not hold, where they are known."""
 

@@ -58,8 +58,11 @@ class TrafficChange(Value, frozen=True):
     """Traffic whose outcome has changed."""
 
     change: str
+    """`gained` or `lost`, which `one way` or `unusual` may follow; `only sometimes`; or `now always`."""
     ipv6: bool
+    """Whether the traffic is IPv6."""
     line: TrafficLine
+    """The senders, targets and protocols."""
     receiver: str = ""
     """The VM that gains or loses the traffic, if that is addressed to a VIP or NAT address."""
 

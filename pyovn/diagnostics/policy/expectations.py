@@ -70,8 +70,11 @@ class CheckResult(Value, frozen=True):
     """The result of checking one expectation: `ok`, `failed` or `unclear`."""
 
     line: int
+    """The number of the line in the file."""
     expectation: str
+    """The `must` or `never` line."""
     result: str
+    """`ok`, `failed` or `unclear`."""
     error: str = ""
     """The reason if the result is unclear."""
     against: tuple[TrafficLine, ...] = ()
@@ -83,8 +86,9 @@ class CheckResult(Value, frozen=True):
     not_examined: tuple[str, ...] = ()
     """For a result that is `ok`, the traffic that the check did not cover."""
     only_ipv4: tuple[TrafficLine, ...] = ()
+    """For `must`: traffic that passes only over IPv4, although both endpoints have both families."""
     only_ipv6: tuple[TrafficLine, ...] = ()
-    """For `must`: traffic that passes in only one address family, although both endpoints have both."""
+    """For `must`: traffic that passes only over IPv6, although both endpoints have both families."""
     incomplete: tuple[str, ...] = ()
     """For a `must` that is `ok`, a sentence for each availability zone on the paths whose databases were not given."""
 

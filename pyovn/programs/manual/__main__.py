@@ -5,7 +5,20 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from pyovn.programs.manual import alerts, checks, compatibility, counters, databases, differences, groff, html, language, programs
+from pyovn.programs.manual import (
+    alerts,
+    checks,
+    compatibility,
+    counters,
+    databases,
+    differences,
+    groff,
+    html,
+    json_keys,
+    language,
+    limits,
+    programs,
+)
 from pyovn.programs.manual.page import Page
 
 
@@ -19,6 +32,8 @@ def pages() -> list[Page]:
         counters.page(),
         alerts.page(),
         checks.page(),
+        json_keys.page(),
+        limits.page(),
     ]
 
 

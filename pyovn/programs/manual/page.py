@@ -1,4 +1,4 @@
-"""The data types for a manual page, which `groff.py` and `html.py` render. Text in backquotes is code."""
+"""The data types for a manual page, which `groff.py`, `html.py` and `reader.py` render. Text in backquotes is code."""
 
 from __future__ import annotations
 

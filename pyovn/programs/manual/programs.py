@@ -42,6 +42,8 @@ DAEMONS: Mapping[Program, str] = {
         ovn-northd translates the northbound database, ovn-nb(5), into the southbound database, ovn-sb(5). It processes each change
         incrementally. Several instances may run: one is active, and another takes over when it exits.
         `ovn-appctl -t ovn-northd status` shows whether an instance is active.
+        If a database rejects a row on which an ACL, port security or a policy depends, the affected switch, router or port drops all
+        packets. If those drop flows are rejected too, ovn-northd writes nothing. `inc-engine/recompute` retries at once.
     """,
     ovn_central.PROGRAM: """
         ovn-central runs a whole central node in one process. It creates or opens both database files, serves them like two instances
@@ -67,6 +69,12 @@ DAEMONS: Mapping[Program, str] = {
         ovs-vswitchd applies the configuration in ovs-vswitchd.conf.db(5), and forwards packets by the OpenFlow flows. Where possible,
         the openvswitch kernel module or an eBPF program forwards packets by cached flows, even while the daemon restarts.
         `ovs-appctl dpif/show-provider` shows the datapath in use. `ovs-appctl exit --cleanup` removes it and its devices.
+        Bridge names cannot have a slash. Controllers' Unix sockets must be in the run directory, and `punix:` ones must be named
+        `BRIDGE.*`, unless the switch runs with `--no-self-confinement`.
+        The switch lowers `flow-limit` while it cannot read all counters in five seconds; `upcall/show` prints the limit. Beyond 223
+        masks on a port, eBPF caches whole addresses instead of prefixes.
+        On the kernel module, packets that the host sends through an internal port keep the `ct_state` that its firewall gave them, so
+        flows can see a packet as tracked before any `ct` action. `ct_clear` removes that state.
     """,
     ovs_monitor_ipsec.PROGRAM: """
         ovs-monitor-ipsec loads a connection into strongSwan for each tunnel of the host that has `options:psk`, `remote_cert` or
@@ -76,6 +84,7 @@ DAEMONS: Mapping[Program, str] = {
     ovsdb_server.PROGRAM: """
         ovsdb-server serves databases, by default `conf.db`, with the protocol of RFC 7047. `ovsdb-tool create` creates a database file.
         The server can be a relay or a backup of another server or of a cluster, but it cannot be a member of a cluster.
+        A replay of a run (`--record`, `--replay`) needs a copy of the databases from before the recording, and the same version of pyovn.
     """,
 }
 """The description of each daemon."""
@@ -85,6 +94,17 @@ CTL = ("nbctl", "sbctl", "icnbctl", "icsbctl", "vsctl", "vtepctl")
 
 _PYOVN_PAGES = (
     "See pyovn-why(1), pyovn-check(1), pyovn-problems(1), pyovn-preview(1), pyovn-doctor(1), pyovn-observe(1) and pyovn-metrics(1)."
+)
+_JSON = Paragraph("pyovn-json(7) describes the output of `--json`.")
+_CHECK = Paragraph("See pyovn-why(1), and pyovn-json(7) for the output of `--json`.")
+_RESTARTS = (
+    Heading("RESTARTS"),
+    Paragraph("""If `ovs-ctl` is killed during a restart, `ovs-ctl start` completes the restore. Refused flows are kept in
+        `saved-flows.failed` in the run directory."""),
+    Paragraph("""To hand the flows to another switch, run `ovs-ctl save-flows DIRECTORY`, then `sh DIRECTORY/restore wait` before it
+        starts, and `sh DIRECTORY/restore` afterwards."""),
+    Paragraph("""`ovs-ctl hand-over` makes a gateway leave its routers to a standby, as during a restart, and `ovs-appctl bfd/standby 0`
+        ends that state. If only the switch restarts, the routers return after 60 seconds."""),
 )
 
 
@@ -100,13 +120,13 @@ def pages() -> Iterator[Page]:
     yield _trace()
     yield _ofctl()
     yield Page("pyovn", 1, "simulates, checks and explains virtual networks", (Example(pyovn.usage()), Paragraph(_PYOVN_PAGES)))
-    yield Page("pyovn-why", 1, "explains whether traffic passes, and which row blocks it", (Example(ask.USAGE),))
-    yield Page("pyovn-problems", 1, "lists the configuration errors of a network", (Example(inspection.PROBLEMS_USAGE),))
-    yield Page("pyovn-preview", 1, "shows the effect of a change without committing it", (Example(inspection.PREVIEW_USAGE),))
+    yield Page("pyovn-why", 1, "explains whether traffic passes, and which row blocks it", (Example(ask.USAGE), _JSON))
+    yield Page("pyovn-problems", 1, "lists the configuration errors of a network", (Example(inspection.PROBLEMS_USAGE), _JSON))
+    yield Page("pyovn-preview", 1, "shows the effect of a change without committing it", (Example(inspection.PREVIEW_USAGE), _JSON))
     yield Page("pyovn-doctor", 1, "finds the faults of a host or central node", (Example(doctor.USAGE),))
     yield Page("pyovn-observe", 1, "prints a host's drops and new connections as they happen", (Example(observe.USAGE),))
     yield Page("pyovn-metrics", 1, "prints or serves the Prometheus metrics of a host or central node", (Example(metrics.USAGE),))
-    yield Page("pyovn-check", 1, "checks a network against a file of expectations", (Example(check.USAGE), Paragraph("See pyovn-why(1).")))
+    yield Page("pyovn-check", 1, "checks a network against a file of expectations", (Example(check.USAGE), _CHECK))
     yield Page("pyovn-outside", 1, "prints the model of the world outside the databases", (Example(outside.USAGE),))
     yield Page("ovn-ctl", 8, "starts, stops and watches the daemons of a central node or host", (Example(ovn_ctl.HELP),))
     yield Page("ovn-cni", 8, "attaches containers to logical switches", (Example(plugin.USAGE),))
@@ -116,7 +136,7 @@ def pages() -> Iterator[Page]:
     yield Page("ovs-pki", 8, "makes keys and certificates for TLS", (Example(ovs_pki.HELP),))
     yield Page("ovn-detrace", 1, "explains the cookies of ofproto/trace", (Example(detrace.USAGE),))
     yield Page("ovn-debug", 8, "translates names of stages and uuids", (Example(ovn_debug.USAGE),))
-    yield Page("ovs-ctl", 8, "starts, stops and watches the switch of a host", (Example(ovs_ctl.HELP),))
+    yield Page("ovs-ctl", 8, "starts, stops and watches the switch of a host", (Example(ovs_ctl.HELP), *_RESTARTS))
 
 
 def _opening(synopsis: str, text: str) -> list[Part]:

@@ -136,7 +136,7 @@ def test_invalid_file_is_refused(text, message):
 
 def test_example_of_the_manual_is_valid_also_as_windows_saves_it():
     (example,) = re.findall("```toml\n(.*?)```", (Path(__file__).parents[3] / "docs/reference/outside.md").read_text(), re.DOTALL)
-    assert parse_outside("", "\ufeff" + example.replace("\n", "\r\n")).router[0].routes[0].via == "172.16.0.11"
+    assert parse_outside("", "\ufeff" + example.replace("\n", "\r\n")).router[0].interfaces[1].vlan == 20
 
 
 def router(name, interfaces, routes, complete="true"):

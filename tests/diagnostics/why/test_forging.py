@@ -1,4 +1,7 @@
-"""Tests `never` lines against forged frames: no frame arrives where a line holds, and every counterexample packet does arrive."""
+"""Tests `never` lines against forged frames: no frame arrives where a line holds, and every counterexample packet does arrive.
+
+`PYOVN_FORGED_SEEDS=0:100` runs more random networks.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Tests for `ovn-nbctl --preview`."""
+"""Tests for `ovn-nbctl --preview`.
+
+`PYOVN_PREVIEW_SEEDS=0:100` runs more comparisons with real frames.
+"""
 
 from __future__ import annotations
 

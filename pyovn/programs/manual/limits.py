@@ -1,0 +1,63 @@
+"""Generates pyovn-limits(7). The manual's pages of the diagnostic commands have their main limits."""
+
+from __future__ import annotations
+
+from pyovn.programs.manual.page import Entry, Heading, Page, Paragraph
+
+_PARTS = (
+    Heading("PYOVN WHY, CHECK AND PREVIEW"),
+    Entry("Physical switches", "Where the logical flows decide, they are assumed to deliver each frame to the right host only."),
+    Entry(
+        "The hosts' pipeline",
+        "It needs bound ports. It runs at most 12 times for a table or a `must` line, and never for a `never` line or a preview's "
+        "comparison.",
+    ),
+    Entry("Previews", "They count unknown as blocked, and follow connections to only the two addresses of `internet`."),
+    Entry("The fix below a table", "It is only for the table's example packet, and is not tested."),
+    Entry(
+        "The test of a NetworkPolicy",
+        "It adds a policy for each further backend of a Service, and `effect` says if one still fails. It covers only this node's "
+        "policies.",
+    ),
+    Entry("The test of a cloud's NAT fix", "It uses one sample address from each public prefix that an ACL names."),
+    Entry("Upstream's userspace datapath", "Its limit on recirculations is ignored."),
+    Entry(
+        "Sessions of hosts",
+        "A missing session proves nothing while another client copies the whole database, as a relay, a backup server and a host with "
+        "`ovn-monitor-all` do.",
+    ),
+    Heading("PYOVN WHY --HISTORY"),
+    Entry(
+        "Long logs",
+        "Above 64 transactions, it tests a sample of the states and bisects. It can then miss a short period in which the traffic "
+        "passed, and says so.",
+    ),
+    Entry(
+        "Hosts",
+        "The log has no history of the hosts. Earlier states are tested without hosts, and then with the present ones. If a change has "
+        "unbound a port, the answer is only a list of recent transactions near the path.",
+    ),
+    Heading("PYOVN DOCTOR"),
+    Entry("Settings", "It reads them from `external_ids`, and ignores `system-id-override` files and settings for one chassis name."),
+    Entry("VMs", "It assumes that a VM uses the MTU and routes that DHCP offers."),
+    Entry("Clusters", "Only the leader notices a member that hangs or has lost power."),
+    Entry("Central nodes", "One without `ovn-northd` has a fault, unless it is a cluster member."),
+    Entry(
+        "--probe",
+        "It probes the tunnels and path MTUs of at most 16 peers, and the next hops of 8 gateway ports. A tunnel is probed only if it "
+        "has no BFD and is not flow-based, and if both hosts have a VM on the same routed switch.",
+    ),
+    Heading("PYOVN OBSERVE"),
+    Paragraph("Samples are limited, so that one flood does not hide other senders' drops. Filters apply after these limits."),
+    Entry(
+        "Drops",
+        "Each second, 50 from one source address and 200 from all ports. From one port, or one logical port behind a Geneve tunnel, "
+        "100, or 50 that are not IP.",
+    ),
+    Entry("New connections", "Each second, 50 from one port, or one logical port behind a Geneve tunnel, and 200 from all ports."),
+)
+
+
+def page() -> Page:
+    """pyovn-limits(7)."""
+    return Page("pyovn-limits", 7, "the rarer limits of the diagnostic commands", _PARTS)
