@@ -17,6 +17,12 @@ from pyovn.packet import slot
 from pyovn.packet.address import format_ipv4, format_ipv6, format_mac, parse_mac
 from pyovn.schemas import sb
 
+_ASSUMED_REQUEST = "/* We assume that this packet is DHCPDISCOVER or DHCPREQUEST. */"
+_ASSUMED_REPLY = (
+    "/* We assume that this packet is DHCPOFFER or DHCPACK and DHCP broadcast flag is set. Dest IP is set to broadcast. "
+    "Dest MAC is set to broadcast but in real network this is unicast which is extracted from DHCP header. */"
+)
+
 
 def _address(step: Step, ref: FieldRef) -> str:
     value = read_bits(step.flow, subfield_of(ref))
@@ -68,7 +74,7 @@ def lookup_mac_ip(step: Step, action: neighbors.LookupMacIp) -> None:
 def get_fdb(step: Step, action: neighbors.GetFdb) -> None:
     """`PORT = get_fdb(MAC);`: look up the port on which the MAC address was learned."""
     if action.keyword == "get_remote_fdb":
-        step.add_node(Kind.ACTION, "/* The remote FDB table is different per each chassis. */")
+        step.add_node(Kind.OUTPUT, "/* The remote FDB table is different per each chassis. */")
         return
     mac = format_mac(read_bits(step.flow, subfield_of(action.mac)))
     key = _learned_port(step, mac)
@@ -121,7 +127,7 @@ def check_pkt_larger(step: Step, action: checks.CheckPktLarger) -> None:
 def put_options(step: Step, action: dhcp.PutDhcpOptions | dhcp.PutDhcpv6Options | PutRaOptions) -> None:
     """`R = put_dhcp_opts(…);` and `R = put_nd_ra_opts(…);`; the packet is assumed to be a request that gets an answer."""
     if not isinstance(action, PutRaOptions):
-        step.add_node(Kind.REMARK, "/* We assume that this packet is DHCPDISCOVER or DHCPREQUEST. */")
+        step.add_node(Kind.REMARK, _ASSUMED_REQUEST)
     write_bits(step.flow, subfield_of(action.target), 1)
     step.add_node(Kind.CHANGE, action.format().partition(" = ")[2].removesuffix(";"))
 
@@ -134,8 +140,13 @@ def dns_lookup(step: Step, action: checks.DnsLookup) -> None:
 
 @simulates(dhcp.DhcpRelayCheck)
 def check_relayed(step: Step, action: dhcp.DhcpRelayCheck) -> None:
-    """`R = dhcp_relay_req_chk(…);`; the packet is assumed to be a valid message."""
-    assign_result(step, action.target, 1)
+    """`R = dhcp_relay_req_chk(…);` and `dhcp_relay_resp_chk`; the packet is assumed to be a valid message, and a reply to be broadcast."""
+    if action.keyword == "dhcp_relay_req_chk":
+        step.add_node(Kind.REMARK, _ASSUMED_REQUEST)
+    else:
+        step.add_node(Kind.REMARK, _ASSUMED_REPLY)
+        step.flow[slot.NW_DST], step.flow[slot.ETH_DST] = 0xFFFFFFFF, 0xFFFFFFFFFFFF
+    assign(step, action.target, 1, "1")
 
 
 @simulates(services.Log)

@@ -14,6 +14,7 @@ LOOPBACK = 1
 """The flag that allows a packet to leave by its input port."""
 OMITTED = "/* omitting output because inport == outport && !flags.loopback */"
 NOWHERE = "*** output to null logical port"
+NO_TARGET = "/* omitting output because no taget port found. */"
 PAIRED = ("patch", "l3gateway")
 """The types of ports that lead to another datapath."""
 
@@ -127,11 +128,30 @@ def clone(step: Step, action: flow.Clone) -> None:
     run(step.branch(step.add_node(Kind.TRANSFORMATION, "clone")), action.actions)
 
 
+@simulates(flow.Mirror)
+def mirror(step: Step, action: flow.Mirror) -> None:
+    """`mirror("PORT");`: run the egress pipeline of that port on a copy, which has no input port."""
+    key = step.port_key(action.port)
+    if key is None:
+        step.add_node(Kind.REMARK, NO_TARGET)
+        return
+    packet = list(step.flow)
+    packet[INPORT], packet[OUTPORT] = 0, key
+    enter(step, step.add_node(Kind.TRANSFORMATION, "clone"), step.datapath, Pipeline.EGRESS, packet)
+
+
+@simulates(flow.Resubmission)
+def resubmit(step: Step, action: flow.Resubmission) -> None:
+    """`flood_remote;`, whose copies go to other availability zones. The other actions of this class have no visible effect."""
+    if action.keyword == "flood_remote":
+        step.add_node(Kind.OUTPUT, "/* Flood to all remote chassis */")
+
+
 @simulates(balance.FwdGroup)
 def forward_to_group(step: Step, action: balance.FwdGroup) -> None:
     """`fwd_group(…);`: output to one of its ports."""
     keys = [key for key in map(step.port_key, action.ports) if key is not None]
     if not keys:
-        step.add_node(Kind.REMARK, "/* omitting output because no taget port found. */")
+        step.add_node(Kind.REMARK, NO_TARGET)
         return
     _to_egress(step, keys[step.trace.assumptions.choose(len(keys))])

@@ -336,6 +336,12 @@ _PARTS = (
         "The output goes to a pipe that nobody reads any more",
         "The program ends at once, silently, with the exit status 141. Upstream's ovn-nbctl continues, and exits with 0.",
     ),
+    Heading("OVN-TRACE"),
+    Entry("A packet goes to a forwarding group", "The trace continues to one of its ports. Upstream's ends at `fwd_group`."),
+    Entry(
+        "A patch port's peer names another port as its own peer",
+        "The trace continues to the peer. Whether upstream's does depends on the order of the rows.",
+    ),
     Heading("OVS-OFCTL"),
     Paragraph("It asks the switch for port and table names only when it needs them, so transaction ids can be lower."),
     Paragraph("`dump-ports-desc PORT` and `dump-groups GROUP` print only that port or group, in every OpenFlow version."),
@@ -422,7 +428,6 @@ _PARTS = (
         "With `ovn-chassis-mac-mappings`, if several routers share one subnet of a provider network, a frame that one of them has "
         "routed on another host can arrive with the MAC address of another one."
     ),
-    Paragraph("`ovn-trace` does not show the copy of a packet that a mirror of type `lport` makes."),
     Paragraph(
         "A host with a revoked certificate reconnects every second until you stop it. Only the southbound server logs the reason, each "
         "time."

@@ -15,7 +15,9 @@ import pytest
 from pyovn.cli.client import Target
 from pyovn.cli.trace import DATABASE, run
 from pyovn.cli.why.servers import ServedDatabase
+from pyovn.diagnostics.trace.engine import SIMULATIONS
 from pyovn.diagnostics.trace.output import OMITTED
+from pyovn.logical.actions.balance import FwdGroup
 from pyovn.programs.client.ctl import connect, open_switch
 from tests.controller import networks as of_hosts
 from tests.controller.reference import deployment
@@ -34,7 +36,7 @@ TRIES = 6
 def ours(argv: list[str]) -> str:
     """The output of pyovn's ovn-trace."""
     out = io.StringIO()
-    run(argv, {}, out=out, err=io.StringIO(), connect=connect)
+    run(argv, {}, out=out, err=io.StringIO(), connect=connect, open_switch=open_switch)
     return out.getvalue()
 
 
@@ -85,12 +87,24 @@ def differences(node: Central, seed: int, packets: int) -> list[str]:
     return found
 
 
+def remove_one_sided_peers(node: Central) -> None:
+    """Unlink the ports whose peer has another peer, because upstream's trace follows them or not by the order of their UUIDs."""
+    peers = {row["logical_port"]: dict(row["options"][1]).get("peer") for row in node.dump("sb")["Port_Binding"].values()}
+    for port, peer in peers.items():
+        if peers.get(peer, port) != port:
+            node.run("ovn-appctl", "-t", f"{node.folder}/northd.ctl", "pause")
+            node.shell(f"ovn-sbctl remove Port_Binding {port} options peer")
+
+
 @pytest.mark.reference
 @pytest.mark.parametrize("name", NETWORKS)
-def test_traces_match_upstream(name: str) -> None:
+def test_traces_match_upstream(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    # Upstream's trace ends at a forwarding group. test_actions.py tests the rest of ours.
+    monkeypatch.delitem(SIMULATIONS, FwdGroup)
     with central() as node:
         node.shell(NETWORKS[name])
         node.settle()
+        remove_one_sided_peers(node)
         found = differences(node, len(name), PACKETS)
     assert not found, f"{len(found)} of {PACKETS} differ\n" + "\n".join(found[:3])
 
