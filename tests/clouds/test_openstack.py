@@ -230,8 +230,20 @@ def test_qos_limits_and_marks_ports_and_floating_ips(site, cloud, shop):
     shop.floating_ip.set(qos_policy_id=None)
 
 
-def test_port_forwarding(site, cloud, shop):
-    floating_ip, db1 = cloud.floating_ip(), shop.db1
+@pytest.fixture
+def forwarding_ip(cloud):
+    """A floating IP whose port forwardings end with the test. Neutron would attach their load balancers to every later network."""
+    floating_ip = cloud.floating_ip()
+    yield floating_ip
+    forwardings = f"floatingips/{floating_ip.id}/port_forwardings"
+    for forwarding in cloud.api.call("GET", forwardings):
+        cloud.api.call("DELETE", f"{forwardings}/{forwarding['id']}")
+    floating_ip.delete()
+    eventually(lambda: floating_ip.id not in cloud.central.nbctl("--bare --columns=name list Load_Balancer"))
+
+
+def test_port_forwarding(site, shop, forwarding_ip):
+    floating_ip, db1 = forwarding_ip, shop.db1
     public, target = floating_ip.address, {"internal_port_id": db1.port, "internal_ip_address": db1.ip}
     ssh = floating_ip.create("port_forwardings", protocol="tcp", external_port=2201, internal_port=22, **target)
     floating_ip.create("port_forwardings", protocol="udp", external_port_range="6000:6001", internal_port_range="5000:5001", **target)
@@ -319,6 +331,8 @@ def test_vlan_network_with_an_sriov_port(site, cloud, shop):
     segment = {"provider:network_type": "vlan", "provider:physical_network": "public", "provider:segmentation_id": 110}
     network = cloud.network("vlan110", "10.0.110.0/24", shop.router, **segment)
     vlan1, vlan2 = (cloud.boot(f"vlan{number}", network, cloud.hosts[number], (shop.base,)) for number in (1, 2))
+    # With a load balancer and ACLs, OVN's VLAN switches drop routed TCP replies from other hosts.
+    assert cloud.central.nbctl(f"get Logical_Switch neutron-{network.id} load_balancer") == "[]"
     for server in (vlan1, shop.web1):
         site.reaches(vlan2, server.ip, "tcp/22", server)
     site.reaches(vlan2, WORLD, "tcp/22", site.outside, seen_as=shop.snat)
