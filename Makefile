@@ -12,6 +12,8 @@ WORKERS ?= 2
 KERNELS ?= 6.1 6.12
 KERNEL_SCRIPTS ?= module ebpf oracle
 CLOUDS ?= $(patsubst tests/clouds/test_%.py,%,$(wildcard tests/clouds/test_*.py))
+# The release from which the soak upgrades a host.
+PREVIOUS ?= 08fa2767
 IMAGE ?= localhost/pyovn
 BUILDER ?= $(if $(shell command -v podman),podman,buildah)
 LOCK := requirements-dev.txt
@@ -108,7 +110,8 @@ test-cloud-%:
 
 # A cloud under traffic, changes and faults, as root. SOAK has its options, such as `--minutes 60 --seed 1`.
 soak: $(VENV)/.developing system
-	PYTHONDONTWRITEBYTECODE= tests/clouds/enter.sh $(BIN)/python -m tests.clouds.soak $(SOAK)
+	sh tests/clouds/soak/install.sh $(PREVIOUS)
+	PYTHONDONTWRITEBYTECODE= tests/clouds/enter.sh $(BIN)/python -m tests.clouds.soak --previous $(VENV)/release-$(PREVIOUS) $(SOAK)
 
 # The Debian package, in dist/. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
 deb:

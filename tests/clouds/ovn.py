@@ -17,10 +17,18 @@ class Node(Machine):
 
     def __init__(self, parent, name, upstream=None):
         super().__init__(parent, name)
-        self.upstream = upstream
-        for product in ("ovn", "openvswitch") if upstream else ():
-            (self.directory / "etc" / product).mkdir()
-            self.environment["PATH"] = f"{upstream}/share/{product}/scripts:{upstream}/bin:{upstream}/sbin:{self.environment['PATH']}"
+        self.upstream, self._own_path = upstream, self.environment["PATH"]
+        self.use_programs(upstream)
+
+    def use_programs(self, installation):
+        """Let later commands run the programs of the installation in a directory, or with None those of this checkout."""
+        folders = []
+        if installation:
+            for product in ("ovn", "openvswitch"):
+                (self.directory / "etc" / product).mkdir(exist_ok=True)
+                folders.append(f"{installation}/share/{product}/scripts")
+            folders += f"{installation}/bin", f"{installation}/sbin"
+        self.environment["PATH"] = ":".join((*folders, self._own_path))
 
     def pid_of(self, daemon):
         return int((self.directory / "run" / f"{daemon}.pid").read_text())
@@ -64,22 +72,25 @@ class Central(Node):
 class Host(Node):
     """A hypervisor on the segments `mgmt`, `tunnel` and `public`. The last is in the bridge br-ex, for the physical network `public`."""
 
-    def __init__(self, parent, fabric, number, *, is_gateway=False, remote=SOUTHBOUND, upstream=None):
+    def __init__(self, parent, fabric, number, *, is_gateway=False, remote=SOUTHBOUND, upstream=None, certify=None):
+        """For an `ssl:` remote, `certify` takes the chassis name, and returns the arguments of `ovs-vsctl set-ssl`."""
         super().__init__(parent, f"h{number}", upstream)
         self.hostname = f"{self.name}.cloud.test"
         self.chassis = str(uuid.uuid5(uuid.NAMESPACE_DNS, self.hostname))
-        self._tunnel_address = f"192.168.1.{number}"
+        self.tunnel_address = f"192.168.1.{number}"
         self.sh("sysctl -qw net.ipv6.conf.default.addr_gen_mode=1 net.ipv6.conf.default.accept_ra=0")
         fabric.connect(self, "mgmt", f"10.255.0.{number}/24")
         for segment in ("tunnel", "public"):
             fabric.connect(self, segment)
         self.start_switch()
+        if certify:
+            self.vsctl(f"set-ssl {certify(self.chassis)}")
         settings = {
             "hostname": self.hostname,
             "ovn-remote": f"'\"{remote}\"'",
             "ovn-remote-probe-interval": 60000,
             "ovn-encap-type": "geneve",
-            "ovn-encap-ip": self._tunnel_address,
+            "ovn-encap-ip": self.tunnel_address,
             "ovn-bridge-mappings": "public:br-ex",
             "ovn-chassis-mac-mappings": f"public:02:00:00:00:ee:{number:02x}",
         }
@@ -89,7 +100,7 @@ class Host(Node):
             settings["ovn-bridge-datapath-type"] = "netdev"
             self._add_bridge("br-tunnel", "tunnel")
             self.sh("ip link set br-tunnel up; sysctl -qw net.ipv4.conf.tunnel.arp_ignore=8 net.ipv4.conf.tunnel.rp_filter=1")
-        self.sh(f"ip address add {self._tunnel_address}/24 dev {'br-tunnel' if upstream else 'tunnel'}")
+        self.sh(f"ip address add {self.tunnel_address}/24 dev {'br-tunnel' if upstream else 'tunnel'}")
         self._add_bridge("br-ex", "public")
         self.vsctl("set Open_vSwitch . " + " ".join(f"external_ids:{key}={value}" for key, value in settings.items()))
         self.start_controller()

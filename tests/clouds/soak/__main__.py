@@ -6,6 +6,7 @@ of `pyovn doctor`, flows that differ from those after a fresh start, and a daemo
 
 import argparse
 import contextlib
+import os
 import time
 from concurrent.futures import ThreadPoolExecutor
 from itertools import cycle
@@ -16,7 +17,7 @@ from tests.clouds.site import isolated_site
 from tests.clouds.soak import checks
 from tests.clouds.soak.churn import Churn
 from tests.clouds.soak.cloud import FORBIDDEN_PORT, Cloud
-from tests.clouds.soak.faults import FAULTS, UNNOTICED_S
+from tests.clouds.soak.faults import FAULTS, OUT_S, UNNOTICED_S, swap_with, upgrade_from
 from tests.clouds.soak.traffic import Traffic
 from tests.waiting import eventually
 
@@ -44,7 +45,16 @@ class Soak:
             time.sleep(1)
             intruders.arrived = set()
 
+    def prepare(self, fault):
+        began = time.monotonic()
+        fault.prepare(self._cloud)
+        time.sleep(AFTERMATH_S)
+        outages = self._outages(f"Before '{fault.name}'", began, OUT_S, OUT_S)
+        print(f"Before '{fault.name}': outages of {outages[0]:.1f} and {outages[1]:.1f} s", flush=True)
+
     def suffer(self, fault):
+        if fault.prepare:
+            self.prepare(fault)
         began = time.monotonic()
         with ThreadPoolExecutor(1) as thread, fault.cause(self._cloud):
             change = thread.submit(self._cloud.cluster.sync)
@@ -97,11 +107,11 @@ class Soak:
         self._complain(line for node in self._cloud.nodes for line in checks.crashes(node))
         self._has_finished = True
 
-    def report(self):
+    def report(self, faults):
         print(
             "\n| Fault | Open connections (s) | New connections and DHCP (s) | A change reaches all hosts (s) |\n| --- | --- | --- | --- |"
         )
-        for name in (fault.name for fault in FAULTS if fault.name in self._worst):
+        for name in (fault.name for fault in faults if fault.name in self._worst):
             print(f"| {name} | " + " | ".join(f"{seconds:.1f}" for seconds in self._worst[name]) + " |")
         print(
             f"\n{self._churn.changes} changes. Medians of the run's quarters"
@@ -121,21 +131,47 @@ def schedule(random, faults, seconds):
         yield from (fault for fault in random.sample(faults, len(faults)) if time.monotonic() < end)
 
 
+def chosen_faults(options):
+    faults = list(FAULTS)
+    for fault_with, directory, option in ((upgrade_from, options.previous, "--previous"), (swap_with, options.reference, "--reference")):
+        fault = fault_with(directory and directory.absolute())
+        if options.upstream or not is_chosen(fault, options):
+            continue
+        if directory and (directory / "bin/ovs-vsctl").exists():
+            faults.append(fault)
+        else:
+            print(f"skipped: '{fault.name}' needs an installation in {option}", flush=True)
+    return [fault for fault in faults if is_chosen(fault, options)]
+
+
+def is_chosen(fault, options):
+    return any(text in fault.name for text in options.only or [""])
+
+
 def main():
     parser = argparse.ArgumentParser(prog="python -m tests.clouds.soak", description=__doc__)
     parser.add_argument("--minutes", type=float, default=60)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--upstream", type=Path, metavar="DIRECTORY", help="run the daemons of upstream's installation instead of ours")
+    parser.add_argument("--previous", type=Path, metavar="DIRECTORY", help="an installation of the release from which a host is upgraded")
+    parser.add_argument(
+        "--reference",
+        type=Path,
+        default=os.environ.get("PYOVN_REFERENCE"),
+        metavar="DIRECTORY",
+        help="upstream's installation, to which a host is swapped (default: PYOVN_REFERENCE)",
+    )
     parser.add_argument("--only", action="append", metavar="TEXT", help="cause only the faults with one of these texts in their name")
     parser.add_argument("--times", type=int, default=1, help="cause each fault at least this often")
     options = parser.parse_args()
+    if not (faults := chosen_faults(options)):
+        parser.error("there is no such fault to cause")
     with contextlib.ExitStack() as stack:
         cloud = Cloud(stack.enter_context(isolated_site("soak-upstream" if options.upstream else "soak")), options.upstream)
         traffic = stack.enter_context(Traffic(cloud))
         soak = Soak(cloud, traffic, stack.enter_context(contextlib.closing(Churn(cloud, Random(options.seed)))))
-        stack.callback(soak.report)
+        stack.callback(soak.report, faults)
         soak.prove_that_forbidden_packets_are_noticed()
-        faults = [fault for fault in FAULTS if any(text in fault.name for text in options.only or [""])]
         for fault in schedule(Random(options.seed), faults * options.times, 60 * options.minutes):
             soak.rest()
             soak.suffer(fault)

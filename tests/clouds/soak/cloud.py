@@ -10,7 +10,7 @@ from typing import NamedTuple
 from tests.clouds.machines import Machine
 from tests.clouds.ovn import Host
 from tests.clouds.site import UPLINK, UPLINK6
-from tests.clouds.soak.cluster import SOUTHBOUND, Cluster
+from tests.clouds.soak.cluster import SOUTHBOUND_OF_HOSTS, Cluster
 from tests.waiting import eventually
 
 ALLOWED_PORT, FORBIDDEN_PORT = 7000, 9999
@@ -76,7 +76,8 @@ class Cloud:
         self.small_disk = site.directory / "h2"
         self.small_disk.mkdir()
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=64m", "none", self.small_disk], check=True)
-        self.hosts = [site.add(Host(site.directory, site.fabric, number, remote=SOUTHBOUND, upstream=upstream)) for number in (1, 2, 3, 4)]
+        options = {"remote": SOUTHBOUND_OF_HOSTS, "upstream": upstream, "certify": self.cluster.certify_host}
+        self.hosts = [site.add(Host(site.directory, site.fabric, number, **options)) for number in (1, 2, 3, 4)]
         self.steady_host, self.host, self.gateway, self.steady_gateway = self.hosts
         self.nodes = [*self.cluster.members, *self.hosts]
         if upstream:

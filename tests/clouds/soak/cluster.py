@@ -1,4 +1,4 @@
-"""Three central nodes with a cluster of upstream's ovsdb-server, and an ovn-northd on the first two."""
+"""Three central nodes with a cluster of upstream's ovsdb-server, and an ovn-northd on the first two. Hosts connect by TLS, with RBAC."""
 
 import os
 import time
@@ -10,6 +10,8 @@ from tests.waiting import PATIENCE_S, eventually
 
 ADDRESSES = ("10.255.0.251", "10.255.0.252", "10.255.0.253")
 NORTHBOUND, SOUTHBOUND = (",".join(f"tcp:{address}:{port}" for address in ADDRESSES) for port in (6641, 6642))
+TLS_PORT = 6652
+SOUTHBOUND_OF_HOSTS = ",".join(f"ssl:{address}:{TLS_PORT}" for address in ADDRESSES)
 SERVER = f"{os.environ['PYOVN_REFERENCE']}/sbin/ovsdb-server" if "PYOVN_REFERENCE" in os.environ else OVSDB_SERVER
 """A comparison with upstream needs the same server. With Debian's, a member that was cut off forces another election when it returns."""
 _DATABASES = {"nb": "OVN_Northbound", "sb": "OVN_Southbound"}
@@ -51,6 +53,18 @@ class Cluster:
         self.client = site.add(Node(site.directory, "client", upstream))
         site.fabric.connect(self.client, "mgmt", "10.255.0.100/24")
         self.client.environment |= {"OVN_NB_DB": NORTHBOUND, "OVN_SB_DB": SOUTHBOUND}
+        self._pki = self.client.directory / "pki"
+        self.client.sh(f"ovs-pki --dir={self._pki} --log=log/pki.out init")
+        files = self._sign("central", "controller", trusted="switch")
+        self.client.sh(f"ovn-sbctl --timeout={PATIENCE_S} set-ssl {files} -- set-connection role=ovn-controller pssl:{TLS_PORT}")
+
+    def _sign(self, name, authority, *, trusted):
+        """Make a key and a certificate. Returns their files and that of the other CA, as `set-ssl` takes them."""
+        self.client.sh(f"ovs-pki --dir={self._pki} --log=log/pki.out --unique req+sign {name} {authority}")
+        return f"{self.client.directory}/{name}-privkey.pem {self.client.directory}/{name}-cert.pem {self._pki}/{trusted}ca/cacert.pem"
+
+    def certify_host(self, chassis):
+        return self._sign(chassis, "switch", trusted="controller")
 
     def leader(self, database):
         return eventually(lambda: next((member for member in self.members if member.leads(database)), None))

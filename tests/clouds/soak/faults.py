@@ -6,6 +6,7 @@ from collections.abc import Callable
 from contextlib import contextmanager
 from typing import NamedTuple
 
+from tests.clouds.soak import installations
 from tests.waiting import eventually
 
 HELD_S = 15
@@ -23,6 +24,8 @@ class Fault(NamedTuple):
     held_s: float
     open_bound_s: float = UNNOTICED_S
     new_bound_s: float = UNNOTICED_S
+    prepare: Callable | None = None
+    """A function that changes the cloud beforehand. It may cause an outage of `OUT_S`, after which all traffic must flow again."""
 
 
 def _kill(node, daemon):
@@ -128,3 +131,33 @@ FAULTS = (
     Fault("Gateway's daemons restarted", lambda cloud: _upgraded(cloud.gateway), 0, RESTARTED_S, RESTARTED_S),
     Fault("Logs rotated", _logs_rotated, 0),
 )
+
+
+def upgrade_from(previous):
+    """The fault that upgrades a host from the release in the directory `previous`."""
+
+    @contextmanager
+    def upgraded(cloud):
+        cloud.host.use_programs(None)
+        with _upgraded(cloud.host):
+            installations.assert_runs(cloud.host, None)
+            yield
+
+    def install(cloud):
+        installations.replace_release(cloud.host, previous)
+
+    return Fault("Host upgraded from the previous release", upgraded, 0, RESTARTED_S, RESTARTED_S, install)
+
+
+def swap_with(upstream):
+    """The fault that swaps a host to the daemons in the directory `upstream`, and back. Both directions stop its datapath."""
+
+    @contextmanager
+    def swapped_back(cloud):
+        installations.leave_upstream(cloud.host, cloud.site.fabric)
+        yield
+
+    def swap(cloud):
+        installations.change_to_upstream(cloud.host, cloud.site.fabric, upstream)
+
+    return Fault("Host swapped to upstream's daemons and back", swapped_back, 0, OUT_S, OUT_S, swap)
