@@ -17,7 +17,7 @@ from tests.programs.test_manual import PAGES
 
 @pytest.fixture(autouse=True)
 def pages_that_are_already_built(monkeypatch):
-    monkeypatch.setattr(reader, "pages", PAGES.values)
+    monkeypatch.setattr(reader, "each_page", PAGES.values)
 
 
 def test_each_topic_that_the_manual_names_is_printed(capsys):

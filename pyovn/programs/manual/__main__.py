@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 from pyovn.programs.manual import (
@@ -22,19 +23,16 @@ from pyovn.programs.manual import (
 from pyovn.programs.manual.page import Page
 
 
+def each_page() -> Iterator[Page]:
+    """Build the pages one by one. Those that parse source files are slow, and come last."""
+    yield from programs.pages()
+    for module in (language, compatibility, differences, counters, alerts, checks, limits, json_keys):
+        yield module.page()
+    yield from databases.pages()
+
+
 def pages() -> list[Page]:
-    return [
-        *programs.pages(),
-        *databases.pages(),
-        language.page(),
-        compatibility.page(),
-        differences.page(),
-        counters.page(),
-        alerts.page(),
-        checks.page(),
-        json_keys.page(),
-        limits.page(),
-    ]
+    return list(each_page())
 
 
 def write(folder: Path) -> list[Path]:

@@ -8,7 +8,7 @@ from difflib import get_close_matches
 from textwrap import fill, indent
 
 from pyovn.core.printable import printable
-from pyovn.programs.manual.__main__ import pages
+from pyovn.programs.manual.__main__ import each_page
 from pyovn.programs.manual.page import Entry, Example, Heading, Page, Paragraph, Part
 
 USAGE = """\
@@ -29,14 +29,18 @@ def main(words: Sequence[str]) -> int:
     if len(words) != 1:
         return _refuse("give one topic; `pyovn help topics` lists them")
     (topic,) = words
-    by_topic = {page.name.removeprefix("pyovn-"): page for page in pages()}
+    summaries = {}
+    for page in each_page():
+        name = page.name.removeprefix("pyovn-")
+        if topic in (name, page.name):
+            sys.stdout.write(write(page))
+            return 0
+        summaries[name] = page.summary
     if topic == "topics":
-        width = max(map(len, by_topic))
-        sys.stdout.writelines(f"{name:{width}}  {page.summary}\n" for name, page in sorted(by_topic.items()))
-    elif page := by_topic.get(topic.removeprefix("pyovn-")):
-        sys.stdout.write(write(page))
+        width = max(map(len, summaries))
+        sys.stdout.writelines(f"{name:{width}}  {summary}\n" for name, summary in sorted(summaries.items()))
     else:
-        near = get_close_matches(topic, by_topic)
+        near = get_close_matches(topic, summaries)
         advice = f"did you mean {' or '.join(sorted(near))}?" if near else "`pyovn help topics` lists them"
         return _refuse(f"unknown topic '{printable(topic)}'; {advice}")
     return 0
