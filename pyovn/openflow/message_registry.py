@@ -59,7 +59,7 @@ class WireForm:
     """The encoding of a message in a range of OpenFlow versions. `WireLayout` explains the arguments `parts` and `conversions`.
 
     `when` selects the messages that use this form. `quick` is a faster encoder for high-volume messages; it must write the same
-    bytes.
+    bytes. `quick_read` is a faster decoder, which returns None for unusual messages.
     """
 
     layout: WireLayout
@@ -67,12 +67,13 @@ class WireForm:
 
     def __init__(
         self, name: str, versions: str, number: int, /, *parts: str | WirePart, when: Callable[[Any], object] | None = None,
-        quick: Callable[[Any, int, int], bytes] | None = None, **conversions: Conversion,
+        quick: Callable[[Any, int, int], bytes] | None = None, quick_read: Callable[[bytes], Message | None] | None = None,
+        **conversions: Conversion,
     ) -> None:  # fmt: skip
         self.name, self.versions, self.number, self.when = name, version_range(versions), number, when
         self.parts, self.conversions = parts, conversions
         self.vendor, self.direction = _VENDORS[name[:2]], name.partition(" ")[2]
-        self.encode = quick or self.write
+        self.encode, self.quick_read = quick or self.write, quick_read
 
     def write(self, message: Message, version: int, xid: int) -> bytes:
         """Encode a message with its headers."""
@@ -106,6 +107,8 @@ FORMS: dict[type, tuple[WireForm, ...]] = {}
 _by_header: dict[tuple[str, int, int], list[WireForm]] = {}
 _encoders: dict[tuple[type, int], Callable[[Any, int, int], bytes]] = {}
 """A cache of encoders by class and version, for messages whose wire form does not depend on their contents."""
+_quick_readers: dict[tuple[int, int], Callable[[bytes], Message | None]] = {}
+"""The `quick_read` of each form that has one, by version and message type."""
 
 
 def declare(kind: type[Message], text: Callable[[Any, Printing], str] | None, *forms: WireForm) -> None:
@@ -114,6 +117,8 @@ def declare(kind: type[Message], text: Callable[[Any, Printing], str] | None, *f
     for form in forms:
         form.layout, form.text = WireLayout(kind, *form.parts, **form.conversions), text
         _by_header.setdefault((form.direction, form.vendor, form.number), []).append(form)
+        if form.quick_read is not None:
+            _quick_readers.update({(version, form.number): form.quick_read for version in form.versions})
 
 
 def encode(message: Message, version: int, xid: int, prefer: Collection[str] = ()) -> bytes:
@@ -207,9 +212,12 @@ def decode(data: bytes) -> tuple[int, int, Message]:
     """Decode a whole message: version, transaction id, message. Raises nothing but OpenFlowError, whatever the bytes."""
     if len(data) < HEAD.size:
         raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"message of {len(data)} bytes is shorter than the 8-byte header")
-    version, _, size, xid = HEAD.unpack_from(data)
+    version, kind, size, xid = HEAD.unpack_from(data)
     if size != len(data):
         raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"bad length: the header says {size} bytes, but the message has {len(data)}")
+    quick_read = _quick_readers.get((version, kind))
+    if quick_read is not None and (message := quick_read(data)) is not None:
+        return version, xid, message
     form, start = find_form(data)
     return version, xid, form.read(data, start)
 

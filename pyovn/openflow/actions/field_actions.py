@@ -36,9 +36,8 @@ _WORDS |= {"udp_src": "mod_tp_src", "udp_dst": "mod_tp_dst"}
 
 MAX_REMEMBERED = 4096
 _encoded: dict[tuple[Field, int, int, int], bytes] = clearable_dict()
-_decoded: dict[bytes, SetField] = clearable_dict()
-"""Caches of recently encoded and decoded Set-Field actions. A flow that floods to a logical switch's ports has two such actions per
-port, and is sent again whenever a port is added.
+"""A cache of recently encoded Set-Field actions. A flow that floods to a logical switch's ports has two such actions per port, and is
+sent again whenever a port is added.
 """
 
 
@@ -75,11 +74,7 @@ def _set_field(field: Field, value: int, mask: int, version: int) -> bytes:
 
 @decodes(_SET_FIELD)
 def _decode_set_field(data: bytes, version: int) -> Action:
-    action = _decoded.get(data)
-    if action is None:
-        if len(_decoded) >= MAX_REMEMBERED:
-            _decoded.clear()
-        action = _decoded[data] = decode_written_entry(data, 4)
+    action = decode_written_entry(data, 4)
     if action.mask != action.field.full and version < OF15:
         raise OpenFlowError(Fault.OFPBAC_BAD_SET_MASK, "Set-Field with a mask requires OpenFlow 1.5")
     return action

@@ -6,6 +6,7 @@ from __future__ import annotations
 from contextvars import ContextVar
 from struct import Struct, error
 
+from pyovn.core.caches import clearable_dict
 from pyovn.openflow.error import NICIRA, ONF, Fault, OpenFlowError
 
 TYPE_CHECKING = False
@@ -112,6 +113,12 @@ MAX_NESTING = 100
 
 _nesting = ContextVar("nesting", default=0)
 
+_MAX_KEPT, _MAX_KEPT_BYTES = 4096, 64
+_decoded: dict[tuple[bytes, int], Action] = clearable_dict()
+"""A cache of short actions by bytes and version, because different lists consist mostly of the same actions. It has none that contain
+actions, whose depth must be checked each time.
+"""
+
 
 def decode_actions(data: bytes, version: int) -> Actions:
     """Decode an action list. Raises `OpenFlowError` for an invalid action."""
@@ -122,10 +129,20 @@ def decode_actions(data: bytes, version: int) -> Actions:
     _nesting.set(depth + 1)
     try:
         while at < len(data):
-            actions.append(decode_action(data[at : (at := at + int.from_bytes(data[at + 2 : at + 4]))], version))
+            encoded = data[at : (at := at + int.from_bytes(data[at + 2 : at + 4]))]
+            actions.append(_decoded.get((encoded, version)) or _decode_and_keep(encoded, version))
     finally:
         _nesting.set(depth)
     return tuple(actions)
+
+
+def _decode_and_keep(data: bytes, version: int) -> Action:
+    action = decode_action(data, version)
+    if len(data) <= _MAX_KEPT_BYTES and not hasattr(action, "actions"):
+        if len(_decoded) >= _MAX_KEPT:
+            _decoded.clear()
+        _decoded[data, version] = action
+    return action
 
 
 def decode_action(data: bytes, version: int) -> Action:

@@ -7,7 +7,7 @@ from struct import Struct
 from pyovn.core.value import IntEnum, IntFlag
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message_registry import HEAD, Message, WireForm, declare, encode, find_form
-from pyovn.openflow.messages.flow_mods import FlowMod, encode_flow_mod
+from pyovn.openflow.messages.flow_mods import FLOW_MOD_TYPE, FlowMod, decode_usual_flow_mod, encode_flow_mod
 from pyovn.openflow.messages.groups import GroupMod
 from pyovn.openflow.messages.packets import PacketOut
 from pyovn.openflow.messages.ports import PortMod
@@ -90,6 +90,16 @@ def _encode_add(m: BundleAdd, version: int, xid: int) -> bytes:
     return _ADD_HEAD.pack(version, 34, _ADD_HEAD.size + len(inner), xid, m.bundle_id, m.flags) + inner
 
 
+def _decode_added_flow_mod(data: bytes) -> BundleAdd | None:
+    if len(data) < _ADD_HEAD.size + HEAD.size:
+        return None
+    version, _, size, xid, bundle_id, flags = _ADD_HEAD.unpack_from(data)
+    if HEAD.unpack_from(data, _ADD_HEAD.size) != (version, FLOW_MOD_TYPE, size - _ADD_HEAD.size, xid):
+        return None
+    message = decode_usual_flow_mod(data[_ADD_HEAD.size :])
+    return None if message is None else BundleAdd(bundle_id, message, flags)
+
+
 def _add(m: BundleAdd, how: Printing) -> str:
     inner = how.data[find_form(how.data)[1] + 8 :]
     text = format_bytes(inner[: HEAD.unpack_from(inner)[2]], how)
@@ -108,5 +118,5 @@ declare(
     BundleAdd,
     _add,
     WireForm("ONFT_BUNDLE_ADD_MESSAGE", "1.3", 2301, *_ADD),
-    WireForm("OFPT_BUNDLE_ADD_MESSAGE", "1.4+", 34, *_ADD, quick=_encode_add),
+    WireForm("OFPT_BUNDLE_ADD_MESSAGE", "1.4+", 34, *_ADD, quick=_encode_add, quick_read=_decode_added_flow_mod),
 )

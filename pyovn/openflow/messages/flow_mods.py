@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from struct import Struct
+from struct import Struct, error
 
 from pyovn.core.value import IntEnum, IntFlag
 from pyovn.openflow import ports
-from pyovn.openflow.actions.instruction import encode_instructions
+from pyovn.openflow.actions.instruction import decode_instructions, encode_instructions
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.match import ANY, normalized
 from pyovn.openflow.message_registry import Message, WireForm, declare
@@ -16,11 +16,12 @@ from pyovn.openflow.text.action_text import format_actions
 from pyovn.openflow.text.match_text import DEFAULT_PRIORITY, format_match
 from pyovn.openflow.versions import OF10, OF11, OF12, OF13, OF14, OF15
 from pyovn.openflow.wire.layout import ONES64, Derived, one_of
-from pyovn.openflow.wire.oxm import encode_match
+from pyovn.openflow.wire.oxm import decode_match, encode_match
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from typing import Any
 
     from pyovn.openflow.action import Actions
     from pyovn.openflow.match import Match
@@ -123,6 +124,27 @@ def encode_flow_mod(m: FlowMod, version: int, xid: int) -> bytes:
     return head + body
 
 
+_BY_NUMBER = tuple(FlowCommand)
+_USUAL = Struct(">B7xQQBBHHH12sHH2s")
+_NO_BUFFER_OR_FILTER, _OXM_MATCH = b"\xff" * 12, b"\0\1"
+
+
+def decode_usual_flow_mod(data: bytes) -> FlowMod | None:
+    """Decode a flow_mod of OpenFlow 1.3 or later that has a valid head without buffer and output filter. Returns None for others."""
+    if len(data) < _USUAL.size:
+        return None
+    version, cookie, cookie_mask, table, command, idle, hard, priority, filters, flags, importance, match_type = _USUAL.unpack_from(data)
+    if filters != _NO_BUFFER_OR_FILTER or match_type != _OXM_MATCH or command >= len(_BY_NUMBER) or flags > _FLAGS[version]:
+        return None
+    try:
+        match, end = decode_match(data, FLOW_MOD_HEAD.size)
+        actions = decode_instructions(data[end:], version)
+    except (error, IndexError, RecursionError):
+        return None
+    importance = importance if version >= OF14 else 0
+    return FlowMod(match, actions, _BY_NUMBER[command], table, priority, cookie, cookie_mask, idle, hard, flags, importance)
+
+
 def normalized_with_log(match: Match, log: Callable[[str, str, str], object] | None) -> Match:
     """Remove the match fields whose prerequisites are missing. If any are removed, log the match before and after."""
     normal = normalized(match)
@@ -179,11 +201,12 @@ _COMMAND = one_of(FlowCommand, Fault.OFPFMFC_BAD_COMMAND)
 _SHARED = "table:B command:B idle_timeout:H hard_timeout:H priority:H buffer_id:buffer"
 _HEAD10, _HEAD = f"own_cookie:Q {_SHARED} out_port:H flags:H", f"cookie:Q cookie_mask:Q {_SHARED} out_port:port out_group:I flags:H"
 _REST, _COOKIE10 = (INSTRUCTIONS, Derived(_read, _write)), Derived(_read_cookie10, _write_cookie10)
+_QUICK: dict[str, Any] = {"quick": encode_flow_mod, "quick_read": decode_usual_flow_mod}
 declare(
     FlowMod,
     lambda m, how: " " + " ".join(filter(None, _words(m, how))),
-    WireForm("OFPT_FLOW_MOD", "1.4+", 14, f"{_HEAD} importance:H", MATCH, *_REST, command=_COMMAND, quick=encode_flow_mod),
-    WireForm("OFPT_FLOW_MOD", "1.3", 14, f"{_HEAD} 2x", MATCH, *_REST, command=_COMMAND, quick=encode_flow_mod),
+    WireForm("OFPT_FLOW_MOD", "1.4+", 14, f"{_HEAD} importance:H", MATCH, *_REST, command=_COMMAND, **_QUICK),
+    WireForm("OFPT_FLOW_MOD", "1.3", 14, f"{_HEAD} 2x", MATCH, *_REST, command=_COMMAND, **_QUICK),
     WireForm("OFPT_FLOW_MOD", "1.1-1.2", 14, f"{_HEAD} 2x", MATCH, *_REST, command=_COMMAND),
     WireForm("NXT_FLOW_MOD", "1.0+", 13, f"{_HEAD10} match_len:H 6x", *NXM_WITH_COOKIE, *_REST, _COOKIE10, command=_COMMAND),
     WireForm("OFPT_FLOW_MOD", "1.0", 14, MATCH, _HEAD10, *_REST, _COOKIE10, Derived(_exact_first), command=_COMMAND),

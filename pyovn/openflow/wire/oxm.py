@@ -62,6 +62,9 @@ _read: dict[bytes, tuple[str | None, tuple[Term, ...]] | None] = clearable_dict(
 """A cache of decoded match entries, keyed by their bytes. Most addresses never recur, so the first occurrence stores only None and the
 second stores the result.
 """
+_METADATA_HEADER = bytes.fromhex("80000408")
+_before_metadata: dict[bytes, tuple[Term, ...]] = clearable_dict()
+"""A cache for decoding matches that end with `metadata`: the terms of the other entries, keyed by their bytes."""
 _satisfied: set[tuple[object, ...]] = set()
 """A cache of successful prerequisite checks."""
 _plans: dict[tuple[object, ...], _Plan] = {}
@@ -229,7 +232,26 @@ def decode_match(data: bytes, at: int = 0, *, loose: bool = False) -> tuple[Matc
         raise OpenFlowError(Fault.OFPBMC_BAD_TYPE, f"unsupported match type {kind}")
     if size < 4 or end > len(data):
         raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"bad match length {size}, with {len(data) - at} bytes left")
-    return decode_fields(data[at + 4 : at + size], loose=loose), end
+    entries = data[at + 4 : at + size]
+    if entries[-12:-8] == _METADATA_HEADER and (others := _terms_before_metadata(bytes(entries[:-12]))) is not None:
+        return Match(((slot.METADATA, int.from_bytes(entries[-8:]), _METADATA.full), *others)), end
+    return decode_fields(entries, loose=loose), end
+
+
+def _terms_before_metadata(entries: bytes) -> tuple[Term, ...] | None:
+    """Decode entries once for all logical datapaths that use them. Returns None if they are invalid, or `metadata` cannot go first."""
+    terms = _before_metadata.get(entries)
+    if terms is None:
+        try:
+            terms = decode_fields(entries).terms
+        except OpenFlowError:
+            return None
+        if terms and terms[0][0] <= slot.METADATA:
+            return None
+        if len(_before_metadata) >= _MAX_PLANS:
+            _before_metadata.clear()
+        _before_metadata[entries] = terms
+    return terms
 
 
 def decode_fields(data: bytes, *, loose: bool = False) -> Match:
