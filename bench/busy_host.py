@@ -4,6 +4,8 @@
                               [--of ours|reference] [--kernel] [--json]
     python bench/busy_host.py --kernel --vms 240 --connections 2000     # instead: TCP connections that repeat, and idle megaflows
 
+`--connections` waits for two and a half minutes with each switch, mostly until megaflows are idle.
+
 The host has VMs of 20 tenants, each with a router, a security group, floating IPs and a load balancer, on one provider network. It is
 the gateway, with BFD to two standby hosts. All other programs are ours in both runs.
 

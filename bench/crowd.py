@@ -60,7 +60,7 @@ class Client:
     sock: ssl.SSLSocket | None = None
     steps: deque[Sequence[Asked]] = field(default_factory=deque)
     awaited: int = 0
-    is_in_step: bool = False
+    is_synchronized: bool = False
     is_downloading: bool = False
     unsent: bytes = b""
     tail: bytes = b""
@@ -87,7 +87,7 @@ class Crowd:
     def behind(self) -> int:
         """The number of clients that lack rows or replies."""
         assert self._thread.is_alive()
-        return len(self._calls) + sum(not client.is_in_step or client.awaited > 0 for client in self.clients)
+        return len(self._calls) + sum(not client.is_synchronized or client.awaited > 0 for client in self.clients)
 
     def add(self, client: Client) -> None:
         self._calls.append(lambda: self.clients.append(client))
@@ -95,7 +95,7 @@ class Crowd:
     def write(self, client: Client, database: str, operations: list[dict[str, Any]]) -> None:
         """Send a transaction from a client, if it is connected."""
         request = json.dumps({"id": "write", "method": "transact", "params": [database, *operations]}).encode()
-        self._calls.append(lambda: client.is_in_step and self._ask(client, [request]))
+        self._calls.append(lambda: client.is_synchronized and self._ask(client, [request]))
 
     def cut(self) -> None:
         self._calls.append(lambda: [self._lose(client, "cut") for client in self.clients if client.sock])
@@ -207,7 +207,7 @@ class Crowd:
         client.awaited -= successes
         if errors > successes:
             self._lose(client, "error")
-        elif not client.awaited and not client.is_in_step:
+        elif not client.awaited and not client.is_synchronized:
             self._step(client)
 
     def _note(self, client: Client, head: bytes) -> None:
@@ -225,7 +225,7 @@ class Crowd:
 
     def _step(self, client: Client) -> None:
         if not client.steps:
-            client.is_in_step, client.is_downloading, client.first = True, False, client.again
+            client.is_synchronized, client.is_downloading, client.first = True, False, client.again
             return
         texts = []
         for text, ident, monitor in client.steps.popleft():
@@ -266,4 +266,4 @@ class Crowd:
         if client.is_downloading:
             client.known.clear()
             client.is_downloading = False
-        client.sock, client.awaited, client.is_in_step, client.unsent, client.tail = None, 0, False, b"", b""
+        client.sock, client.awaited, client.is_synchronized, client.unsent, client.tail = None, 0, False, b"", b""

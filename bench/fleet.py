@@ -194,8 +194,9 @@ def rush(site: Site, title: str, cause: Callable[[], object], began_with: float 
     counts = site.crowd.counts - counts
     yield f"{title}: elapsed, s", time.monotonic() - began
     yield f"{title}: CPU, s", site.server.cpu_s("sb") - before
-    yield f"{title}: hosts not in step", site.crowd.behind
+    yield f"{title}: hosts that still lack rows", site.crowd.behind
     yield f"{title}: connections lost", site.lost_connections() - lost + counts["closed"]
+    yield f"{title}: of these, closed by the server", counts["closed"]
     yield f"{title}: attempts to connect that timed out", counts["connect timeout"]
     yield f"{title}: MB for each host", counts["bytes"] / 1e6 / len(site.crowd.clients)
     yield f"{title}: the longest silence, s", site.longest_silence_s

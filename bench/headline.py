@@ -18,6 +18,7 @@ import sys
 import time
 from pathlib import Path
 from statistics import median
+from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
 from forwarding.report import number
@@ -40,6 +41,8 @@ class Table(NamedTuple):
     columns: dict[str, str]
     rows: dict[str, str]
     """The title for each key, as in `columns`."""
+    keeps_databases: bool = False
+    """Whether the rounds share the databases that the first one builds, through the option `--keep`."""
 
 
 DAEMONS = {"ours": "pyovn", "reference": "Upstream"}
@@ -123,6 +126,7 @@ TABLES = {
             "a MAC binding in a flood, ms": "A MAC binding in a flood (ms of CPU)",
             "the longest silence during changes, s": "Longest silence during these changes (s of CPU)",
         },
+        keeps_databases=True,
     ),
     "controller": Table(
         "host.py --rounds 3",
@@ -253,7 +257,7 @@ def options() -> argparse.Namespace:
     return asked
 
 
-def measure(command: str, asked: argparse.Namespace) -> list[Any]:
+def measure(command: str, further: list[str], asked: argparse.Namespace) -> list[Any]:
     """The benchmark's JSON for each round. pyovn and its peers take turns within a round."""
     rounds = []
     for turn in range(asked.rounds):
@@ -261,7 +265,7 @@ def measure(command: str, asked: argparse.Namespace) -> list[Any]:
         if asked.write and all(busy_cores() > MAX_BUSY_CORES for _ in range(10)):
             sys.exit("headline: the machine is not idle; run the remaining tables later")
         print(f"round {turn + 1} of {command}", file=sys.stderr, flush=True)
-        rounds.append(json.loads(output_of(sys.executable, *command.split(), "--json") or "{}"))
+        rounds.append(json.loads(output_of(sys.executable, *command.split(), *further, "--json") or "{}"))
     return rounds
 
 
@@ -271,7 +275,8 @@ def main() -> None:
     for name in asked.tables or TABLES:
         table = TABLES[name]
         command = f"bench/{table.command} {table.sizes[asked.small]}".strip()
-        results[name] = measure(command, asked)
+        with TemporaryDirectory(prefix="figures") as kept:
+            results[name] = measure(command, ["--keep", kept] if table.keeps_databases else [], asked)
         method = f"Commit `{commit}`, {asked.rounds} runs of `{command}`{' on an idle machine' if asked.write else ''}"
         text = f"{manual_table(table, results[name])}\n{method}: {conditions(Path(os.environ['PYOVN_REFERENCE']))}\n"
         print(text, flush=True)

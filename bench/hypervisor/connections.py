@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+import sys
 import time
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -14,7 +15,9 @@ from hypervisor.site import Site
 
 SYN, ACK, FIN = 2, 16, 1
 SO_TIMESTAMPNS, ETH_P_ALL = 35, 3
-PERIOD_S, PERIODS, HANDSHAKES = 30, 2, 25
+PERIOD_S, PAUSE_S, HANDSHAKES = 30, 60, 25
+IDLE_AFTER_S = 12
+"""The default `max-idle`, and time for the revalidator to notice it."""
 Pair = tuple[int, int]
 """The numbers of a client VM and a server VM."""
 
@@ -75,14 +78,13 @@ def repeated_connections(site: Site, vms: int, count: int) -> dict[str, float]:
         site.host.vsctl("remove", "Open_vSwitch", ".", "other_config", "max-idle")
     figures |= _changes(site, vms, partial(caller.connect_all, pairs))
     site.host.vsctl("remove", "Open_vSwitch", ".", "other_config", "max-idle")
-    caller.connect_all(pairs, PERIOD_S)
-    began = site.cpu_s()
-    for _ in range(PERIODS):
-        caller.connect_all(pairs, PERIOD_S)
-    figures[f"connections every {PERIOD_S} s: CPU, s a minute"] = (site.cpu_s() - began) * 60 / (PERIOD_S * PERIODS)
-    time.sleep(60)
-    misses = site.misses()
     caller.connect_all(pairs)
+    print(f"waiting for {PAUSE_S} s, and then repeating the connections for {PERIOD_S} s", file=sys.stderr, flush=True)
+    time.sleep(PAUSE_S)
+    # One period gives both figures: with its defaults, neither switch tells a pause of `PERIOD_S` from one of `PAUSE_S`.
+    misses, began = site.misses(), site.cpu_s()
+    caller.connect_all(pairs, PERIOD_S)
+    figures[f"connections every {PERIOD_S} s: CPU, s a minute"] = (site.cpu_s() - began) * 60 / PERIOD_S
     return figures | {"misses when they repeat after a minute": site.misses() - misses}
 
 
@@ -106,8 +108,9 @@ def _changes(site: Site, vms: int, fill: Callable[[], None]) -> dict[str, float]
     }
     figures = {}
     for title, commands in changes.items():
+        print(f"measuring {title}", file=sys.stderr, flush=True)
         fill()
-        time.sleep(14)
+        time.sleep(IDLE_AFTER_S)
         figures["idle megaflows"] = len(site.megaflows())
         began = site.cpu_s()
         site.nbctl(*commands)
