@@ -222,12 +222,13 @@ def test_new_client_waits_while_many_downloads_are_stuck(ending):
     for each in stuck:
         each.send(Request("monitor_cond", [NB, "m", monitor(each.port)], 1))
         writer.server.receive(each.port, Slow(True), 0.0)
-    assert late.call("monitor_cond", NB, "m", monitor(0)) is None and writer.server.due() == DOWNLOAD_S
+    assert late.call("monitor_cond", NB, "m", monitor(0)) is None
     if ending == "disconnection":
         writer.server.receive(1, Closed(""), 0.0)
-    writer.server.tick(writer.server.due())
-    deliver(writer.server, late)
-    assert len(late.heard) == 1
+    while not late.heard and writer.server.due() <= DOWNLOAD_S:
+        writer.server.tick(writer.server.due())
+        deliver(writer.server, late)
+    assert len(late.heard) == 1 and writer.server.now() == (DOWNLOAD_S if ending == "time" else 0)
 
 
 def test_client_on_the_unix_socket_does_not_wait_for_stuck_downloads():

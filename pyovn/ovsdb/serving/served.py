@@ -116,8 +116,9 @@ class ServerState:
         return held, [name for name in names if name not in held]
 
     def notify_owner(self, name: str, owner: object) -> None:
-        """Notify a session that it now owns a lock."""
+        """Notify a session that it now owns a lock, after the updates for the previous owner's commits."""
         if isinstance(owner, Session):
+            self.flush(owner)
             self.send(owner, Notify("locked", [name]))
 
     def tell_owner(self, name: str, owner: object) -> None:
@@ -127,6 +128,7 @@ class ServerState:
     def notify_stolen(self, name: str, robbed: object) -> None:
         """Notify a session that its lock was stolen."""
         if isinstance(robbed, Session):
+            self.flush(robbed)
             self.send(robbed, Notify("stolen", [name]))
 
     def tell_robbed(self, name: str, robbed: object) -> None:

@@ -8,7 +8,7 @@ session only.
 No crowd of clients silences the server. In one iteration of the event loop, each of these gets one share of time (`core/budget.py`): new
 requests, each of the three queues of waiting requests, the downloads, and the updates for a commit. So do long input and the removal of
 monitors, if many clients come or go at once. Requests wait while updates are left over, so that these cannot pile up. Probes are answered
-at once. A single transaction is never divided.
+at once where possible, and waiting clients get keep-alives. A single transaction is never divided.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from pyovn.ovsdb.serving.request import answer, cancel, run_transaction
 from pyovn.ovsdb.serving.rights import largest_request, may_lock
 from pyovn.ovsdb.serving.served import Forward, Served, ServerState
 from pyovn.ovsdb.serving.serverdb import forget, record, set_connected
-from pyovn.ovsdb.serving.session import Session, Share, Watch
+from pyovn.ovsdb.serving.session import Session, Share, Watch, is_local
 
 log = logging.getLogger("jsonrpc")
 
@@ -63,6 +63,11 @@ PROBE_BYTES = 200
 SHORT_BYTES = 1024
 """Input of this size is split into messages even if the share of time is used up."""
 
+KEEPALIVE_S, KEEPALIVE = 2.0, b"\n"
+"""A waiting client's probe may be unread, or its answer may have to follow a download. But clients count any input as a sign of life, and
+JSON allows white space between messages and between the parts of a download.
+"""
+
 MONITOR_METHODS = frozenset(("monitor", "monitor_cond", "monitor_cond_since", "monitor_cond_change"))
 
 Queue = dict[Session, None]
@@ -70,7 +75,7 @@ Queue = dict[Session, None]
 
 def default_probe_interval_s(peer: str) -> float:
     """The default inactivity probe interval. Unix socket clients are not probed, because the kernel reports when they disconnect."""
-    return 0.0 if peer.startswith("unix") else PROBE_INTERVAL_S
+    return 0.0 if is_local(peer) else PROBE_INTERVAL_S
 
 
 class Server(ServerState):
@@ -118,6 +123,7 @@ class Server(ServerState):
         """The sessions that a commit has reached since the last round of updates began."""
         self._round: deque[Session] = deque()
         """The sessions that have not had their turn in the current round of updates."""
+        self._keepalive_at = NEVER
         self._own = own
         self._serve(own, read_only=True)
 
@@ -201,6 +207,8 @@ class Server(ServerState):
         for queue in queues:
             self._serve_queue(queue)
         self._has_output = bool((has_input or queues) and self._new_commits)
+        if now >= self._keepalive_at:
+            self._send_keepalives()
         if self._encodings.age(now) > LARGE:
             self.had_bulk = True
         for port in self._timers.pop_expired(now):
@@ -213,7 +221,7 @@ class Server(ServerState):
         """The earliest deadline of any session, or the current time if requests or unsent updates are waiting."""
         if self._has_output or self._round or self._updated or self._unframed or self._leaving:
             return self._now
-        due = min(self._timers.earliest(), self._encodings.due)
+        due = min(self._timers.earliest(), self._encodings.due, self._keepalive_at)
         if self._held or self._changing or self._downloads:
             if any(map(_is_ready, self._held)) or any(map(_is_ready, self._changing)) or not all(each.slow for each in self._downloads):
                 return self._now
@@ -238,6 +246,8 @@ class Server(ServerState):
             self._trim_histories()
         if self._encodings.due == NEVER:
             self._encodings.age(self._now)
+        is_anybody_waiting = bool(self._held or self._changing or self._joining or self._unframed or self._downloads)
+        self._keepalive_at = min(self._keepalive_at, self._now + KEEPALIVE_S) if is_anybody_waiting else NEVER
         effects, self._effects, self._deadline = self._effects, [], None
         return effects
 
@@ -247,6 +257,12 @@ class Server(ServerState):
     def is_behind(self) -> bool:
         """Whether updates were left over in the last iteration. Further commits should then wait."""
         return bool(self._round)
+
+    def _send_keepalives(self) -> None:
+        self._keepalive_at = NEVER
+        for session in dict.fromkeys((*self._held, *self._changing, *self._joining, *self._unframed, *self._downloads)):
+            if not session.slow:
+                self._effects.append((session.port, KEEPALIVE))
 
     def _continue_round(self) -> None:
         if not self._round:
@@ -466,7 +482,7 @@ class Server(ServerState):
         if not isinstance(message, Request) or message.method not in MONITOR_METHODS or message.params[:1] == [self._own.schema.name]:
             return self._held
         # An administrator's commands use the Unix socket, and must not wait behind the hosts.
-        return self._changing if session.is_admitted or session.peer.startswith("unix") else self._joining
+        return self._changing if session.is_admitted or is_local(session.peer) else self._joining
 
     def _choose_reading(self, session: Session) -> None:
         """A session with unanswered requests is read only if it waits for rows, which may take longer than its probe interval."""
@@ -506,7 +522,8 @@ class Server(ServerState):
     def _expire(self, session: Session, now: float) -> None:
         self._busy[session] = None
         self._retry(session, None)
-        if session in self._unread and not session.slow:
+        if (session in self._unread or session.download is not None) and not session.slow:
+            # The client waits for the server, and a probe or its reply would wait too.
             session.note_activity(now)
         due = session.probe_due()
         if now < due:

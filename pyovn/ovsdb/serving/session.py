@@ -130,6 +130,11 @@ class Session:
         return min([probe, *[parked.due for parked in self.parked]]) if self.parked else probe
 
 
+def is_local(peer: str) -> bool:
+    """Whether a client uses a Unix socket."""
+    return peer.startswith("unix")
+
+
 def flush_watches(session: Session, histories: dict[str, History]) -> None:
     """Queue each monitor's pending updates. A client that has lagged beyond the history gets them merged into one update."""
     for watch in session.watches.values():

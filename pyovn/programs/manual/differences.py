@@ -175,6 +175,10 @@ _PARTS = (
         "was cut gets only the changes that it missed."
     ),
     Paragraph(
+        "A client that waits for its turn at a busy server gets a newline every two seconds, so that its inactivity probe does not "
+        "expire. The newline may also stand within a long message."
+    ),
+    Paragraph(
         "A server that keeps transactions, such as a relay, also sends `update3` notifications without rows: after a change of "
         "conditions, and before a client's last transaction id would leave the history."
     ),
