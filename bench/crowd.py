@@ -31,6 +31,8 @@ TIMER_S = 0.1
 READS_A_TURN = 64
 HANDSHAKES_A_TURN = 4
 """Real hosts have a processor each. Here, one client's handshake must not make the others miss the server's probes."""
+RECEIVE_BUFFER = 256 * 1024
+"""Real hosts read at once. Here, the kernel would hold many MB for each client, and the server's probe would wait behind them."""
 WOULD_BLOCK = (ssl.SSLWantReadError, ssl.SSLWantWriteError, BlockingIOError)
 
 
@@ -156,6 +158,7 @@ class Crowd:
             return
         sock.setblocking(False)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, RECEIVE_BUFFER)
         with suppress(OSError):
             client.sock = client.context.wrap_socket(sock, do_handshake_on_connect=False)
             self._selector.register(client.sock, selectors.EVENT_READ, client)

@@ -8,7 +8,7 @@ import os
 import resource
 import socket
 from collections.abc import Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
@@ -102,6 +102,26 @@ def test_backlog_grows_while_the_peer_is_not_reading(loop: Loop, ends: tuple[Str
     near.want_reading(True)
     assert loop.run(until=lambda: len(near_ear.data) == 10_000_000, timeout_s=120)
     assert far.backlog == 0
+
+
+def test_reading_of_a_slow_tcp_peer_is_noticed_until_little_is_left(loop: Loop) -> None:
+    hall, noticed_at, received, size = Hall(loop, "ptcp:0:127.0.0.1"), [0], 0, 6_000_000
+    with socket.socket() as peer:
+        peer.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
+        peer.connect(("127.0.0.1", hall.listener.port))
+        assert loop.run(until=lambda: bool(hall.accepted), timeout_s=120)
+        stream, _ = hall.accepted.pop()
+        stream.on_progress = lambda: noticed_at.append(received)
+        stream.send(bytes(size))
+        stream.flush()
+        while stream.backlog:
+            with suppress(BlockingIOError):
+                received += len(peer.recv(65536, socket.MSG_DONTWAIT))
+            loop.run(timeout_s=0)
+    stream.close()
+    hall.listener.close()
+    # An inactivity probe would have to wait behind the rest.
+    assert size - noticed_at[-1] < 1_000_000
 
 
 FAILURES = [

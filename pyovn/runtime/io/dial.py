@@ -16,6 +16,11 @@ from pyovn.core.remote import Remote, RemoteError
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.unixsocket import connect_unix
 
+MAX_UNSENT = 256 * 1024
+"""The bytes that may wait in the kernel for a TCP peer, also on accepted sockets. With Linux's 4 MB, a peer on a slow link would seem
+silent while it reads, and an inactivity probe would reach it too late.
+"""
+
 _silences = count(1)
 _silent: dict[str, int] = {}
 """Addresses whose connection attempts have timed out, each with a sequence number that is higher for more recent time-outs."""
@@ -69,9 +74,13 @@ def is_numeric(host: str) -> bool:
 def new_socket(family: int) -> socket.socket:
     """A non-blocking stream socket; `RemoteError` if the process has too many open files."""
     try:
-        return socket.socket(family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
+        sock = socket.socket(family, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
     except OSError as error:
         raise RemoteError(reason_of(error)) from None
+    if family != socket.AF_UNIX:
+        with contextlib.suppress(OSError):
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, MAX_UNSENT)
+    return sock
 
 
 @contextlib.contextmanager
