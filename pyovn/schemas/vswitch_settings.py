@@ -162,7 +162,7 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """The number of VLAN tags that flows can match; 0 means the maximum, 2."""
 
     max_idle = Number("max-idle", 500, _UINT32, 10000, readers=(SWITCH,))
-    """Milliseconds after which an unused megaflow is removed. Without this key, the eBPF and Python datapaths keep up to 10,000 unused
+    """Milliseconds after which an unused megaflow is removed. Without this key, the eBPF and Python datapaths keep up to 12,000 unused
     megaflows for ten minutes.
     """
 

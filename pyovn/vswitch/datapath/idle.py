@@ -16,8 +16,10 @@ from pyovn.vswitch.datapath.revalidator import BATCH, is_worth_keeping, remove
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
 
-KEPT_S, MAX_KEPT = 600.0, 10_000
-"""Idle megaflows stay until they are unused for `KEPT_S`. `MAX_KEPT` of them take about 55 MB."""
+KEPT_S, MAX_KEPT = 600.0, 12_000
+"""Idle megaflows stay until they are unused for `KEPT_S`. `MAX_KEPT` of them take about 75 MB. A connection between two VMs needs
+five, so they hold 2,400 such pairs. Beyond 16,384 megaflows, the eBPF table would become four times as large.
+"""
 CROWDED_S = 1.0
 """When the table is nearly full, the ports that hold at least an average share of it lose the megaflows that are unused for this long."""
 _SCANNED_AT_ONCE: Final = 256
