@@ -14,7 +14,7 @@ from pyovn.daemons.expiry import ExpiryWatch
 from pyovn.daemons.problem_log import ProblemLog
 from pyovn.daemons.process import DaemonProcess
 from pyovn.daemons.standby import follow_lock, offer_left_out, offer_standby
-from pyovn.daemons.take_over import OVERRIDE, refusal
+from pyovn.daemons.take_over import OVERRIDE, Examination
 from pyovn.logical.version import INTERNAL_VERSION
 from pyovn.northd import chassis_features, stopwatches
 from pyovn.northd.northd import LOCK, Northd
@@ -55,10 +55,12 @@ class NorthdTask:
     ) -> None:
         """With `is_guarded`, the instance pauses instead of taking over a database with features that it lacks."""
         self._is_guarded = is_guarded
+        self._examination: Examination | None = None
+        """The examination of the northbound database for the present take-over."""
         self._machine = machine
         self._replicas = replicas
         self._trim = trim
-        self._was_active = self._is_leading = False
+        self._was_active = False
         self._problem_log = ProblemLog()
         self._is_checked = True
         """Whether the configuration problems have been logged since the last recomputation (`Northd.rounds`)."""
@@ -68,10 +70,9 @@ class NorthdTask:
         are known before the next recomputation reports its progress.
         """
         machine = self._machine
-        if self._is_guarded and machine.is_active and not machine.paused and not self._is_leading and (reason := refusal(machine.nb)):
-            log.error("%s", reason)
-            machine.paused = True
-        self._is_leading = machine.is_active and not machine.paused
+        is_new = self._examine()
+        if self._examination and self._examination.refusal is None:
+            return is_new
         asks = bool(self._replicas) and follow_lock(machine, LOCK, self._replicas[1], [machine.nb])
         has_more = machine.is_waiting and not machine.work_ahead()
         if not has_more:
@@ -86,6 +87,18 @@ class NorthdTask:
         for replica in self._replicas:
             replica.reconnect.probe_every(options.get(GlobalOptions.northd_probe_interval, ""))
         return machine.transactions != transactions or asks or has_more or not self._is_checked
+
+    def _examine(self) -> bool:
+        """Examine the northbound database at each take-over, and pause if it is refused. Returns whether an examination has begun."""
+        machine, before = self._machine, self._examination
+        if not self._is_guarded or not machine.is_active or machine.paused:
+            self._examination = None
+            return False
+        self._examination = before or Examination(machine.nb)
+        if self._examination.refusal:
+            log.error("%s", self._examination.refusal)
+            machine.paused, self._examination = True, None
+        return before is None
 
     def due(self) -> float:
         return min(self._machine.due(), self._problem_log.due())

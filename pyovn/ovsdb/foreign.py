@@ -128,6 +128,14 @@ def holds(table: type[Table], column: str, theirs: Type) -> bool:
     return column in table.__columns__ and shape(column_type(table, column)) == shape(theirs)
 
 
+def foreign_columns(classes: Classes, table: str, types: Mapping[str, Type]) -> list[str]:
+    """The columns to select from a table with these column types, so that `rows_in_json` finds all contents that do not fit."""
+    if table not in classes:
+        return ["_uuid"]
+    different = [column for column, type_ in types.items() if not holds(classes[table], column, type_)]
+    return ["_uuid", *different] if different else []
+
+
 def record_in(store: Store, table: type[Table]) -> list[Any]:
     """The rows of a table of `RECORD`. A store that has none is its own origin."""
     try:

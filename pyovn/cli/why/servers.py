@@ -78,19 +78,16 @@ class ServedDatabase:
         """The `Misfit` rows that a copy of these northbound tables would have. Only the columns whose types differ are read."""
         from pyovn.cli.selections import select
         from pyovn.ovsdb.data.types import type_of_json
-        from pyovn.ovsdb.foreign import Misfit, holds, rows_in_json
+        from pyovn.ovsdb.foreign import Misfit, foreign_columns, rows_in_json
         from pyovn.ovsdb.row import tables_of
         from pyovn.schemas import nb
 
         ours = tables_of(nb)
         selected: dict[str, list[Any]] = {}
         for name in self._tables().keys() & tables:
-            if name not in ours:
-                selected |= select(self.client, self._name, [(name, [])], ["_uuid"])
-                continue
-            theirs = self._tables()[name]["columns"]
-            if different := [column for column in theirs if not holds(ours[name], column, type_of_json(theirs[column]["type"]))]:
-                selected |= select(self.client, self._name, [(name, [])], ["_uuid", *different])
+            types = {column: type_of_json(each["type"]) for column, each in self._tables()[name]["columns"].items()}
+            if columns := foreign_columns(ours, name, types):
+                selected |= select(self.client, self._name, [(name, [])], columns)
         rows = (each.new for each in rows_in_json(ours, selected))
         return [{"_uuid": row.uuid, "table": row.table, "phrases": list(row.phrases)} for row in rows if isinstance(row, Misfit)]
 
