@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from enum import IntEnum
 
+from pyovn.logical.lexer import LogicalError
+
 
 class Table(IntEnum):
     """The OpenFlow tables of the integration bridge. `Pipeline.openflow_table` places the logical tables."""
@@ -49,8 +51,10 @@ class Table(IntEnum):
 INGRESS_LENGTH = 34
 EGRESS_LENGTH = 16
 """The lengths of the pipelines in OVN 26.03, for which there is room after `Table.INGRESS` and `Table.EGRESS`."""
-LONGEST = 64
-"""The longest pipeline that a newer ovn-northd may use."""
+LONGEST = 256
+"""The longest pipeline whose flows parse. A host has room for fewer tables."""
+_RESERVED = 254
+"""The OpenFlow table that the switch keeps for itself."""
 
 
 class Pipeline(IntEnum):
@@ -66,10 +70,20 @@ class Pipeline(IntEnum):
 
     def openflow_table(self, table: int) -> int:
         """The OpenFlow table of a logical one. Those that only a newer release has are placed apart, so that no other table moves when
-        ovn-northd is upgraded.
+        ovn-northd is upgraded. Raises `LogicalError` if no table is left.
         """
-        length, more = (INGRESS_LENGTH, Table.MORE_INGRESS) if self is Pipeline.INGRESS else (EGRESS_LENGTH, Table.MORE_EGRESS)
-        return self + table if table < length else more + table - length
+        length, more = _LAYOUT[self]
+        if table < length:
+            return self + table
+        if table >= length + len(more):
+            raise LogicalError(f"OpenFlow has room for only {length + len(more)} tables of the {self.word} pipeline")
+        return more[table - length]
+
+
+_LAYOUT = {
+    Pipeline.INGRESS: (INGRESS_LENGTH, range(Table.MORE_INGRESS, Table.MORE_EGRESS)),
+    Pipeline.EGRESS: (EGRESS_LENGTH, range(Table.MORE_EGRESS, _RESERVED)),
+}
 
 
 def pipeline_of(table: int) -> Pipeline | None:

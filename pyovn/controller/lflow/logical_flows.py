@@ -46,7 +46,7 @@ from pyovn.logical.match_cache import compile_alike
 from pyovn.logical.parser import NO_SCOPE, Scope
 from pyovn.logical.placeholders import Gap, are_apart, gaps_of
 from pyovn.logical.symbols import TRACKED_SYMBOLS
-from pyovn.logical.tables import LONGEST, Pipeline
+from pyovn.logical.tables import Pipeline
 from pyovn.openflow.action import Actions, Conjunction
 from pyovn.openflow.fields import FIELDS
 from pyovn.openflow.match import Match
@@ -241,8 +241,6 @@ def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tup
         return (), ()
     if "@" in match and has_empty_port_group(db, match, where.datapath):
         return (), ()
-    if row.table_id >= LONGEST:
-        raise LogicalError(f"a pipeline may have at most {LONGEST} tables")
     COMPILED.count += 1
     names: dict[int | None, str] = {}
     pipeline = _PIPELINES[row.pipeline]
