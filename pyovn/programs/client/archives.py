@@ -18,10 +18,12 @@ import zipfile
 import zlib
 from collections.abc import Callable
 from functools import partial
-from typing import IO, Any, NamedTuple, Protocol, cast
+from typing import IO, Any, NamedTuple, cast
 
 from pyovn.core.listing import some_of
 from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, MAGIC
+from pyovn.programs.client.zstd import MAGICS as _ZSTD
+from pyovn.programs.client.zstd import Stream, can_read_zstd, open_zstd
 
 HEAD, CHUNK = 1024, 1 << 20
 MAX_HEADER = 1 << 20
@@ -29,9 +31,9 @@ MAX_HEADER = 1 << 20
 MAX_GAP = 4 << 20
 """The limit for the headers and the padding between two members of a tar file, which are slow to skip."""
 _COMPRESSIONS: dict[bytes, Callable[[Any], Any]] = {b"\x1f\x8b": gzip.open, b"\xfd7zXZ": lzma.open, b"BZh": bz2.open}
-_ZIP, _ZSTD = b"PK\x03\x04", b"\x28\xb5\x2f\xfd"
+_ZIP = b"PK\x03\x04"
 _SCHEMA = re.compile(rb'"name" *: *"(OVN_(?:North|South)bound)"')
-_DATABASE_FILE = re.compile(r"(ovn[ns]b_db\.db(\.tailed)?|_[ns]bdb)(\.gz)?$")
+_DATABASE_FILE = re.compile(r"(ovn[ns]b_db\.(db|db\.tailed|\d+\.backup)|_[ns]bdb)(\.gz|\.zst)?$")
 """The names that collectors give to databases. They only serve to report a file that is no database."""
 _LISTING = re.compile(r"ovn-[ns]bctl_")
 _DAMAGE = (OSError, EOFError, ValueError, RuntimeError, OverflowError, zlib.error, lzma.LZMAError, tarfile.TarError, zipfile.BadZipFile)
@@ -62,10 +64,6 @@ class DatabaseFile(NamedTuple):
     read: Callable[[], bytes]
 
 
-class Stream(Protocol):
-    def read(self, size: int, /) -> bytes: ...
-
-
 def is_bundle(name: str) -> bool:
     """Whether a name is that of a directory or an archive, and not of a single database, which may be gzipped."""
     path = _split(name)[0]
@@ -79,7 +77,7 @@ def is_bundle(name: str) -> bool:
                 return _is_tar(gzip.open(file).read(HEAD))
     except _DAMAGE:
         return False
-    return _is_tar(head) or head.startswith((_ZIP, *_COMPRESSIONS))
+    return _is_tar(head) or head.startswith((_ZIP, *_ZSTD, *_COMPRESSIONS))
 
 
 def _split(name: str) -> tuple[str, str]:
@@ -205,6 +203,8 @@ class Search:
                 self._zip(name, stream, whole, depth)
             elif decompressed := next((each for magic, each in _COMPRESSIONS.items() if head.startswith(magic)), None):
                 self._examine(name, _Rest(b"", decompressed(whole), self._count_bytes), depth + 1)
+            elif head.startswith(_ZSTD):
+                self._zstd(name, whole, depth)
             else:
                 self._other(name, head)
         except _DAMAGE as error:
@@ -212,10 +212,15 @@ class Search:
 
     def _other(self, name: str, head: bytes) -> None:
         self._listings += bool(_LISTING.search(name))
-        if head.startswith(_ZSTD) and ".tar" in name:
-            self.notes.append(f"{name} is compressed with zstd, and must be unpacked first")
-        elif _DATABASE_FILE.search(name) and self._wanted in name:
+        if _DATABASE_FILE.search(name) and self._wanted in name:
             self.notes.append(f"{name} {'lacks its beginning, as in a sosreport without --all-logs' if head else 'is empty'}")
+
+    def _zstd(self, name: str, stream: Stream, depth: int) -> None:
+        if can_read_zstd():
+            with open_zstd(stream) as decompressed:
+                self._examine(name, _Rest(b"", decompressed, self._count_bytes), depth + 1)
+        elif name == self._path or name.endswith((".tar.zst", ".tzst")) or _DATABASE_FILE.search(name):
+            self.notes.append(f"{name} is compressed with zstd: install the program zstd, or use Python 3.14")
 
     def _tar(self, name: str, stream: Stream, depth: int) -> None:
         position = end = 0

@@ -4,8 +4,11 @@ import gzip
 import io
 import lzma
 import os
+import shutil
 import subprocess
+import sys
 import tarfile
+import tempfile
 import zipfile
 from functools import cache
 from pathlib import Path
@@ -13,6 +16,8 @@ from random import Random
 
 import pytest
 
+from pyovn.ovsdb.storage.log import encode
+from pyovn.programs.client import zstd
 from pyovn.programs.client.archives import ArchiveError, Limits, Search, is_bundle
 from tests.diagnostics.zones.nodes import node_files, run
 from tests.docs.pages import blocks
@@ -61,16 +66,27 @@ def openshift():
 
 
 def continuous_integration():
-    """Each failed test leaves a copy of every node's databases."""
-    earlier = both("node{me}/e2e-dbs/first-test/node{me}-ovn{db}_db.db", node(1, time_ms=1), node(2, time_ms=1))
-    return zipped(both("node{me}/e2e-dbs/second-test/node{me}-ovn{db}_db.db", node(1), node(2, DROP)) | earlier)
+    """Each failed test leaves a copy of every node's databases, beside that of its switch."""
+    earlier = both("node{me}/e2e-dbs/first-test/ovn{db}_db.db", node(1, time_ms=1), node(2, time_ms=1))
+    switch = {"node1/e2e-dbs/second-test/node1-conf.db": encode({"name": "Open_vSwitch", "tables": {}})}
+    return zipped(both("node{me}/e2e-dbs/second-test/ovn{db}_db.db", node(1), node(2, DROP)) | earlier | switch)
 
 
 def sosreports():
     """OpenStack's must-gather appends one compressed tar file to another."""
     logs = tar({"podlogs/0.log": b"text"}, xz)
-    reports = [tar(both("sosreport/var/lib/ovn/ovn{db}_db.db", files), xz) for files in (node(1), node(2, DROP))]
+    reports = [tar(both("sosreport/var/lib/ovn-ic/etc/ovn{db}_db.db", files), xz) for files in (node(1), node(2, DROP))]
     return tar({f"sos-reports/sosreport-{me}-UntarWithArg-i.tar.xz": logs + report for me, report in enumerate(reports)})
+
+
+def clustered(files):
+    """Central databases are copied from a cluster's member."""
+    with tempfile.TemporaryDirectory() as folder:
+        for name, data in zip("ns", files):
+            Path(folder, "standalone").write_bytes(data)
+            tool = Path(sys.executable).with_name("ovsdb-tool")
+            subprocess.run([tool, "create-cluster", name, "standalone", "unix:raft"], cwd=folder, check=True, timeout=60)
+        return [Path(folder, name).read_bytes() for name in "ns"]
 
 
 @pytest.mark.sampled(step=3)
@@ -92,8 +108,8 @@ def test_text_selects_one_of_several_copies(tmp_path, capsys):
 @pytest.mark.parametrize(
     "members",
     [
-        lambda files: {"must-gather.tar": tar({"rhoso-data.tar.xz": tar(both("ovn/ovn{db}_db.db", files), xz)})},
-        lambda files: {name: gzip.compress(data) for name, data in both("leader_{db}db.gz", files).items()},
+        lambda files: {"must-gather.tar": tar({"rhoso-data.tar.xz": tar(both("ovn/ovn{db}_db.db", clustered(files)), xz)})},
+        lambda files: {name: gzip.compress(data) for name, data in both("leader_{db}db.gz", clustered(files)).items()},
         lambda files: both("ovn{db}_db.0101120000.backup", files),
     ],
     ids=["OpenStack", "OpenShift with one zone", "Kube-OVN"],
@@ -108,7 +124,9 @@ def test_directory_with_one_zone_is_answered_like_its_files(members, tmp_path, c
 @pytest.mark.long
 @pytest.mark.parametrize(("cut", "said"), [(slice(500, None), "lacks its beginning"), (slice(-500), "is cut off")])
 def test_zone_whose_southbound_database_is_cut_is_compiled(cut, said, tmp_path, capsys):
-    (tmp_path / "sos.tar").write_bytes(tar({"ovnnb_db.db": node(1)[0], "ovnsb_db.db.tailed": node(1)[1][cut]}))
+    tail = "sos_strings/ovn_central/var.lib.ovn.ovnsb_db.db.tailed"
+    members = {"var/lib/ovn/ovnnb_db.db": node(1)[0], "var/lib/ovn/ovnsb_db.db": f"../../../{tail}", tail: node(1)[1][cut]}
+    (tmp_path / "sos.tar").write_bytes(tar(members))
     status, text = run(capsys, f"why --nb={tmp_path}/sos.tar shop_pod1 10.244.2.3")
     assert (status, said in text, " on n1" in text) == (0, True, False), text
 
@@ -120,6 +138,7 @@ def test_zone_whose_southbound_database_is_cut_is_compiled(cut, said, tmp_path, 
         ({"ovnnb_db.db.tailed": b"rest"}, "ovnnb_db.db.tailed lacks its beginning"),
         ({"store.tar.gz": gzip.compress(tar({"a": os.urandom(9000)}))[:5000]}, "store.tar.gz is cut off or damaged"),
         ({"a\x1b[2J_nbdb": b""}, "_nbdb is empty"),
+        ({"ovnnb_db.010112001767268800.backup": b""}, ".backup is empty"),
         ({"notes": b"text"}, "it has 1 other files"),
     ],
 )
@@ -170,6 +189,46 @@ def test_archive_beyond_a_limit_is_refused(archive, limits, said, tmp_path):
     (tmp_path / "a").write_bytes(archive())
     with pytest.raises(ArchiveError, match=said):
         Search(str(tmp_path / "a"), len, limits)
+
+
+needs_zstd = pytest.mark.skipif(not shutil.which("zstd"), reason="needs the program zstd")
+
+
+def zst(data):
+    return subprocess.run(["zstd", "-1"], input=data, capture_output=True, check=True, timeout=60).stdout
+
+
+@needs_zstd
+def test_archive_that_is_compressed_with_zstd_is_read(tmp_path):
+    noise, skippable = Random(0).randbytes(300_000), b"\x50\x2a\x4d\x18" + bytes(4)
+    members = {"journal.zst": zst(noise), "noise": noise, "a_nbdb.zst": zst(node(1)[0]), "a_sbdb": node(1)[1]}
+    (tmp_path / "a").write_bytes(skippable + tar(members, zst))
+    assert is_bundle(str(tmp_path / "a"))
+    search = Search(str(tmp_path / "a"), len)
+    assert ([file.read() for file in search.found], search.notes) == (node(1), [])
+
+
+@needs_zstd
+@pytest.mark.parametrize(
+    ("archive", "said"),
+    [
+        (lambda: zst(tar({"a": b""}) + bytes(1 << 20)), "unpacks to more than"),
+        (lambda: tar({"a": Random(0).randbytes(300_000)}, zst)[:200_000], "is cut off or damaged"),
+        (lambda: zstd.MAGICS[0] + bytes([255]) * 300_000, "is cut off or damaged"),
+    ],
+)
+def test_zstd_has_the_same_limits(archive, said, tmp_path):
+    (tmp_path / "a").write_bytes(archive())
+    with pytest.raises(ArchiveError, match=said):
+        Search(str(tmp_path / "a"), len, Limits(unpacked=1 << 19))
+
+
+def test_missing_zstd_is_named(tmp_path, capsys, monkeypatch):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setitem(sys.modules, "compression.zstd", None)
+    (tmp_path / "a").write_bytes(zstd.MAGICS[0])
+    status, text = run(capsys, f"why --nb={tmp_path}/a a b")
+    assert (status, text.count("\n"), "install the program zstd" in text) == (2, 1, True)
 
 
 KUBECTL = """#!/bin/sh
