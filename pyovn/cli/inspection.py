@@ -14,7 +14,7 @@ from pyovn.cli.getopt import SHORT, OptionError, getopt, require_one_pair
 from pyovn.cli.nbctl import PROGRAM
 from pyovn.cli.nbctl.problems import NAMED_SOUTHBOUND
 from pyovn.cli.packages import reach_packages
-from pyovn.cli.why.invocation import QuestionRun, names_zones
+from pyovn.cli.why.invocation import HostAccess, QuestionRun, names_zones
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Writer
@@ -95,10 +95,14 @@ def _problems_of_zones(call: QuestionRun) -> int:
     return problems_of_zones(call)
 
 
-def preview(words: Sequence[str], env: Mapping[str, str], out: Writer, err: Writer, run_ctl: RunCtl) -> int:
-    """Run `pyovn preview`; returns the exit status."""
+def preview(
+    words: Sequence[str], env: Mapping[str, str], out: Writer, err: Writer, run_ctl: RunCtl, *, host: HostAccess | None = None
+) -> int:
+    """Run `pyovn preview`; returns the exit status. `host` recognizes directories and archives."""
     try:
         options, variables, operands = _parse(words)
+        if host is not None and names_zones(_given(words)[0], host):
+            raise OptionError("a preview needs the files or servers of one zone, not a directory or an archive")
     except OptionError as error:
         err.write(f"pyovn preview: {error}\n")
         return 1

@@ -7,7 +7,7 @@ from collections.abc import Collection, Sequence
 
 from pyovn.cli.why.invocation import QuestionRun
 from pyovn.cli.why.preview import MAX_STEPS
-from pyovn.cli.why.remedy import tried
+from pyovn.cli.why.remedy import ONLY_THIS_ZONE, tried
 from pyovn.cli.why.replies import about_groups, answer_to, reply_for
 from pyovn.cli.why.text import MAX_NAMES
 from pyovn.cli.zones import ZoneNetwork
@@ -49,5 +49,6 @@ def answer_across(network: ZoneNetwork, words: Sequence[str], options: Collectio
 
     limits = None if "preview" in options else MAX_STEPS, sys.maxsize if "all" in options else MAX_NAMES
     tested = tried(first, copy, ask, on_hosts="no-hosts" not in options, max_steps=limits[0], max_names=limits[1])
-    scope = f"; other traffic was compared only in zone {zone.name}" if network.joined and tested.effect else ""
-    return replace(tested, effect=tested.effect + scope)
+    if not (network.joined and tested.effect):
+        return tested
+    return replace(tested, effect=f"{tested.effect.removesuffix(ONLY_THIS_ZONE)}; other traffic was compared only in zone {zone.name}")

@@ -26,12 +26,13 @@ from pyovn.diagnostics.network.addresses import is_private
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import Command, is_complete, notes_of
-from pyovn.diagnostics.policy.consequences import consequences
+from pyovn.diagnostics.policy.consequences import OTHER_ZONES, consequences
 from pyovn.diagnostics.policy.difference import TrafficChange
 from pyovn.diagnostics.policy.preview import Preview
 from pyovn.schemas import nb
 
 MAX_COMMANDS, MAX_SERVERS = 12, 16
+ONLY_THIS_ZONE = "; other traffic was compared only in this zone"
 
 
 class PreviewClient(ReadOnlyClient):
@@ -136,6 +137,8 @@ def _with_other_traffic(
         effect = "; ".join((effect, *changes.left_out, *(["--preview tests more"] if max_steps else [])))
     elif not opens and not changes.behind and not is_harmful:
         effect += "; the test found no other traffic that it opens"
+    if OTHER_ZONES in changes.not_examined:
+        effect += ONLY_THIS_ZONE
     needs = tuple(f"{each.table} {each.row}: {each.sentence}" for each in changes.dependencies)
     found = replace(found, opens=opens, closes=closes, changes=changes.reachability, ports_briefly=tuple(ports))
     found = replace(found, effect=effect, depends=(*found.depends, *needs))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pyovn.core.value import Value
 from pyovn.diagnostics.network.words import in_order, place
+from pyovn.diagnostics.outside.zones import all_remote_ports
 from pyovn.diagnostics.policy.dependencies import Dependency
 from pyovn.diagnostics.policy.difference import Comparison, FlowText, TrafficChange, flow_difference
 from pyovn.diagnostics.policy.preview import Preview
@@ -16,6 +17,7 @@ NOT_EXAMINED = (
     "whether hosts and tunnels work; VM addresses that are in no database",
 )
 """Descriptions of the traffic and conditions that a preview of a change never examines."""
+OTHER_ZONES = "traffic to and from the VMs of other availability zones, and those zones' rules"
 
 
 class FlowChange(Value, frozen=True):
@@ -81,7 +83,8 @@ def consequences(
     problems = tuple(NewProblem(each.text, each.remedy) for each in sorted(preview.problems() - known)) if known is not None else ()
     (traffic, behind), needs = comparison.differences(), tuple(preview.dependencies())
     verdict = CHANGED if traffic or behind else UNKNOWN if needs or comparison.left_out or not unusual else UNCHANGED
-    return Consequences(verdict, tuple(listed), problems, traffic, behind, needs, tuple(comparison.left_out))
+    limits = (*NOT_EXAMINED, OTHER_ZONES) if any(map(all_remote_ports, networks)) else NOT_EXAMINED
+    return Consequences(verdict, tuple(listed), problems, traffic, behind, needs, tuple(comparison.left_out), limits)
 
 
 def _flow_columns(flow: FlowText) -> tuple[str, int, str, str]:

@@ -14,7 +14,7 @@ from pyovn.ovsdb.storage.record import snapshot
 from pyovn.programs.subcommands import graph, inspection, why
 from pyovn.schemas import nb, sb
 
-COMMANDS = {"why": why.main, "check": why.check, "problems": inspection.problems, "graph": graph.main}
+COMMANDS = {"why": why.main, "check": why.check, "problems": inspection.problems, "preview": inspection.preview, "graph": graph.main}
 
 
 class _Client:

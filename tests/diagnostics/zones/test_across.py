@@ -55,6 +55,25 @@ def test_fix_names_its_zone_and_is_tested_across_zones(three, capsys):
     assert found["effect"].startswith("the traffic passes") and found["effect"].endswith("compared only in zone n2")
 
 
+@pytest.mark.long
+def test_fix_and_preview_in_one_zone_say_that_the_others_are_left_out(tmp_path, capsys):
+    cluster(tmp_path, [("acl-add n1 from-lport 1 tcp drop",)], [])
+    one = f"--nb={tmp_path}/ovnkube-node-x1_nbdb --sb={tmp_path}/ovnkube-node-x1_sbdb"
+    assert json.loads(run(capsys, f"why {one} --json shop_pod1 10.244.2.3 tcp/22")[1])["effect"].endswith("compared only in this zone")
+    assert json.loads(run(capsys, f"why --nb={tmp_path} --json shop_pod1 shop_pod2 tcp/22")[1])["effect"].count("compared only") == 1
+    assert "VMs of other availability zones" in run(capsys, f"preview {one} lr-route-del cluster")[1].partition("Not examined:")[2]
+
+
+@pytest.mark.parametrize(
+    ("command", "status"),
+    [("preview --nb={} ls-add new", 1), ("why --nb={} --history shop_pod1 shop_pod2", 2), ("check --nb={} --watch {}", 2)],
+)
+def test_command_for_one_zone_refuses_several(three, command, status, tmp_path, capsys):
+    (tmp_path / "lines").write_text("must shop_pod1 shop_pod2")
+    found, text = run(capsys, command.format(three, tmp_path / "lines"))
+    assert (found, text.count("\n"), "of one zone" in text) == (status, 1, True), text
+
+
 def test_each_zone_uses_its_own_address_sets(three, capsys):
     assert run(capsys, f"why --nb={three} shop_pod3 shop_pod2 tcp/22")[0] == 0
 
