@@ -53,7 +53,7 @@ class Gate:
                 yield CheckResult(expected.line, expected.text, UNCLEAR, doubt)
 
     def partly_protected(self, expectations: Sequence[Expectation]) -> Iterator[str]:
-        """A phrase for each of these lines that fails or is unclear. They must not be among the newly failing ones."""
+        """A phrase for each of these lines that fails, is unclear or leaves the zone. They must not be among the newly failing ones."""
         for expected in expectations:
             found = check(self._after, expected, False, self._well_behaved)
             if not ends_of(self._after, expected):
@@ -61,6 +61,8 @@ class Gate:
             elif found.result != OK:
                 state = "is already unclear" if found.result == UNCLEAR else "already fails"
                 yield f"some traffic of line {expected.line}, which {state}: {expected.text}"
+            elif found.incomplete:
+                yield f"the part of line {expected.line} that is in another availability zone: {expected.text}"
 
     def no_longer_covered(self, expectations: Sequence[Expectation]) -> Iterator[str]:
         """A phrase for each line that would stop naming some VMs, although their ports remain."""

@@ -194,6 +194,8 @@ def _serve(options: Options) -> int:
     # With a northbound file, do not default to this machine's southbound database, which may be unrelated to it.
     southbound = options.last("sb", default_sb_db(os.environ) if is_remote(northbound) else "")
     if zones := all_zones(question_run(), options):
+        if any(map(is_remote, (*options.all("nb"), *options.all("sb")))):
+            sys.stderr.write(f"{NAME}: note: with several zones, the servers are read only once; the map does not follow their changes\n")
         drawn, boxes = zones.drawn()
         view = View(zones.stores[0], zones.stores[1] if zones.on_hosts else None, is_live=False, drawn=drawn)
         questions: Questions = ZoneQuestions(loop, view, zones, boxes)

@@ -1,6 +1,8 @@
 """The tools on the databases of several availability zones."""
 
 import json
+import subprocess
+import sys
 from functools import cache
 from pathlib import Path
 
@@ -13,6 +15,7 @@ from pyovn.programs.client.database_copy import FileSource
 from pyovn.programs.subcommands import map as map_command
 from pyovn.programs.subcommands.why import question_run
 from tests.diagnostics.zones.nodes import node_files, run, write
+from tests.runtime.processes import Place
 
 POLICY = (
     "create Address_Set name=friends addresses=10.244.3.3 -- pg-add guarded shop_pod2",
@@ -62,6 +65,8 @@ def test_fix_and_preview_in_one_zone_say_that_the_others_are_left_out(tmp_path, 
     assert json.loads(run(capsys, f"why {one} --json shop_pod1 10.244.2.3 tcp/22")[1])["effect"].endswith("compared only in this zone")
     assert json.loads(run(capsys, f"why --nb={tmp_path} --json shop_pod1 shop_pod2 tcp/22")[1])["effect"].count("compared only") == 1
     assert "VMs of other availability zones" in run(capsys, f"preview {one} lr-route-del cluster")[1].partition("Not examined:")[2]
+    (tmp_path / "lines").write_text("must shop_pod1 10.244.2.3")
+    assert "the part of line 1 that is in another" in run(capsys, f"preview {one} --check={tmp_path}/lines ls-add new")[1]
 
 
 @pytest.mark.parametrize(
@@ -205,3 +210,16 @@ def test_map_answers_across_zones_with_the_boxes_of_its_picture():
     titles = {place.id: place.title for place in view.seen().places}
     shown = [titles[box] for box in dict.fromkeys(json.loads(view.answer(found))["places"])]
     assert shown == ["n1", "ovn_cluster_router (n1)", "transit_switch", "ovn_cluster_router (n2)", "n2"]
+
+
+@pytest.mark.long
+def test_map_of_several_zones_says_that_it_does_not_follow_their_servers(tmp_path):
+    place, program = Place(cluster(tmp_path, [], [])), Path(sys.executable).with_name("pyovn")
+    assert place.start("ovsdb-server", "--remote=punix:db.sock", "ovnkube-node-x1_nbdb").returncode == 0
+    zones = f"--nb=unix:{tmp_path}/db.sock", f"--nb={tmp_path}/ovnkube-node-x2_nbdb"
+    streams = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+    with subprocess.Popen([program, "map", *zones, f"--ovs=unix:{tmp_path}/none", "--port=0"], text=True, **streams) as process:
+        first = process.stdout.readline()
+        process.terminate()
+    place.end()
+    assert "the servers are read only once" in first
