@@ -1,6 +1,6 @@
 """Compares `pyovn why` with the probes that a site has recorded: `python -m tests.clouds.answers DIRECTORY`.
 
-Prints each answer that is unknown or wrong, and the totals. The exit status is 1 if one is wrong.
+Prints each answer that is not right, and the totals. The exit status is 1 if one is wrong, or follows only half of a path between zones.
 """
 
 import json
@@ -14,7 +14,7 @@ from pyovn.cli.why import ask
 from pyovn.programs.subcommands.why import ThisHost
 from tests.clouds.site import UPLINK, UPLINK6
 
-RIGHT, UNKNOWN, WRONG = "right", "unknown", "wrong"
+RIGHT, UNKNOWN, WRONG, HALF = RESULTS = "right", "unknown", "wrong", "half a path"
 
 
 def refuse(target):
@@ -38,13 +38,13 @@ def probes_in(directory):
 
 
 def compare(directory, probe):
-    """Whether the answer for a probe is right, unknown or wrong, and a description of both. Half a path counts as wrong."""
+    """One of `RESULTS` for the answer to a probe, and a description of both."""
     output, words = StringIO(), [f"--nb={directory}/databases/{probe['databases']}", "--no-preview", *question_of(probe).split()]
     status = ask.run(words, {}, out=output, err=output, connect=refuse, host=ThisHost())
     verdict = output.getvalue().partition("\n")[0]
     description = f"databases/{probe['databases']}: {question_of(probe)} {'passes' if probe['passes'] else 'fails'}; {verdict}"
-    if "availability zone" in output.getvalue():
-        return WRONG, description
+    if any(phrase in output.getvalue() for phrase in ("availability zone", "the path is incomplete")):
+        return HALF, description
     return UNKNOWN if status == 2 else RIGHT if (status == 0) == probe["passes"] else WRONG, description
 
 
@@ -55,8 +55,8 @@ def main(directory):
         totals[result] += 1
         if result != RIGHT:
             print(f"{result}: {description}", flush=True)
-    print(", ".join(f"{totals[result]} {result}" for result in (RIGHT, UNKNOWN, WRONG)))
-    return int(totals[WRONG] > 0)
+    print(f"{totals.total()} probes: " + ", ".join(f"{totals[result]} {result}" for result in RESULTS))
+    return int(totals[WRONG] + totals[HALF] > 0)
 
 
 if __name__ == "__main__":

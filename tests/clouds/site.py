@@ -34,6 +34,8 @@ class Site:
         self.machines = [self.fabric]
         self.central = None
         """The machine with the databases: it has `databases`, the paths of their files, and `sync()`."""
+        self.collect = self._read_databases
+        """The function that returns the name and the content of each database file, for the record."""
         self._copies, self._copied = 0, None
         self.outside = self.add(Machine(directory, "outside"))
         self.fabric.connect(self.outside, "public", f"{UPLINK}/24", f"{UPLINK6}/64")
@@ -92,10 +94,12 @@ class Site:
             self._copies, self._copied = self._copies + 1, state
             place = self.directory / "databases" / str(self._copies)
             place.mkdir(parents=True)
-            for file in self.central.databases:
-                machine = file.relative_to(self.directory).parts[0]
-                (place / f"{machine}-{file.name}.gz").write_bytes(gzip.compress(file.read_bytes(), compresslevel=1))
+            for name, content in self.collect().items():
+                (place / f"{name}.gz").write_bytes(gzip.compress(content, compresslevel=1))
         return str(self._copies)
+
+    def _read_databases(self):
+        return {f"{file.relative_to(self.directory).parts[0]}-{file.name}": file.read_bytes() for file in self.central.databases}
 
     def close(self):
         while self.machines:

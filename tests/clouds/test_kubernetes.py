@@ -1,6 +1,7 @@
 """The real ovn-kubernetes on two nodes: n1 in shared gateway mode, and n2 in local gateway mode."""
 
 import contextlib
+import json
 from types import SimpleNamespace
 
 import pytest
@@ -19,7 +20,9 @@ EXTERNAL_IP, EGRESS_IP = "203.0.113.80", "172.24.4.200"
 
 @pytest.fixture(scope="module")
 def cloud(site):
-    return Cluster(site, ["shared", "local"])
+    made = Cluster(site, ["shared", "local"])
+    made.record_with_kubectl()
+    return made
 
 
 @pytest.fixture(scope="module")
@@ -54,6 +57,14 @@ def test_pods_and_nodes_reach_pods(site, near):
             assert probes.download(client, address)
         for node in (near.node, near.far):
             site.reaches(node, address, "tcp/80", near.server)
+
+
+def test_why_follows_a_packet_across_the_databases_that_kubectl_collects(cloud, near, tmp_path):
+    zones = cloud.collect_into(tmp_path)
+    assert sorted(file.name for file in zones.iterdir()) == [f"ovnkube-node-{node}_{db}db" for node in cloud.nodes for db in ("nb", "sb")]
+    answer = json.loads(cloud.control.sh(f"pyovn why --json --nb={zones} {near.far_client.key} {near.server.key} tcp/80"))
+    passed = list(dict.fromkeys(hop["zone"] for hop in answer["way"] if hop["zone"]))
+    assert (answer["reached"], answer["incomplete"], passed) == (True, [], [near.far.name, near.node.name])
 
 
 def test_pods_leave_with_the_address_of_their_node(site, near):

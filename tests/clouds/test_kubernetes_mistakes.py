@@ -27,9 +27,7 @@ def shop(cloud):
 
 @pytest.fixture
 def operator(site, cloud, shop):
-    def run(command):
-        cloud.control.sh(f"export KUBECONFIG=etc/kubeconfig KUBECACHEDIR=run/cache no_proxy='*'; {command}")
-
+    run = cloud.control.sh
     made = Operator(site, cloud.nodes[0], run)
     made.watched = {pod: pod.addresses for pod in shop.pods} | {site.outside: [WORLD]}
     yield made

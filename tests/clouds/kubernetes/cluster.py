@@ -1,10 +1,13 @@
 """A Kubernetes cluster with ovn-kubernetes, and its pods and services. The harness does the kubelet's work."""
 
 import json
+import tempfile
+from pathlib import Path
 from typing import NamedTuple
 
 from tests.clouds.kubernetes.nodes import CNI_CONFIGURATION, ControlPlane, Worker
 from tests.clouds.machines import Machine
+from tests.docs.pages import blocks
 from tests.waiting import eventually
 
 _NETWORKS = "k8s.ovn.org/pod-networks"
@@ -78,6 +81,26 @@ class Cluster:
     def sync(self):
         for node in self.nodes:
             node.nbctl("--wait=hv sync")
+
+    def record_with_kubectl(self):
+        """Let the site collect the databases for its record as a user does. The pods have the names of ovn-kubernetes's Helm chart."""
+        containers = [{"name": name, "image": "none"} for name in ("nb-ovsdb", "sb-ovsdb", "ovnkube-controller")]
+        for node in self.nodes:
+            node.serve_exec()
+            key = f"ovn-kubernetes/ovnkube-node-{node}"
+            _create_pod(self.api, key, node, {"app": "ovnkube-node"}, hostNetwork=True, containers=containers)
+            _report_running(self.api, key, node.addresses)
+        self.site.collect = self._collected
+
+    def collect_into(self, directory):
+        """Run the manual's commands that collect the databases of all nodes. Returns the directory that they make."""
+        (script,) = blocks("docs/reference/zones.md", "Collecting from Kubernetes")
+        self.control.sh(f"cd {directory}; set -o pipefail\n{script}")
+        return Path(directory, "zones")
+
+    def _collected(self):
+        with tempfile.TemporaryDirectory() as directory:
+            return {file.name: file.read_bytes() for file in self.collect_into(directory).iterdir()}
 
     def pod(self, key, node, **labels):
         return self.site.add(Pod(self, key, node, labels))

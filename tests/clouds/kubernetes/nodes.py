@@ -1,7 +1,9 @@
 """The machines of a Kubernetes cluster: the control plane, and the nodes, each of which is an OVN zone of its own."""
 
+import sys
 from pathlib import Path
 
+from tests.clouds.kubernetes import kubelet
 from tests.clouds.kubernetes.api import ADDRESS, CUSTOM_KINDS, SERVER, TOKEN, Api
 from tests.clouds.machines import GUEST, Machine
 from tests.clouds.ovn import Node
@@ -21,11 +23,12 @@ _OVNKUBE = f"""
 _SEGMENTATION = "--enable-multi-network --enable-network-segmentation"
 _API_SERVER = f"""
     kube-apiserver --etcd-servers=http://127.0.0.1:2379 --watch-cache=false --feature-gates=WatchList=false
+    --feature-gates=TranslateStreamCloseWebsocketRequests=false
     --advertise-address={ADDRESS} --cert-dir=etc --service-cluster-ip-range={_SERVICE_SUBNETS}
     --service-account-key-file=etc/accounts.key --service-account-signing-key-file=etc/accounts.key --service-account-issuer={SERVER}
     --token-auth-file=etc/tokens --disable-admission-plugins=ServiceAccount --enable-priority-and-fairness=false
 """
-"""This release of etcd is too old for the watch cache and for streamed lists."""
+"""This release of etcd is too old for the watch cache and for streamed lists, and `kubelet.py` speaks no SPDY."""
 _KUBECONFIG = f"""
 current-context: test
 contexts: [{{name: test, context: {{cluster: test, user: test}}}}]
@@ -62,6 +65,8 @@ class ControlPlane(Machine):
         fabric.connect(self, "public", f"{ADDRESS}/24")
         (self.directory / "etc/tokens").write_text(f"{TOKEN},admin,1,system:masters\n")
         (self.directory / "etc/kubeconfig").write_text(_KUBECONFIG)
+        self.environment |= {"KUBECONFIG": str(self.directory / "etc/kubeconfig"), "KUBECACHEDIR": str(self.directory / "run/cache")}
+        self.environment["no_proxy"] = "*"
         self.sh("openssl ecparam -name prime256v1 -genkey -noout -out etc/accounts.key")
         self.start("etcd", "exec etcd --data-dir run/etcd")
         self.start("kube-apiserver", f"exec {_one_line(_API_SERVER)}")
@@ -80,7 +85,7 @@ class ControlPlane(Machine):
 
 
 class Worker(Node):
-    """A node with all of OVN's daemons, which are started as in ovn-kubernetes's image. There is no kubelet."""
+    """A node with all of OVN's daemons, which are started as in ovn-kubernetes's image."""
 
     def __init__(self, parent, fabric, number):
         self._mounts_of = None
@@ -123,6 +128,12 @@ class Worker(Node):
         gateway = f"--gateway-mode={gateway_mode} --gateway-interface=public --nodeport"
         metrics = "--export-ovs-metrics --metrics-bind-address=127.0.0.1:9410 --ovn-metrics-bind-address=127.0.0.1:9476"
         self.start("ovnkube", f"exec {control.ovnkube} {roles} {gateway} {metrics}")
+
+    def serve_exec(self):
+        """Start the mock of the kubelet, for `kubectl exec`."""
+        self.sh("openssl req -x509 -newkey ed25519 -nodes -subj /CN=kubelet -keyout - >run/kubelet.pem")
+        self.start("kubelet", f"exec {sys.executable} -P {kubelet.__file__} {self.addresses[0]} run/kubelet.pem")
+        eventually(lambda: self.sh(f"ss -Htln sport = {kubelet.PORT}"))
 
     def await_network(self):
         eventually((self.directory / "run" / CNI_CONFIGURATION.removeprefix("/")).exists)

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.clouds.answers import RIGHT, WRONG, compare, probes_in
+from tests.clouds.answers import HALF, RIGHT, WRONG, compare, probes_in
 
 RECORDINGS = Path(__file__).with_name("recordings")
 
@@ -13,5 +13,5 @@ RECORDINGS = Path(__file__).with_name("recordings")
 @pytest.mark.parametrize("cloud", sorted(path.name for path in RECORDINGS.iterdir()))
 def test_no_answer_contradicts_a_probe(cloud):
     results = [compare(RECORDINGS / cloud, probe) for probe in probes_in(RECORDINGS / cloud)]
-    assert [description for result, description in results if result == WRONG] == []
+    assert [description for result, description in results if result in (WRONG, HALF)] == []
     assert sum(result == RIGHT for result, _ in results) >= 0.8 * len(results) > 0
