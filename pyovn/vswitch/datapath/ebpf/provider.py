@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
+import time
 from collections import deque
 from collections.abc import Iterator
 from functools import partial
@@ -53,6 +54,8 @@ FIRST_FLOW_SLOTS, MIN_FLOW_SLOTS, MAX_FLOW_SLOTS = 1 << 13, 1 << 16, min(_MEMORY
 """The first size of the flow table, and the bounds of the size to which it may grow. An entry takes about 550 bytes, with its
 counters and one action.
 """
+GROWTH_PAUSE_S = 0.016
+"""The pause after each share of time for copying flows. The table grows during bursts of misses, which need most of the core."""
 _FIRST_WARNINGS = {
     Reason.DROP_CONNTRACK_FULL: "the conntrack table is full, so new connections are dropped; dpctl/ct-set-maxconns enlarges it",
     Reason.CONNTRACK_EVICTED: entry.FIRST_EVICTION,
@@ -115,8 +118,7 @@ class EbpfProvider:
 
     async def _run_in_steps(self, steps: Iterator[None]) -> None:
         while not self._switch.ofproto.budget.run(steps):
-            # A job can pause only at a call to the worker.
-            await in_worker(bool)
+            await in_worker(time.sleep, GROWTH_PAUSE_S)
 
     def _grow_if_crowded(self) -> None:
         if self.datapath.wanted_slots():
