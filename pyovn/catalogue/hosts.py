@@ -59,24 +59,33 @@ def mapping_fix(host: str, mappings: Mapping[str, str], advice: str = "") -> Fix
     return setting_fix(host, ChassisConfig.ovn_bridge_mappings, value, advice)
 
 
-def unmapped(host: Host, localnets: Mapping[str, str], hosts: Sequence[Host]) -> Evidence | None:
-    """The fault if a host maps none of a switch's physical networks. `localnets` has the localnet port of each."""
+def unmapped(host: Host, localnets: Mapping[str, str], hosts: Sequence[Host], unused: Sequence[str] = ()) -> Evidence | None:
+    """The fault if a host maps none of a switch's physical networks. `localnets` has the localnet port of each. `unused` are the networks
+    that the host maps, but that no localnet port names.
+    """
     mapped, column = host.mappings, host.column("other_config")
     if not localnets or not mapped.keys().isdisjoint(localnets):
         return None
+    if "" in localnets:
+        localnets = {"": localnets[""]}
     if len(localnets) > 1:
         sentence = f"{host.title} maps no bridge to any of the physical networks {some_of(sorted(localnets))}"
+        sentence += f"; it maps {some_of(unused)}, for which no switch has a localnet port" if unused else ""
         fix = mapping_fix(host.title, mapped | {"NETWORK": "BRIDGE"}, "with the one that this host is attached to")
         return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, fix)
     ((network, port),) = localnets.items()
     sentence = f"{host.title} maps no bridge to the physical network {network or '(none is named)'} of {port}"
     usual = next((other.mappings[network] for other in hosts if network in other.mappings), "")
-    meant = list(mapped) if len(mapped) == 1 else get_close_matches(network, mapped, 1, 0.8)
+    meant = list(mapped) if len(mapped) == 1 else get_close_matches(network, mapped, 1, 0.8) or list(unused) * (len(unused) == 1)
     if not usual and (meant or not network):
         # No host knows that network, so the port's `network_name` is probably wrong.
         fix = northbound_fix("set", "Logical_Switch_Port", port, f"options:network_name={meant[0] if meant else 'NETWORK'}")
         sentence += f", only to {some_of(sorted(mapped))}" if mapped else ""
         return evidence_of(Kind.BRIDGE_MAPPING, sentence, Row("Logical_Switch_Port", port, "options"), fix)
+    for misspelled in get_close_matches(network, unused, 1, 0.8):
+        renamed = {network if each == misspelled else each: bridge for each, bridge in mapped.items()}
+        sentence += f", but one to {misspelled}, which no port names"
+        return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, renamed))
     # A bridge that is already mapped would join two physical networks.
     bridge = usual if usual and usual not in mapped.values() else "BRIDGE"
     return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}))

@@ -123,17 +123,24 @@ def forbidden_virtual_ip(port: Port, parents: Mapping[str, tuple[str, ...]]) -> 
 
 
 def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], mac: int | None) -> Evidence | None:
-    """The fault if a VM's `mac` is in neither the `addresses` nor the `port_security` of its port."""
+    """The fault if a VM's `mac` is not in the `addresses` of its port, unless `port_security` allows it for other IP addresses."""
     listed = [parsed.mac for parsed in parse_address_lists(addresses)]
     # An entry without a MAC address, such as `unknown` or `dynamic`, may stand for any.
     if not mac or not listed or len(listed) < len(addresses):
         return None
-    if mac in (*listed, *(parse_mac(word) for entry in security for word in entry.split())):
+    allowed = {parse_mac(word) for entry in security for word in entry.split()}
+    if mac in listed or (mac in allowed and not _has_same_ips(addresses, security, mac)):
         return None
     old, new = format_mac(listed[0]), format_mac(mac)
     also = ("--", "lsp-set-port-security", port.name, *_with_mac(security, listed[0], new)) if security else ()
     fix = northbound_fix("lsp-set-addresses", port.name, *_with_mac(addresses, listed[0], new), *also)
     return port.fault(Kind.MAC_ADDRESS, f"has the MAC address {old}, but its VM has {new}", "addresses", fix)
+
+
+def _has_same_ips(addresses: tuple[str, ...], security: Sequence[str], mac: int) -> bool:
+    """Whether `port_security` gives `mac` exactly the IP addresses that `addresses` gives to another MAC address."""
+    own = {frozenset(entry.split()[1:]) for entry in addresses}
+    return any(parse_mac(words[0]) == mac and frozenset(words[1:]) in own for words in map(str.split, security) if words[1:])
 
 
 def port_with_mac(bindings: Iterable[sb.PortBinding], mac: int | None) -> str:
@@ -154,4 +161,5 @@ def foreign_interface(port: str, device: str, owner: str) -> Evidence:
 
 
 def _with_mac(entries: Iterable[str], old: int, new: str) -> list[str]:
-    return [" ".join(new if parse_mac(word) == old else word for word in entry.split()) for entry in entries]
+    changed = (" ".join(new if parse_mac(word) == old else word for word in entry.split()) for entry in entries)
+    return list(dict.fromkeys(changed))

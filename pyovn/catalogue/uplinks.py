@@ -23,12 +23,12 @@ def without_transit_gateway(port: str, host: str = "HOST") -> Evidence:
     return _needing_gateway(Kind.TRANSIT_GATEWAY, sentence, port, host)
 
 
-def bfd_without_host(port: str, peer: str) -> Evidence:
+def bfd_without_host(port: str, peer: str, host: str = "HOST") -> Evidence:
     """The fault of a BFD session on a port that is neither a gateway router's nor a distributed gateway port."""
     sentence = f"no host runs the BFD session with {peer}, because {port} has no gateway chassis"
-    return _needing_gateway(Kind.BFD_WITHOUT_HOST, sentence, port)
+    return _needing_gateway(Kind.BFD_WITHOUT_HOST, sentence, port, host)
 
 
-def _needing_gateway(kind: Kind, sentence: str, port: str, host: str = "HOST") -> Evidence:
+def _needing_gateway(kind: Kind, sentence: str, port: str, host: str) -> Evidence:
     column = Row("Logical_Router_Port", port, "gateway_chassis")
     return evidence_of(kind, sentence, column, northbound_fix("lrp-set-gateway-chassis", port, host))

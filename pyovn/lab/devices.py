@@ -24,6 +24,8 @@ class Devices:
         self.host = host
         self.guests: dict[str, Guest] = {}
         """The devices by original name. If another device already had that name, the key is the name followed by `#` and the ifindex."""
+        self.cards: set[str] = set()
+        """The names of the devices on physical networks."""
         self.settings: dict[tuple[str, str], str] = {}
         """The values that sysctl(8) has set, by namespace and name."""
         self.bridges: dict[Device, LinuxBridge] = {}
@@ -44,6 +46,7 @@ class Devices:
         """Add a device on a physical network, and set it up."""
         device = self.add(name, physical_mac(self.host, name), lan.plug((self.host, name), lambda frame: device.hear(frame)))
         device.up = True
+        self.cards.add(name)
         return device
 
     def remove(self, device: Device) -> None:

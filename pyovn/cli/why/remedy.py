@@ -66,7 +66,7 @@ def tried(
     """
     # If the traffic already passes in the copy, no fix is needed: the copy's logical flows include changes that the real ovn-northd
     # has not processed yet.
-    if ask(on_hosts).reached:
+    if (unchanged := ask(on_hosts)).reached and unchanged.always is not False:
         delay = f"the northbound database already allows it, but {NOT_COMPILED}"
         obsolete = NOT_COMPILED, *notes_of(original.remedy)
         notes = (delay, *(note for note in original.notes if note not in obsolete))

@@ -15,6 +15,7 @@ from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.endpoints.groups import is_name, single_end
 from pyovn.diagnostics.explain.answer import decide, is_one_kind, traffic_of
 from pyovn.diagnostics.explain.question import Question, kind_of
+from pyovn.diagnostics.explain.result import Answer, Verdict
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.liveness import sessions
 from pyovn.diagnostics.network.view import ReadNetwork
@@ -23,10 +24,10 @@ from pyovn.ovsdb.partial_rows import typed_rows
 from pyovn.schemas import vswitch
 
 if TYPE_CHECKING:
-    from pyovn.diagnostics.explain.result import Answer, Verdict
     from pyovn.diagnostics.policy.preview import Preview
 
 SERVICES = ("dhcp", "dns", "metadata")
+SEARCH_HISTORY = "the rows do not show a fix; if this has worked before, add --history to find the change that broke it"
 
 
 class Reply(NamedTuple):
@@ -109,6 +110,8 @@ def reply_for(
     network: ReadNetwork, found: Answer, options: Collection[str], amend: Callable[[Answer], Answer] = lambda decision: decision
 ) -> Reply:
     found = amend(found if "json" in options else readable_answer(network, found, everything="all" in options))
+    if found.verdict is Verdict.NO and not (found.remedy or found.advice):
+        found = replace(found, advice=(SEARCH_HISTORY,))
     return Reply(_status(found.verdict), as_json(found) if "json" in options else as_text(answer_lines(found)))
 
 

@@ -17,11 +17,13 @@ from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.explain.verdict import judged
 from pyovn.schemas import sb
+from pyovn.schemas.vswitch_settings import HostIds
 
 CHECKS = (
     "switch",
-    "ovn-controller",
     "identity",
+    "endpoint",
+    "ovn-controller",
     "tunnels",
     "uplinks",
     "underlay",
@@ -32,9 +34,10 @@ CHECKS = (
     "MAC bindings",
 )
 """The doctor checks that `pyovn why` runs. It skips the other checks, because it sees their faults in the databases anyway.
-`underlay` is the part of the doctor's `uplinks` that concerns the tunnel endpoints.
+`underlay` and `endpoint` are the parts of the doctor's `uplinks` and `tunnels` that concern the tunnel endpoints. A cause comes before its
+consequences.
 """
-HIDDEN_CAUSES = ("switch", "ovn-controller", "identity", "MAC bindings")
+HIDDEN_CAUSES = ("switch", "ovn-controller", "identity", "endpoint", "MAC bindings")
 """The checks whose faults can be the real cause when `pyovn why` answers *no*."""
 MISLEADING = ("switch", "identity")
 """The checks whose faults make the databases unreliable: the recorded BFD states and port bindings may then differ from how packets are
@@ -52,6 +55,8 @@ class LocalFault(NamedTuple):
     """The logical ports that use the device of the finding's port, and so share its fault."""
     peer: str = ""
     """The host at the other end, if the finding concerns one tunnel."""
+    plugged: Collection[str] = ()
+    """The logical ports whose interfaces are on the host. A path does not show the host of an unbound port."""
 
 
 def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
@@ -63,9 +68,11 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
     # Import late: a central node does not need these modules, and loading them would delay every answer.
     from pyovn.diagnostics.doctor import report
     from pyovn.diagnostics.doctor.physical import down_underlay, flows, uplinks
+    from pyovn.diagnostics.doctor.tunnels import wrong_endpoints
 
     checks = {name: check.test for name, check in report.CHECKS.items()}
     checks |= {"flows": partial(flows, with_comparison=False), "uplinks": partial(uplinks, with_underlay=False), "underlay": down_underlay}
+    checks["endpoint"] = wrong_endpoints
     faults, subports = list[LocalFault](), dict[str, list[str]]()
     with suppress(CannotCheck):
         host = _host_name(node)
@@ -73,7 +80,7 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
             result = report.result_of(check, checks[check], node)
             # The path of an answer can show that the host needs an uplink after all.
             findings = [*result.findings, *result.notes] if check == "uplinks" else result.findings
-            faults += (LocalFault(host, check, each, peer=_host_with(node, each.peer)) for each in findings)
+            faults += (LocalFault(host, check, each, peer=_host_with(node, each.peer), plugged=node.plugged) for each in findings)
         subports = _subports(node, {fault.finding.port for fault in faults if fault.finding.port})
     # A subport has a conntrack zone of its own.
     yield from (each._replace(subports=subports.get(each.finding.port, ())) if each.check != "conntrack" else each for each in faults)
@@ -100,10 +107,13 @@ def _host_name(node: Node) -> str:
     """The name by which `pyovn why` refers to this host. After a change of `system-id`, this is taken from the old Chassis row, which
     still has the ports.
     """
-    from pyovn.diagnostics.doctor.tunnels import rivals
+    from pyovn.diagnostics.doctor.tunnels import rivals, wrong_endpoints
 
-    row = next(iter(rivals(node)), None) or node.chassis
-    return str(row.hostname or row.name)
+    if rivals(node) and not any(wrong_endpoints(node)):
+        return rivals(node)[0].title
+    if node.is_unregistered:
+        return HostIds.hostname(node.settings) or HostIds.system_id(node.settings)
+    return node.chassis.title
 
 
 def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
@@ -113,12 +123,12 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
     """
     possible = (fault for fault in faults if not fault.host or answer.reached or fault.check in HIDDEN_CAUSES)
     relevant = [fault for fault in possible if not fault.host or _is_on_path(answer, fault)]
-    relevant += [fault for fault in faults if fault not in relevant and _breaks_tunnel(answer, fault)]
+    relevant += [fault for fault in faults if fault not in relevant and (_breaks_tunnel(answer, fault) or _is_unclaimed(answer, fault))]
     # Without ovn-northd, the hosts still forward as the southbound database says.
     notes = (f"{fault.finding.problem}: {fault.finding.fix}" for fault in relevant if not fault.host)
     on_host = [fault for fault in relevant if fault.host]
     found = judged(replace(answer, notes=(*answer.notes, *notes)), map(_as_evidence, on_host))
-    if on_host and (answer.reached or _is_tunnel_down(answer)):
+    if on_host and (answer.reached or _is_tunnel_down(answer) or _is_unclaimed(answer, on_host[0])):
         # The databases show at most that this host is silent, and its own checks show why.
         return replace(found, remedy=(on_host[0].finding.fix,))
     return found
@@ -128,6 +138,12 @@ def _is_tunnel_down(answer: Answer) -> bool:
     """Whether an answer blames a host's tunnels, without knowing a setting that is wrong."""
     is_known = any(isinstance(each, HostCommand) for each in answer.remedy)
     return answer.row is not None and (answer.row.table, answer.row.column) == ("Chassis", "encaps") and not is_known
+
+
+def _is_unclaimed(answer: Answer, fault: LocalFault) -> bool:
+    """Whether an answer blames a port that this host has plugged, and has not bound because of a fault of the whole host."""
+    is_unbound = answer.row is not None and answer.row.column in ("up", "options") and answer.row.name in fault.plugged
+    return is_unbound and fault.check in HIDDEN_CAUSES and not fault.finding.port
 
 
 def _breaks_tunnel(answer: Answer, fault: LocalFault) -> bool:

@@ -104,7 +104,6 @@ def _dropped_vlans(node: Node) -> Iterator[Finding]:
 
 def _missing_uplinks(node: Node) -> Iterator[Finding]:
     for network, bridge in mapped_bridges(node).items():
-        add_port = ("add-port", bridge, "DEVICE")
         if bridge not in node.bridges:
             fault = missing_bridge(node.configured, network)
             unused = sorted(node.bridges.keys() - {node.integration_bridge, *mapped_bridges(node).values()})
@@ -115,10 +114,25 @@ def _missing_uplinks(node: Node) -> Iterator[Finding]:
         findings = list(_down_uplinks(node, bridge))
         if not uplinks_of(node, bridge) and not _has_address(node, bridge):
             evidence = f"its interfaces are {some_of(sorted(row.name for row in node.bridges[bridge]))}"
-            findings = [Finding(f"the bridge {bridge} has no uplink to the physical network {network}", evidence, vsctl(*add_port))]
+            findings = [
+                Finding(f"the bridge {bridge} has no uplink to the physical network {network}", evidence, _add_uplink(node, bridge))
+            ]
         for finding in findings:
             note = Note(f"{finding.problem}, but this host does not need that network now", finding.evidence, finding.fix)
             yield finding if _may_need(node, network, bridge) else note
+
+
+def _add_uplink(node: Node, bridge: str) -> str:
+    """The command that gives a bridge an uplink. It names a device only if the host has exactly one spare network card with a link."""
+    taken = {row.name for rows in node.bridges.values() for row in rows} | {row.get("link") for row in node.devices.values()}
+    spare = []
+    for name, device in node.devices.items():
+        is_used = name in taken or "master" in device or _has_address(node, name)
+        if not is_used and "LOWER_UP" in device["flags"] and node.system.exists(f"/sys/class/net/{name}/device"):
+            spare.append(name)
+    if len(spare) != 1:
+        return vsctl("add-port", bridge, "DEVICE")
+    return vsctl("add-port", bridge, spare[0]) + "  # the only unused network card with a link; check that it is on that network"
 
 
 def _may_need(node: Node, network: str, bridge: str) -> bool:

@@ -245,7 +245,7 @@ def _sent(question: Question) -> list[Question]:
 
 
 def _passing(paths: list[Path]) -> Answer:
-    """The answer if the packet and its reply arrive through at least one backend or route."""
+    """The answer if the packet and its reply arrive through at least one backend or route. Its fix is for the first that fails."""
     working, failing = [path.question for path in paths if not path.losses], [path.losses[0] for path in paths if path.losses]
     question, always = working[0], is_always([path.verdict for path in paths])
     sentence = f"{question.start.name} reaches {question.goal.name}"
@@ -255,7 +255,7 @@ def _passing(paths: list[Path]) -> Answer:
     if any(leg.departed and leg.departed.kind == "remote" for each in working for leg in each.legs):
         sentence += OTHER_ZONE
     others = ((NOT_ALWAYS if each.is_lost else PERHAPS_NOT_ALWAYS) + each.sentence for each in failing)
-    return Answer(
+    answer = Answer(
         question.start.name, question.goal.name, str(question.traffic), sentence, hops(question, question.there),
         hops(question, question.back), notes=tuple(dict.fromkeys([*others, *notes(question)])), always=always,
         depends=tuple(dict.fromkeys(line for each in working for line in depends(each))),
@@ -264,6 +264,10 @@ def _passing(paths: list[Path]) -> Answer:
         missing=tuple(dict.fromkeys(each.missing for each in failing if each.missing)),
         unchecked=unchecked_hosts(question.network, {host for each in working for host in hosts_on_path(each)}),
     )  # fmt: skip
+    for path in paths:
+        if path.verdict is NO and path.losses[0].remedy:
+            return with_safe_fix(path.question, replace(answer, row=path.losses[0].row, remedy=path.losses[0].remedy))
+    return answer
 
 
 def _lost(path: Path) -> Answer:

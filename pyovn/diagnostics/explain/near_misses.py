@@ -1,4 +1,4 @@
-"""Finds the ACL that was probably meant to match a packet, and the one condition that fails."""
+"""Finds the ACL or routing policy that was probably meant to match a packet, and the one condition that fails."""
 
 from __future__ import annotations
 
@@ -25,8 +25,10 @@ from pyovn.diagnostics.reach.matches import empty_groups, match_predicate
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.logical.tables import Pipeline
+from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas import nb, sb
+from pyovn.schemas.nb_settings import ACLOptions
 
 ALLOWING = ("allow", "allow-related", "allow-stateless")
 MAX_GROUPS = 20
@@ -45,7 +47,7 @@ class Miss(IntEnum):
 
 
 def near_miss(question: Question) -> Iterator[str]:
-    """A note on the ACL that nearly allows a dropped request, or that fails to drop a request because of a port group."""
+    """A note on the ACL or routing policy that nearly allows a dropped request, or that fails to drop a request because of a port group."""
     leg = question.there
     if leg is None or not leg.resolved or not leg.tables:
         return
@@ -59,8 +61,25 @@ def near_miss(question: Question) -> Iterator[str]:
         found += _misses(question, leg, steps[-1])
         found += _of_other_groups(question, leg, steps[-1]) if not found else ()
         found += _searched_groups(question, steps[-1]) if not found else ()
+    elif leg.tables[-1].stage == Stage.LR_IN_POLICY:
+        found += _of_policies(question, leg, leg.tables[-1])
     if found:
         yield min(found)[1]
+
+
+def _of_policies(question: Question, leg: Leg, step: TraceStep) -> Iterator[tuple[Miss, str]]:
+    """The routing policies that would allow a dropped packet, but fail for one reason."""
+    router = question.northbound.row(nb.LogicalRouter, step.datapath.northbound)
+    for row in question.northbound.among(nb.LogicalRouterPolicy, "_uuid", router.policies if router else []):
+        parts = conjuncts(row.match) if row.action in ("allow", "reroute") else []
+        failing, title = [part for part in parts if not _holds(question, leg, step, part)], f"routing policy {row.priority}"
+        if parts and not failing:
+            yield Miss.PRIORITY, f"{title} would allow it, but has a lower priority"
+        elif len(failing) == 1 and row.priority > step.priority:
+            if reason := _by_missing_set(question, failing[0]):
+                yield Miss.PORT_GROUP, f"{title} does not allow it, because {reason}"
+            elif len(parts) > 1 and (miss := _by_header(question, leg, failing[0], step.packet[slot.TP_DST])):
+                yield miss[0], f"{title} would allow it, but {miss[1]}"
 
 
 def _may_fail_open(question: Question, step: TraceStep) -> bool:
@@ -82,9 +101,7 @@ def _acls(question: Question, step: TraceStep) -> Iterator[HeldAcl]:
         for group in port_groups(question.network, question.network.port_at(step.packet[field])):
             holders["port group", group.name] = group.acls
     for (kind, name), uuids in holders.items():
-        for row in question.northbound.among(nb.ACL, "_uuid", uuids):
-            if (row.direction == "from-lport") == step.is_ingress:
-                yield HeldAcl(row, kind, name)
+        yield from (HeldAcl(row, kind, name) for row in question.northbound.among(nb.ACL, "_uuid", uuids))
 
 
 def _misses(question: Question, leg: Leg, step: TraceStep) -> Iterator[tuple[Miss, str]]:
@@ -100,7 +117,13 @@ def _misses(question: Question, leg: Leg, step: TraceStep) -> Iterator[tuple[Mis
             # A condition on an address implies its family.
             failing = [part for part in failing if not any(other.startswith(f"{part}.") for other in failing)]
         is_outranked = deciding is not None and (-acl.row.tier, acl.row.priority) < (-deciding.row.tier, deciding.row.priority)
-        if is_outranked and not failing:
+        if (acl.row.direction == "from-lport") != step.is_ingress:
+            # The output port is not known yet when a packet enters the switch.
+            if not failing and not step.is_ingress and any(part.startswith("outport") for part in parts):
+                yield Miss.PRIORITY, f"{acl.title} would {verb} it, but only a to-lport ACL can match outport"
+        elif not failing and step.stage == Stage.LS_IN_ACL_EVAL and ACLOptions.apply_after_lb(acl.row.options):
+            yield Miss.PRIORITY, f"{acl.title} would {verb} it, but has apply-after-lb, so it comes too late"
+        elif is_outranked and not failing:
             yield Miss.PRIORITY, f"{acl.title} would {verb} it, but has a lower priority"
         elif len(failing) == 1 and not is_outranked:
             if reason := _by_port_group(question, leg, step, failing[0]) or _by_missing_set(question, failing[0]):

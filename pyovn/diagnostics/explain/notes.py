@@ -6,10 +6,12 @@ from collections.abc import Iterator
 
 from pyovn.catalogue.reports import decode
 from pyovn.catalogue.tunnels import small_mtu, tunnel_overhead
+from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.translations import is_inside_address
 from pyovn.diagnostics.explain.causes.hosts import own_tunnel, tunnels
+from pyovn.diagnostics.explain.causes.outside import applied_rule
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path
 from pyovn.diagnostics.explain.dhcp import without_lease
 from pyovn.diagnostics.explain.near_misses import near_miss
@@ -19,9 +21,10 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import is_private, is_within
 from pyovn.diagnostics.network.view import MACHINES, PAIRED
 from pyovn.diagnostics.network.words import nbctl
-from pyovn.diagnostics.outside.machines import stated_ports
+from pyovn.diagnostics.outside.machines import is_on_internet, stated_ports
 from pyovn.diagnostics.outside.routers import external_gateways, stated_machines
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
+from pyovn.northd.pipeline import Stage
 from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import RouterPortOptions, SwitchPortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
@@ -42,6 +45,8 @@ def notes(question: Question) -> Iterator[str]:
         if row is None or row.enabled is not False:
             yield f"{name} gets no DHCP reply, so its VM is assumed to have a static address; `pyovn why VM dhcp` says why"
     yield from _outer_addresses(question)
+    yield from _translations(question)
+    yield from _empty_balancers(question)
     yield from near_miss(question)
     yield from _narrow_gateways(question)
     if question.on_hosts:
@@ -68,6 +73,25 @@ def _outer_addresses(question: Question) -> Iterator[str]:
         if row and not SwitchPortOptions.nat_addresses(row.options) and not question.ipv6:
             fact = f"{row.name} has no options:nat-addresses, so no gratuitous ARP announces {address}"
             yield f"{fact}; after it has moved, machines outside keep its old MAC address until their entries expire"
+
+
+def _translations(question: Question) -> Iterator[str]:
+    """A note on the NAT rule that has chosen the receiver of a request which does not arrive."""
+    there = question.there
+    if there and not there.arrived and (rule := applied_rule(question, there, Stage.LR_IN_DNAT)) and rule.type != "snat":
+        if is_within(there.seen_destination, rule.logical_ip) and not question.goal.port:
+            yield f"a {rule.type} rule has translated {rule.external_ip} to {rule.logical_ip}"
+
+
+def _empty_balancers(question: Question) -> Iterator[str]:
+    """A note on the load balancers without VIPs, if no row has the destination of a request."""
+    there, goal = question.there, question.goal
+    if there is None or goal.port or is_on_internet(question.network, goal) or is_inside_address(question.network, goal):
+        return
+    if not there.is_refused and (not there.arrived or is_private(there.destination)):
+        empty = sorted(row.name or row.uuid for row in question.northbound.where(nb.LoadBalancer) if not row.vips)
+        if empty:
+            yield f"no load balancer has the VIP {there.destination}, and these have no VIP at all: {some_of(empty)}"
 
 
 def _reports(question: Question) -> Iterator[str]:

@@ -8,7 +8,7 @@ from typing import cast
 from pyovn.core.value import Value
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.network.addresses import text_of
-from pyovn.diagnostics.network.stages import stage_named
+from pyovn.diagnostics.network.stages import REFUSING, stage_named
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
 from pyovn.diagnostics.outside.facts import Fact
 from pyovn.diagnostics.reach.exchange import Journey, Sending, Stray, acknowledgment, replies, requests, understood
@@ -93,6 +93,13 @@ class Leg(Value, frozen=True):
     """The packet, if it has left by a port other than its receiver's."""
 
     context: WalkContext | None = None
+    is_answered_by_router: bool = False
+    """Whether a router has turned the packet into its reply to a ping, whose path then follows that of the request."""
+
+    @property
+    def is_refused(self) -> bool:
+        """Whether an ACL or port security has dropped the packet itself, and not its ARP request."""
+        return self.resolved and not self.departed and self.tables[-1].stage in REFUSING
 
 
 def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
@@ -159,7 +166,7 @@ def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: Packe
         port, text(sent.source), text(sent.destination), text(sending.next_hop), sending.is_resolved, tables_passed(network, last),
         departed, arrived, text(last.source), text(last.destination), bool(understood(request, last)[0]), last.hops > MAX_HOPS,
         tuple(fact for fact, _ in used_facts(sending, last)), _journey(sending, last, is_request=sent is request),
-        Stray(sending.walk.context, sent, last) if departed and not arrived else None, sending.walk.context,
+        Stray(sending.walk.context, sent, last) if departed and not arrived else None, sending.walk.context, last.is_echo_reply,
     )  # fmt: skip
 
 

@@ -64,7 +64,7 @@ class Answer(Value, frozen=True):
     row: Row | None = None
     """The row that blocks the traffic, if there is one."""
     remedy: tuple[str, ...] = ()
-    """If the answer is *no*, the commands that would let the traffic pass."""
+    """The commands that would let the traffic pass, or pass through a backend or route that fails."""
     depends: tuple[str, ...] = ()
     """The conditions on which a *yes* depends. If a remedy was tried on a copy of the databases, the conditions on which its success
     depends.

@@ -15,6 +15,8 @@ class JoinedNetworks(Entry, frozen=True):
     """The physical networks that form one L2 segment."""
 
     networks: tuple[str, ...]
+    complete: bool = False
+    """Whether the entries for routers and machines list all that is on it, on any VLAN."""
 
 
 class Interface(Entry, frozen=True):

@@ -21,7 +21,7 @@ from pyovn.diagnostics.endpoints.translations import (
     seen_from_outside,
     translating,
 )
-from pyovn.diagnostics.network.addresses import address_of, is_private, parse_address
+from pyovn.diagnostics.network.addresses import address_of, addresses_in, is_private, parse_address
 from pyovn.diagnostics.network.links import distances, links
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, subnets, union
 from pyovn.diagnostics.network.ranges import RangeSet, exactly
@@ -31,6 +31,7 @@ from pyovn.diagnostics.outside.places import exits_toward, inner_entries
 from pyovn.diagnostics.outside.routers import (
     best_routes,
     connected_routers,
+    external_gateways,
     is_provider_network,
     is_routed_only_by_ovn,
     physical_routers,
@@ -196,7 +197,7 @@ def addresses_elsewhere(network: ReadNetwork, port: LogicalPort) -> Sequence[Ran
     if port.kind in PHYSICAL:
         places = ((machine.address, ports_of_machine(network, machine)) for machine in network.outside.machine)
         placed = exactly(address_of(address).ip for address, ports in places if ports and port not in ports)
-        return union([placed, *_unrouted_subnets(network, port.datapath)]).ranges()
+        return union([placed, unused_neighbors(network, port), *_unrouted_subnets(network, port.datapath)]).ranges()
     if port.name in network.guests and network.guests[port.name].complete:
         return (ANY_ADDRESS[True] - exactly(address_of(own).ip for own in guest_addresses(network, port))).ranges()
     if node := node_of(network, port.name):
@@ -204,6 +205,25 @@ def addresses_elsewhere(network: ReadNetwork, port: LogicalPort) -> Sequence[Ran
         services = (vip for vip in balanced(network) if node.router_port.datapath in translating(network, vip))
         return exactly(address_of(vip).ip for vip in services if vip not in ips_of(node.router_port)).ranges()
     return ()
+
+
+@remembered
+def absent_from_segment(network: ReadNetwork, port: LogicalPort) -> RangeSet:
+    """The addresses that no machine on the segment behind a physical port has. Only a complete segment shows any."""
+    if not any(entry.complete and network.segment(port)[0] in entry.networks for entry in network.outside.segment):
+        return RangeSet.of(())
+    machines = [*external_gateways(network, port.datapath), *map(address_of, stated_machines(network))]
+    machines += (own for each in network.ports(port.datapath, "external") for own in addresses_in(each.addresses))
+    return ANY_ADDRESS[True] - exactly(each.ip for each in machines) - subnets([address_of("fe80::/64")], ipv6=True)
+
+
+@remembered
+def unused_neighbors(network: ReadNetwork, port: LogicalPort) -> RangeSet:
+    """Those of `absent_from_segment` that are in the subnets of the port's switch, so that no router leads to them either."""
+    if not (absent := absent_from_segment(network, port)):
+        return absent
+    near = [*external_gateways(network, port.datapath), *(own for _, own in network.routers(port.datapath))]
+    return absent & union(subnets(near, ipv6=ipv6) for ipv6 in (False, True))
 
 
 def _unrouted_subnets(network: ReadNetwork, switch: str) -> Iterator[RangeSet]:

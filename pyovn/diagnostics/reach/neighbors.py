@@ -10,6 +10,7 @@ from pyovn.diagnostics.network.addresses import PortAddress, address_of, address
 from pyovn.diagnostics.network.links import disabled_addresses
 from pyovn.diagnostics.network.ranges import exactly
 from pyovn.diagnostics.network.view import ANY_HOST, MACHINES, NO_HOST, PHYSICAL
+from pyovn.diagnostics.outside.machines import absent_from_segment
 from pyovn.diagnostics.outside.segments import contested_learners
 from pyovn.diagnostics.reach.assignments import symbolic
 from pyovn.diagnostics.reach.packets import PacketSet, entering
@@ -119,16 +120,18 @@ class Resolution:
                     if port.kind in PHYSICAL or ("unknown" in port.addresses and (may_be_inside or port.kind not in MACHINES)):
                         # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
                         inside = equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0] + answered
-                        inside += self._for_disabled_routers(port, others)
+                        inside += self._for_nobody(port, others)
                         others = subtract(others, inside) if inside else others
                         candidates.append((1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),)))
         return [(received, assumed) for _, received, assumed in sorted(candidates, key=lambda each: each[0])]
 
-    def _for_disabled_routers(self, port: LogicalPort, boxes: list[Box]) -> list[Box]:
-        """The packets at a physical port whose next hop is a disabled router. No machine outside takes its place."""
+    def _for_nobody(self, port: LogicalPort, boxes: list[Box]) -> list[Box]:
+        """The packets at a physical port whose next hop is no machine outside: it is a disabled router, or a complete segment lacks it."""
         if port.kind not in PHYSICAL or self._scene.watched:
             return []
-        return within(self._target, exactly(disabled_addresses(self._scene.network, port.datapath)).ranges(), boxes)[0]
+        network = self._scene.network
+        absent = exactly(disabled_addresses(network, port.datapath)) | absent_from_segment(network, port)
+        return within(self._target, absent.ranges(), boxes)[0]
 
     def _reply(self, received: PacketSet) -> PacketSet:
         number, network = received.fields[OUTPORT], self._scene.network

@@ -56,6 +56,8 @@ class NodeSystem:
         return self.run("cat", path)
 
     def exists(self, path: str) -> bool:
+        if path.startswith("/sys/class/net/"):
+            return path.split("/")[-2] in self._node.devices.cards
         return path.endswith("/db.sock") or (path.endswith("/ovnnb_db.sock") and self._node.central is not None)
 
     def certificate_end(self, path: str) -> int:

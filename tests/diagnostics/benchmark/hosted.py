@@ -209,7 +209,8 @@ def _host(kind, lab, random) -> Site:
     public = next(each.network for each in interfaces if defaults[0] in each.network)
     uplink = model.Interface(f"{defaults[0]}/{public.prefixlen}", max(localnets))
     guests = (model.Guest(ports[name], routes=(model.Route("0.0.0.0/0", str(own.ip)),)) for name, own in subnets.items())
-    outside = model.Outside(router=(model.Router("uplink", (uplink,), complete=True),), guest=tuple(guests))
+    segments = tuple(model.JoinedNetworks((name,), complete=True) for name in sorted(set(localnets)))
+    outside = model.Outside(segments, (model.Router("uplink", (uplink,), complete=True),), guest=tuple(guests))
     for node in lab.nodes.values():
         node.shell.files.write(OUTSIDE_FILE, format_outside(outside))
     wires, centrals = HostedWires(lab, machines, subnets, uplink), dict.fromkeys(lab.nodes, CENTRAL)

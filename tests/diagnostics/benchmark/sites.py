@@ -16,7 +16,7 @@ from tests.diagnostics.benchmark.site import OUTSIDE_FILE, Probe, Site
 from tests.diagnostics.reach import clouds, zones
 from tests.diagnostics.reach.cloud_options import add_options
 from tests.diagnostics.reach.cloud_questions import OUTSIDE, CloudWires
-from tests.diagnostics.reach.clouds import PROVIDER, PUBLIC
+from tests.diagnostics.reach.clouds import PROVIDER, PUBLIC, PUBLIC6
 
 _BUILT_IN_FAULTS = re.compile(r"lsp-set-enabled m|enabled=false|\bchecked\b|--id=@check |02:00:00:00:de:ad|@bfd")
 """The commands by which a random cloud gets a fault on purpose."""
@@ -78,13 +78,11 @@ class FreshWires(CloudWires):
         return super().exchange(sender, packet, receiver, hop)
 
     def description(self):
-        """The router's second address answers no ARP request, so it counts only with the static MAC binding for it."""
+        """The router's second address answers no ARP request, so only a static MAC binding leads to it. There are no other machines."""
         outside = super().description()
-        (router,) = outside.router
-        if any(f" {PUBLIC}2 " in command for command in self.plan.commands):
-            return outside
+        (router,), (segment,) = outside.router, outside.segment
         interfaces = tuple(each for each in router.interfaces if each.address != f"{PUBLIC}2/24")
-        return replace(outside, router=(replace(router, interfaces=interfaces),))
+        return replace(outside, router=(replace(router, interfaces=interfaces),), segment=(replace(segment, complete=True),))
 
 
 def _site(kind, lab, cloud, parts) -> Site:
@@ -96,11 +94,18 @@ def _site(kind, lab, cloud, parts) -> Site:
     for part in parts:
         own = {machine.name: machine for machine in part.machines}
         guests = tuple(_with_gateway(cloud, guest, own[guest.port]) for guest in outside.guest if guest.port in own)
+        foreign = {address for other in parts for address in _on_provider_network(other)} - _on_provider_network(part)
+        machines = tuple(model.Machine(address, "physnet", cloud.vlan) for address in sorted(foreign))
         for host in part.hosts:
-            lab.nodes[host].shell.files.write(OUTSIDE_FILE, format_outside(replace(outside, guest=guests)))
+            lab.nodes[host].shell.files.write(OUTSIDE_FILE, format_outside(replace(outside, guest=guests, machine=machines)))
     centrals = {host: part.hosts[0] for part in parts for host in part.hosts}
     ports = {machine.name: machine.name for machine in cloud.machines}
     return Site(kind, lab, wires, centrals, ports, list(_candidates(cloud)), cloud.announcing)
+
+
+def _on_provider_network(zone) -> set[str]:
+    """The addresses that a zone's routers and VMs have there. For the other zones, they are machines outside."""
+    return set(re.findall(rf"(?:{re.escape(PUBLIC)}|{PUBLIC6})\d\d+\b", " ".join(zone.commands)))
 
 
 def _with_gateway(cloud, guest, machine):

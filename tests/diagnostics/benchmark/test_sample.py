@@ -26,13 +26,12 @@ def test_tools_find_most_generated_mistakes_and_do_no_harm(seed):
     assert counts["named"] >= COUNT - 2 and counts["restored"] >= 3, counts
 
 
-@pytest.mark.xfail(strict=True, reason="an address that no row has is assumed to be a machine outside, as a note says")
+@pytest.mark.xfail(strict=True, reason="without a complete segment, an address that no row has is assumed to be a machine outside")
 def test_address_of_a_deleted_floating_ip_is_not_reached():
     lab = lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2\nlr-nat-del r1 dnat_and_snat 172.16.0.2")
     assert pings(lab, "172.16.0.2") == why(lab, "vm1 172.16.0.2")["reached"]
 
 
-@pytest.mark.xfail(strict=True, reason="the engine lets a router without a gateway chassis answer another one, but --pipeline does not")
 def test_ping_of_a_router_that_has_lost_its_gateway_chassis_is_not_predicted_to_pass():
     site = sites.build(1601)
     probe = Probe(site.wires.machines["m1-11"], None, "203.0.113.13", "icmp")

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import json
 import re
+from collections.abc import Collection
 from typing import NamedTuple
 
 from tests.diagnostics.benchmark.site import OUTSIDE_FILE, Probe, Site
 
-_PLACEHOLDER = re.compile(r"(?<![\w-])(?!ACL\b|NAT\b|BFD\b)[A-Z][A-Z_]+[46]?(?![\w-])")
+_PLACEHOLDER = re.compile(r"(?<![\w-])(?<!variables:)(?!ACL\b|NAT\b|BFD\b)[A-Z][A-Z_]+[46]?(?![\w-])")
 _PROGRAMS = ("ovn-nbctl ", "ovn-sbctl ", "ovs-vsctl ", "ovn-ctl ", "ovs-ctl ", "ip ", "systemctl ", "pyovn undo ")
 _KEPT = ("sentence", "row", "remedy", "notes", "advice", "owner", "effect", "opens", "closes", "missing", "changes", "history", "way")
 
@@ -48,18 +49,24 @@ def zones_of(site: Site, probe: Probe) -> list[str]:
     return list(dict.fromkeys(found or site.centrals.values()))
 
 
-def why(site: Site, probe: Probe, *, on_hosts: bool) -> dict:
-    """Ask as the manual advises: in the zones of both ends, and with `on_hosts` also on the hosts, until the answer has a fix."""
+def why(site: Site, probe: Probe, *, on_hosts: bool, tried: Collection[str] = ()) -> dict:
+    """Ask as the manual advises: in the zones of both ends, and with `on_hosts` also on the hosts, until the answer has a fix that
+    was not `tried` yet.
+    """
+
+    def is_new(answer: dict) -> bool:
+        return has_command(answer) and answer["remedy"][-1] not in tried
+
     places = zones_of(site, probe)
     places += [host for host, central in site.centrals.items() if on_hosts and host != central and central in places]
     answers = []
     for host in places:
         if site.lab.nodes[host].running:
             answers.append(why_on(site, probe, host))
-            if has_command(answers[-1]) or (answers[-1]["verdict"] == "no" and not _points_to_host(answers[-1])):
+            if is_new(answers[-1]) or (answers[-1]["verdict"] == "no" and not _points_to_host(answers[-1])):
                 break
     order = ("no", "unknown", "refused", "partly", "yes")
-    return min(answers, key=lambda answer: (not has_command(answer), order.index(answer["verdict"]))) | {"first": answers[0]["verdict"]}
+    return min(answers, key=lambda answer: (not is_new(answer), order.index(answer["verdict"]))) | {"first": answers[0]["verdict"]}
 
 
 def _points_to_host(answer: dict) -> bool:

@@ -211,7 +211,7 @@ class Trial:
             result["restores"] = site.works(probe)
             if result["restores"] or result["error"] or not remaining:
                 break
-            answer = tools.why(site, probe, on_hosts=True)
+            answer = tools.why(site, probe, on_hosts=True, tried=result["commands"])
             result["then"] = answer["sentence"]
             if not tools.has_command(answer) or answer["remedy"][-1] in result["commands"]:
                 break

@@ -26,7 +26,7 @@ def with_routes(*routes):
         ('# router = 1\n\n[router]\nname = "a"', "line 3: router is a list; write [[router]]"),
         (ROUTER + "[[routers]]", "line 4: unknown key routers; did you mean router?"),
         (ROUTER + ROUTER + "compleet = true", "line 7: unknown key compleet; did you mean complete?"),
-        ("[[segment]]\nx = 1", "line 2: unknown key x; the keys are networks"),
+        ("[[segment]]\nx = 1", "line 2: unknown key x; the keys are networks, complete"),
         ('[[segment]]\nnetworks = "a"', "line 2: networks is a list; write networks = […]"),
         ('[[guest]]\nport = "a"\nlistens = [80, 0]', "line 3: listens = 0 is out of range; use 1 to 65535"),
         ('[[guest]]\nport = "a"\nroutes = ["default"]', "line 3: each entry of routes is a table in braces; the keys are prefix, via"),

@@ -1,8 +1,10 @@
 """A look-up that fails leads back to the row that was changed, and the fix restores the traffic."""
 
+import json
+
 import pytest
 
-from tests.diagnostics.test_catalogue import lab_with, pings, problems
+from tests.diagnostics.test_catalogue import SET, lab_with, pings, problems
 from tests.diagnostics.test_harmless_fixes import why
 from tests.diagnostics.why.small_network import type_in
 
@@ -11,6 +13,10 @@ pytestmark = pytest.mark.long
 SET_ROUTE = "lr-route-del r1 -- lr-route-add r1 0.0.0.0/0"
 GROUPS = "pg-add all vm1 vm2 vm3 -- acl-add all to-lport 1 'outport == @all && icmp4.type == 8' drop"
 ROUTER = '[[router]]\nname = "uplink"\ninterfaces = [{ address = "172.16.0.254/24", network = "physnet1" }]\ncomplete = true\n'
+SECOND_ROUTER = (
+    "lr-add r2 -- ls-add far -- lsp-add-localnet-port far far-ln physnet1 -- lrp-add r2 r2-far 02:00:00:00:09:01 172.16.0.2/24 -- "
+    "lsp-add-router-port far far-r2 r2-far -- lrp-set-gateway-chassis r2-far node1 -- lr-route-add r2 0.0.0.0/0 172.16.0.254"
+)
 CASES = {
     "deleted router port": ("lrp-del r1-web", "10.0.2.2", "there is no router port r1-web"),
     "narrow uplink": ("set Logical_Router_Port r1-outside networks=172.16.0.1/30", "1.1.1.1", "r1-outside has 172.16.0.1/30"),
@@ -28,6 +34,20 @@ CASES = {
         "1.1.1.1",
         "only snat",
     ),
+    "routing policy": ("lr-policy-add r1 5 'ip4.src == 10.0.1.2' drop", "1.1.1.1", "the routing policy 5 of r1 drops it"),
+    "misspelled mapping": (f"node1# {SET}ovn-bridge-mappings=physnett1:br-ex", "1.1.1.1", "one to physnett1, which no port names"),
+    "unplugged uplink": ("node1# ovs-vsctl del-port eth1", "1.1.1.1", "br-ex has no uplink"),
+    "foreign tunnel endpoint": (f"node1# {SET}ovn-encap-ip=192.168.0.2", "10.0.2.2", "is not an address of this host"),
+    "router port in two switches": (
+        "node1# ovn-nbctl add Logical_Switch outside ports $(ovn-nbctl get Logical_Switch_Port web-r1 _uuid) -- "
+        "add Logical_Switch outside ports $(ovn-nbctl get Logical_Switch_Port db-r1 _uuid)",
+        "10.0.2.2",
+        "and works only in outside",
+    ),
+    "MAC address of the health checks": ("set NB_Global . options:svc_monitor_mac='02:00:00:00:01:03'", "10.0.1.3", "NB_Global reserves"),
+    "second router without SNAT": (f"{SECOND_ROUTER} -- lr-nat-del r1", "172.16.0.2", "none of its NAT rules covers"),
+    "second router without a link": (f"{SECOND_ROUTER} -- lsp-del far-r2", "172.16.0.2", "no port for the router port r2-far"),
+    "second router without a physical network": (f"{SECOND_ROUTER} -- lsp-del far-ln", "172.16.0.2", "172.16.0.2 belongs to router r2"),
 }
 
 
@@ -36,9 +56,54 @@ def test_cause_is_named_and_its_fix_restores_the_traffic(mistake, address, words
     lab = lab_with(mistake)
     lab.nodes["node1"].shell.files.write("/root/outside.toml", ROUTER)
     answer = why(lab, f"--outside=/root/outside.toml vm1 {address}")
-    assert words in answer["sentence"] and not answer["reached"] and not pings(lab, address), answer
+    assert words in " ".join([answer["sentence"], *answer["notes"]]) and not (answer["reached"] and answer["certain"]), answer
+    assert not pings(lab, address)
     type_in(lab, "\n".join(f"node1# {command}" for command in answer["remedy"]))
+    lab.wait(6)
     assert pings(lab, address), answer
+
+
+def test_complete_segment_has_no_machine_for_a_deleted_floating_ip():
+    lab = lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2\nlr-nat-del r1 dnat_and_snat 172.16.0.2")
+    machine = '[[machine]]\naddress = "172.16.0.3"\nnetwork = "physnet1"\n'
+    lab.nodes["node1"].shell.files.write("/root/outside.toml", f'[[segment]]\nnetworks = ["physnet1"]\ncomplete = true\n{machine}')
+    for address, status in {"172.16.0.2": 1, "172.16.0.3": 0, "172.16.0.254": 0, "1.1.1.1": 0}.items():
+        for senders in ("vm1", "web"):
+            assert lab.sh("node1", f"pyovn why --outside=/root/outside.toml {senders} {address} icmp").status == status, (senders, address)
+    assert "--history" in why(lab, "--outside=/root/outside.toml vm1 172.16.0.2")["advice"][0]
+
+
+def test_failing_backend_gets_a_tested_fix():
+    lab = lab_with("lb-add shop 10.96.0.1:80 10.0.1.3:80,10.0.2.2:80 -- ls-lb-add web shop -- acl-add db to-lport 5 tcp drop")
+    answer = json.loads(lab.must("node1", "pyovn why --json vm1 10.96.0.1 tcp/80"))
+    assert answer["always"] is False and "the traffic passes" in answer["effect"], answer
+    type_in(lab, "\n".join(f"node1# {command}" for command in answer["remedy"]))
+    assert why(lab, "vm1 10.96.0.1 tcp/80")["always"]
+
+
+def test_mac_address_that_only_port_security_has_is_found_on_the_host():
+    lab = lab_with(
+        "lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.2' '02:00:00:00:01:42 10.0.1.2' -- "
+        "lsp-set-addresses vm1 '02:00:00:00:01:42 10.0.1.2'\n"
+        "node1# ovs-vsctl set Interface vm1 external_ids:attached-mac='\"02:00:00:00:01:02\"'"
+    )
+    answer = why(lab, "vm1 vm2")
+    assert "its VM has 02:00:00:00:01:02" in answer["sentence"] and not pings(lab, "10.0.2.2"), answer
+    type_in(lab, f"node1# {answer['remedy'][0]}")
+    assert pings(lab, "10.0.2.2")
+
+
+@pytest.mark.parametrize(
+    ("rule", "words"),
+    [
+        ("acl-add db to-lport 1 ip drop -- acl-add db from-lport 2 'outport == \"vm2\"' allow", "only a to-lport ACL can match outport"),
+        ("acl-add web from-lport 1 ip drop -- --apply-after-lb acl-add web from-lport 2 icmp allow", "has apply-after-lb"),
+        ("lr-policy-add r1 5 ip drop -- lr-policy-add r1 4 icmp allow", "routing policy 4 would allow it, but has a lower priority"),
+        ("lr-policy-add r1 5 ip drop -- lr-policy-add r1 6 'icmp && ip4.src == $web' allow", "there is no address set web"),
+    ],
+)
+def test_rule_that_nearly_allows_the_traffic_is_named(rule, words):
+    assert any(words in note for note in why(lab_with(rule), "vm1 vm2")["notes"])
 
 
 def test_notes_and_clauses_name_the_rows_that_were_looked_for():

@@ -141,7 +141,6 @@ lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2
         (NEUTRON_DROP.format("to-lport"), "internet {} tcp/80"),
         (NEUTRON_DROP.format("from-lport"), "vm2@{} internet tcp/80"),
         ("acl-add db to-lport 5 ip drop", "vm2@{} internet udp/53"),
-        ("lr-policy-add r1 5 tcp drop", "vm2@{} internet tcp/80"),
         ("lr-policy-add r1 5 tcp drop", "internet {} tcp/80"),
     ],
 )

@@ -138,11 +138,13 @@ def unannounced_router(question: Question, leg: Leg) -> Iterator[Evidence]:
 def lacks_localnet(question: Question, switch: Datapath) -> bool:
     """Whether a logical switch is meant to reach a physical network but cannot.
 
-    That is so if none of its localnet ports is usable, or if it has only ports of routers that all use it as their uplink.
+    That is so if none of the ports that name such a network is usable, or if it has only ports of routers that all use it as their uplink.
     """
     ports = question.network.localnets(switch.uuid)
     if ports:
         return not any("unknown" in port.addresses and not any(port_faults(question, port)) for port in ports)
+    if _faulty(question, switch, SwitchPortOptions.network_name):
+        return True
     others = [port for port in question.network.ports(switch.uuid) if port.kind not in ("localport", "chassisredirect")]
     peers, taken = [question.network.peer(port) for port in others], {str(own.ip) for _, own in question.routers(switch)}
     return not switch.is_router and bool(peers) and all(peer and _is_uplink(question, peer, taken) for peer in peers)

@@ -23,7 +23,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.balancers import balancers_of, vips_of, without_port
 from pyovn.diagnostics.network.stages import REFUSING
 from pyovn.diagnostics.network.view import MACHINES, PHYSICAL
-from pyovn.diagnostics.network.words import called, nbctl, place
+from pyovn.diagnostics.network.words import atom, called, nbctl, place
 from pyovn.diagnostics.reach.values import OUTPORT
 from pyovn.logical.templates import template_names
 from pyovn.northd.pipeline import Stage
@@ -72,8 +72,18 @@ def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.Lo
                 used_names = template_names(f"{vip} {row.vips[vip]}")
                 if chassis and (missing := used_names.difference(*network.template_variables(step.host, step.datapath.uuid))):
                     fact = f"{balancer_title(question, row)} has the VIP {vip}, but {chassis.name} has no template variable {min(missing)}"
-                    return Evidence(fact, Row("Chassis_Template_Var", chassis.name, "variables"))
+                    value = destination_of(step) if vip.rpartition(":")[0].strip("[]") == f"^{min(missing)}" else "IP"
+                    remedy = _define(question, chassis.name, min(missing), value)
+                    return Evidence(fact, Row("Chassis_Template_Var", chassis.name, "variables"), (remedy,))
     return None
+
+
+def _define(question: Question, chassis: str, variable: str, value: str) -> str:
+    """The command that gives a host a template variable."""
+    setting = f"variables:{variable}={atom(value)}"
+    if question.northbound.where(nb.ChassisTemplateVar, "chassis", chassis, columns=""):
+        return nbctl("set", "Chassis_Template_Var", chassis, setting)
+    return nbctl("create", "Chassis_Template_Var", f"chassis={atom(chassis)}", setting)
 
 
 def missing_backend(question: Question, leg: Leg, address: str) -> Evidence | None:
@@ -117,11 +127,17 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Evidence]:
         if back.possible and {table.datapath.uuid for table in leg.tables} & set(translating(question.network, address)):
             sentence = f"{cause.sentence}, so it arrives only if a physical router sends it back"
             yield replace(cause, sentence=sentence, fate=Fate.PERHAPS_LOST)
-        elif not any(back):
+        elif not any(back) and not (cause.row and cause.row.table == "Load_Balancer" and _is_lost_before(question, leg)):
             yield cause
     elif rows and not back.possible and not (leg.arrived and leg.departed and leg.departed.kind in MACHINES):
         # A VM that gets the packet may serve other ports of the address, as a node of ovn-kubernetes does behind its management port.
         yield from _unserved(question, leg, rows)
+
+
+def _is_lost_before(question: Question, leg: Leg) -> bool:
+    """Whether a packet is dropped on its way to a router that has its VIP."""
+    routers = [each for each in translating(question.network, leg.destination) if question.network.datapath(each).is_router]
+    return leg.resolved and not leg.departed and bool(routers) and {step.datapath.uuid for step in leg.tables}.isdisjoint(routers)
 
 
 def _at_reserved_address(question: Question, leg: Leg) -> Iterator[Evidence]:

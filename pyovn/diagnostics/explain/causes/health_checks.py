@@ -60,7 +60,9 @@ def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Evidence |
             fact = f"{port.name} has the MAC address {format_mac(own.mac)}, which options:svc_monitor_mac reserves for health checks"
             remedy = nbctl("set", "Logical_Router_Port", port.name, f"mac={atom(mac_for(str(own)))}")
             return Evidence(fact, Row("Logical_Router_Port", port.name, "mac"), (remedy,))
-    return None
+    mac = format_mac(last.packet[slot.ETH_DST])
+    remedy = nbctl("remove", "NB_Global", ".", "options", "svc_monitor_mac", "svc_monitor_mac_dst")
+    return Evidence(f"its next hop has {mac}, which NB_Global reserves for health checks", Row("NB_Global", ".", "options"), (remedy,))
 
 
 def _mappings(question: Question, condition: list[object]) -> dict[str, Mapping[str, str]]:

@@ -22,6 +22,7 @@ from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_mapped
 from pyovn.diagnostics.network.liveness import CHECK_COMMAND, WITHOUT_SWITCH, doubtful_hosts, is_starting, tunnel_fate, witnesses_of_death
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, on_host
+from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach.physical import is_vxlan
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
 from pyovn.diagnostics.reach.walk import RESIDENT
@@ -177,7 +178,9 @@ def _without_bridge(question: Question, number: int, switch: str) -> Iterator[Ev
     localnets, host = question.network.localnets(switch), host_at(question.network, number)
     if host is not None and not any(_has_bridge(question, number, port) for port in localnets):
         networks = {PortOptions.network_name(port.options): port.name for port in localnets}
-        fault = unmapped(host, networks, all_hosts(question.network))
+        ports = (port for ports in physical_ports(question.network).values() for port in ports)
+        unused = sorted(host.mappings.keys() - {PortOptions.network_name(port.options) for port in ports})
+        fault = unmapped(host, networks, all_hosts(question.network), unused)
         yield fault or _missing_bridge(question, host, min(networks.keys() & host.mappings.keys()))
 
 

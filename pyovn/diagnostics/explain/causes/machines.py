@@ -122,11 +122,14 @@ def unbound(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) ->
 def _unannounced(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence:
     """The cause if no parent has claimed a virtual port."""
     names = SwitchPortOptions.virtual_parents(row.options)
-    parents = filter(None, map(question.network.port, names.split(",")))
+    parents = list(filter(None, map(question.network.port, names.split(","))))
     security = {parent.name: parent.security for parent in parents if parent.datapath == port.datapath}
     if fault := ports.forbidden_virtual_ip(_subject(port, row), security):
         return fault
     fact = f"{called(port)} is a virtual port, and none of its parents has announced its address yet: {names or 'none'}"
+    faults = [next(port_faults(question, parent), None) for parent in parents if not parent.kind]
+    if faults and all(faults) and faults[0]:
+        return replace(faults[0], sentence=f"{called(port)} is a virtual port, and its parent {faults[0].sentence}")
     return Evidence(fact, _of(row, "options"), fate=lost_if(SwitchPortOptions.virtual_parents not in row.options))
 
 

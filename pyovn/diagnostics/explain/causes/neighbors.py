@@ -6,8 +6,10 @@ from ipaddress import ip_address
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.listing import some_of
+from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
+from pyovn.diagnostics.endpoints.translations import is_inside_address
 from pyovn.diagnostics.explain.causes.attachments import (
     lacks_localnet,
     unattached,
@@ -23,6 +25,7 @@ from pyovn.diagnostics.network.words import atom, called, nbctl, place
 from pyovn.diagnostics.outside.facts import lacks_route, missing_guest, missing_place
 from pyovn.diagnostics.outside.guests import held_by, may_use
 from pyovn.diagnostics.outside.leases import leases, routing_tables
+from pyovn.diagnostics.outside.machines import unused_neighbors
 from pyovn.diagnostics.outside.routers import routers_near
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.northd.pipeline import Stage
@@ -123,6 +126,17 @@ def no_such_address(question: Question, switch: Datapath, address: str) -> Evide
     if address in question.goal.addresses and any(not port.security and port not in ends for port in undescribed):
         fact += f"; if a VM has added it, as keepalived does, ask about VM@{address}"
     return Evidence(fact, decided)
+
+
+def unlisted_machine(question: Question, leg: Leg, port: LogicalPort) -> Evidence | None:
+    """The cause if a request leaves for a neighbor on a segment whose machines the user has all listed, and is for none of them."""
+    network, address = question.network, leg.seen_destination
+    if question.goal.port or address != leg.destination or is_inside_address(network, question.goal):
+        return None
+    if not unused_neighbors(network, port).has(address_of(address).ip):
+        return None
+    cause = no_such_address(question, network.datapath(port.datapath), address)
+    return replace(cause, sentence=f"{cause.sentence}, and no VIP, NAT rule or stated machine has it")
 
 
 def _only_secured(port: LogicalPort, entries: list[str], fact: str) -> Evidence:

@@ -20,6 +20,7 @@ from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.outside import (
     answered_by_host,
     decided_elsewhere,
+    pinged_without_gateway,
     private_source,
     unknown_entry,
     unknown_outside,
@@ -29,6 +30,7 @@ from pyovn.diagnostics.explain.causes.outside import (
 from pyovn.diagnostics.explain.causes.permissions import arp_blocked
 from pyovn.diagnostics.explain.causes.physical_routers import former_gateway, unlike_stated_routers
 from pyovn.diagnostics.explain.causes.router_ports import peer_of, sides_of
+from pyovn.diagnostics.explain.causes.shared_ports import with_shared_ports
 from pyovn.diagnostics.explain.causes.unused_routes import cut_off_router, disabled_owner
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
@@ -46,7 +48,7 @@ def causes(question: Question) -> Iterator[Evidence]:
     if found := list(_on_path(question)):
         yield from decided_elsewhere(question)
         yield from centralized_floating_ips(question)
-        yield from _blaming_stale_bindings(question, found)
+        yield from _blaming_stale_bindings(question, with_shared_ports(question, found))
 
 
 def _blaming_stale_bindings(question: Question, found: list[Evidence]) -> Iterator[Evidence]:
@@ -80,12 +82,14 @@ def _on_path(question: Question) -> Iterator[Evidence]:
             if is_unanswered or there.resolved:
                 yield from arp_blocked(question, there)
             yield from untranslated(question, there)
-            yield _dropped(question, there)
+            cause = _dropped(question, there)
+            yield blaming_nat(question, there, cause) if there.is_answered_by_router else cause
         elif back is None:
             yield from wrong_reply_source(question, there)
         elif there.seen_source == there.seen_destination:
             yield hairpin(question, there)
             return
+        yield from pinged_without_gateway(question, there)
         yield from private_source(question, there)
         yield from without_snat(question, there)
         yield from unannounced_router(question, there)

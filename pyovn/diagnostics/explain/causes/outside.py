@@ -11,6 +11,7 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import Masquerade, Publish
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import gateways_of_one_host, ips_of
+from pyovn.diagnostics.endpoints.routes import router_addresses
 from pyovn.diagnostics.endpoints.translations import balanced, external_addresses, is_inside_address
 from pyovn.diagnostics.explain.causes.route_commands import nat_rules, network_of
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
@@ -29,7 +30,7 @@ from pyovn.diagnostics.outside.zones import all_remote_ports
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.routing import in_networks
 from pyovn.diagnostics.reach.space import Box
-from pyovn.diagnostics.reach.values import OUTPORT, Bits, equal
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT, Bits, equal
 from pyovn.diagnostics.reach.walk import Step
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
@@ -156,16 +157,38 @@ def untranslated(question: Question, leg: Leg) -> Iterator[Evidence]:
             yield from filter(None, [without_gateway(question, router, leg.port.datapath, fact)])
 
 
+def pinged_without_gateway(question: Question, leg: Leg) -> Iterator[Evidence]:
+    """The cause if a router gets a ping from a physical network on the port for its NAT rules, but no host is the gateway there. Any
+    number of hosts may answer, and the physical switches may still send the ping to a former gateway.
+    """
+    network = question.network
+    is_from_outside = any(network.localnet_at(step.packet[INPORT]) for step in leg.tables)
+    for name, own in router_addresses(network) if leg.arrived and leg.is_answered_by_router and is_from_outside else ():
+        port = network.port(name) if str(own) == leg.destination else None
+        side = network.peer(port) if port else None
+        if port is None or side is None or not network.localnets(side.datapath):
+            continue
+        router = network.datapath(port.datapath)
+        if any(is_within(rule.external_ip, own.with_length) for rule in nat_rules(question, router)):
+            cause = without_gateway(question, router.uuid, side.datapath, f"{called(router)} has a NAT rule at {name}")
+            yield from [replace(cause, fate=Fate.PERHAPS_LOST)] if cause else []
+
+
 def without_gateway(question: Question, router: str, switch: str, fact: str) -> Evidence | None:
     """The cause if a router's port on a switch has no gateway chassis, so that no host applies its NAT rules."""
     ports = [port for port, _ in question.network.routers(switch) if port.datapath == router]
     if not ports or any(map(has_gateway, ports)):
         return None
-    networks = {PortOptions.network_name(port.options) for port in question.network.localnets(switch)}
-    hosts = sorted((networks.isdisjoint(bridge_mappings(row)), row.name) for row in question.southbound.where(sb.Chassis))
-    remedy = nbctl("lrp-set-gateway-chassis", ports[0].name, hosts[0][1] if hosts else "HOST")
+    remedy = nbctl("lrp-set-gateway-chassis", ports[0].name, gateway_host(question, switch))
     decided = Row("Logical_Router_Port", ports[0].name, "gateway_chassis")
     return Evidence(f"{fact}, but no port with a gateway chassis, where it would apply", decided, (remedy,))
+
+
+def gateway_host(question: Question, switch: str) -> str:
+    """A host to propose as the gateway on a switch, if possible one that maps its physical network."""
+    networks = {PortOptions.network_name(port.options) for port in question.network.localnets(switch)}
+    hosts = sorted((networks.isdisjoint(bridge_mappings(row)), row.name) for row in question.southbound.where(sb.Chassis))
+    return hosts[0][1] if hosts else "HOST"
 
 
 def applied_rule(question: Question, leg: Leg, stage: Stage) -> nb.NAT | None:

@@ -9,6 +9,7 @@ from pyovn.core.listing import some_of
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.explain.causes.router_ports import missing_router, peer_of, sides_of
+from pyovn.diagnostics.explain.causes.routes import nowhere_translated
 from pyovn.diagnostics.explain.causes.unused_routes import ROUTE, route_row
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
@@ -82,7 +83,7 @@ def _private_on_internet(question: Question, leg: Leg, port: LogicalPort) -> Ite
         router, route = next(best_routes(network, first, address_of(address)))
         if route is None or not route.prefix.mask:
             fact = f"no port, VIP or NAT rule has {address}, and the physical router {router.name} sends it to the internet"
-            yield Evidence(fact, fate=Fate.PERHAPS_LOST, missing=missing)
+            yield replace(nowhere_translated(question, leg) or Evidence(fact), fate=Fate.PERHAPS_LOST, missing=missing)
 
 
 def _to_nobody(question: Question, leg: Leg, port: LogicalPort, hop: str) -> Iterator[Evidence]:

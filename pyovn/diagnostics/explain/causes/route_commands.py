@@ -8,7 +8,7 @@ from ipaddress import ip_interface, ip_network
 from pyovn.diagnostics.clouds.needs import RemoveRoute
 from pyovn.diagnostics.database.fetch import present
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
-from pyovn.diagnostics.endpoints.lookup import ips_of
+from pyovn.diagnostics.endpoints.lookup import INTERNET, ips_of
 from pyovn.diagnostics.explain.causes.permissions import HIGHEST, make_room, match_for
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
@@ -16,7 +16,8 @@ from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, is_wi
 from pyovn.diagnostics.network.links import distances
 from pyovn.diagnostics.network.words import nbctl, nbctl_rule
 from pyovn.diagnostics.outside.routers import external_gateways, stated_routers
-from pyovn.diagnostics.reach.values import INPORT
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT
+from pyovn.logical.lexer import quote
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6
 from pyovn.schemas import nb
@@ -60,7 +61,14 @@ def route_change(question: Question, leg: Leg, last: TraceStep, route: nb.Logica
 def policy_exception(question: Question, leg: Leg, table: TraceStep, policy: nb.LogicalRouterPolicy) -> str:
     """The command that adds a routing policy for just this traffic, with a higher priority than `policy`."""
     options = *make_room("Logical_Router_Policy", policy), *(f"--chain={chain}" for chain in present(policy.chain))
-    match = match_for(question, table.packet, ("src", "dst"), is_reply=leg is question.back)
+    is_reply = leg is question.back
+    match = match_for(question, table.packet, ("src", "dst"), is_reply=is_reply)
+    side, far = ("inport", INPORT) if is_reply else ("outport", OUTPORT)
+    uplink = question.network.port_at(table.packet[far])
+    if uplink and question.goal.key == INTERNET.key:
+        # The port that leads to the internet stands for its addresses.
+        near = match_for(question, table.packet, ("dst" if is_reply else "src",), is_reply=is_reply)
+        match = f"{side} == {quote(uplink.name)} && {near}"
     words = "lr-policy-add", question.record(table.datapath), min(policy.priority + 1, HIGHEST)
     return nbctl_rule(*options, *words, match=match, verdict="allow", ipv6=question.ipv6)
 
@@ -110,6 +118,8 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
         far = distances(network, receiver.datapath)
         nearer = [(far[other], ip) for other, ip in beside if far.get(other, len(far)) < far.get(router.uuid, 0)]
         return min(nearer)[1] if nearer else "NEXTHOP"
+    if not any(network.localnets(side.datapath) for side in network.peers(router.uuid)) and (hop := _gateway_router(question, leg, beside)):
+        return hop
     outward = [port for port in network.ports(router.uuid) if (side := network.peer(port)) and network.localnets(side.datapath)]
     learned = set()
     for port in outward:
@@ -124,6 +134,15 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
         # Of several neighbors, the one that no other route uses is probably meant.
         known -= {route.nexthop for route in static_routes(question, router)}
     return known.pop() if len(known) == 1 else "NEXTHOP"
+
+
+def _gateway_router(question: Question, leg: Leg, beside: list[tuple[str, str]]) -> str:
+    """The address of the adjacent router that has a packet's destination, or else of the gateway router on the sender's host."""
+    network, address = question.network, leg.seen_destination
+    having = [ip for other, ip in beside if any(address in ips_of(port) for port in network.ports(other))]
+    local = [ip for other, ip in beside if any(port.chassis == leg.port.chassis != "" for port in network.ports(other, "l3gateway"))]
+    found = having or local
+    return found[0] if len(found) == 1 else ""
 
 
 def _stated_gateways(question: Question, port: LogicalPort) -> Iterator[str]:

@@ -128,8 +128,8 @@ def unlinked(question: Question, port: nb.LogicalRouterPort, switch: Datapath | 
 
 def _switch_for(question: Question, port: nb.LogicalRouterPort) -> Datapath | None:
     """The only switch that seems meant for an unattached router port: one of its ports nearly names it, a router there has the next
-    hop of one of the port's routes, the port is called after it, or it has only a port to a physical network and the router port has a
-    route.
+    hop of one of the port's routes, the port is called after it, it has only a port to a physical network and the router port has a
+    route, or it has no ports.
     """
     network, router = question.network, router_of(question, port)
     rows = question.northbound.where(nb.LogicalSwitchPort, columns="name type options")
@@ -143,6 +143,9 @@ def _switch_for(question: Question, port: nb.LogicalRouterPort) -> Datapath | No
         switches = {each.uuid for each in network.switches() if _is_called_after(port.name, each.name)}
     if not switches and hops:
         switches = {each for each, ports in physical_ports(network).items() if len(ports) == len(network.ports(each))}
+    if not switches:
+        empty = {row.uuid for row in question.northbound.where(nb.LogicalSwitch, "ports", None, columns="")}
+        switches = {each.uuid for each in network.switches() if each.northbound in empty}
     found = network.datapath(min(switches)) if len(switches) == 1 else None
     return None if found is None or found.is_router else found
 

@@ -13,7 +13,7 @@ from pyovn.diagnostics.explain.causes import route_commands as commands
 from pyovn.diagnostics.explain.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
 from pyovn.diagnostics.explain.causes.balancing import missing_backend
 from pyovn.diagnostics.explain.causes.machines import port_faults
-from pyovn.diagnostics.explain.causes.neighbors import in_port_security, no_such_address
+from pyovn.diagnostics.explain.causes.neighbors import in_port_security, no_such_address, unlisted_machine
 from pyovn.diagnostics.explain.causes.outside import only_for_snat
 from pyovn.diagnostics.explain.causes.route_commands import destination_of, network_of
 from pyovn.diagnostics.explain.causes.router_ports import missing_router
@@ -21,7 +21,7 @@ from pyovn.diagnostics.explain.causes.unused_routes import ROUTE, route_row, unu
 from pyovn.diagnostics.explain.external_router import routed_back
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
-from pyovn.diagnostics.network.addresses import address_of, is_private, is_within, text_of
+from pyovn.diagnostics.network.addresses import address_of, addresses_in, is_private, is_within, text_of
 from pyovn.diagnostics.network.stages import ROUTING
 from pyovn.diagnostics.network.view import PHYSICAL
 from pyovn.diagnostics.network.words import atom, called, nbctl, place
@@ -131,7 +131,8 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     hop = text_of(last.next_hop(ipv6=question.ipv6), ipv6=question.ipv6)
     if cause := in_port_security(question, beyond, hop):
         return cause
-    if hop != address and (cause := missing_router(question, beyond, hop, is_next_hop=True)):
+    is_on_link = port is None or any(is_within(hop, own.with_length) for own in addresses_in(port.addresses))
+    if hop != address and is_on_link and (cause := missing_router(question, beyond, hop, is_next_hop=True)):
         return cause
     if chosen := _chosen(question, leg, here):
         return replace(chosen, sentence=f"no port has the address {chosen.sentence}")
@@ -165,6 +166,10 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
         return Evidence(f"{what} goes to {where}, whose VM may have {leg.seen_destination}", fate=Fate.PERHAPS_LOST, missing=missing)
     if not routed and leg.next_hop != leg.destination and leg.seen_destination not in ips_of(port):
         return _lost_gateway(question, leg, port) or _to_next_hop(leg, port, f"{what} goes to {where}", missing)
+    if port.kind in PHYSICAL and leg.seen_destination != leg.destination and (cause := nowhere_translated(question, leg)):
+        return cause
+    if port.kind in PHYSICAL and (cause := unlisted_machine(question, leg, port)):
+        return cause
     if not routed or leg.seen_destination in ips_of(port):
         return Evidence(f"it arrives at {where} instead", decided)
     chosen = _chosen(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])

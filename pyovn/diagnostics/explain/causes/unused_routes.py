@@ -9,15 +9,17 @@ from pyovn.catalogue.uplinks import bfd_without_host
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import ips_of
+from pyovn.diagnostics.endpoints.routes import router_addresses
 from pyovn.diagnostics.endpoints.translations import is_inside_address, translating
 from pyovn.diagnostics.explain.causes import router_ports
+from pyovn.diagnostics.explain.causes.attachments import lacks_localnet, without_localnet
 from pyovn.diagnostics.explain.causes.hosts import gateway_faults
-from pyovn.diagnostics.explain.causes.route_commands import nat_rules, static_routes
+from pyovn.diagnostics.explain.causes.outside import gateway_host
+from pyovn.diagnostics.explain.causes.route_commands import nat_rules, network_of, static_routes
 from pyovn.diagnostics.explain.causes.router_ports import subnet_of, subnet_on
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import addresses_in, is_within, parse_address
 from pyovn.diagnostics.network.links import has_gateway, own_addresses
-from pyovn.diagnostics.network.stages import REFUSING
 from pyovn.diagnostics.network.view import datapath_of
 from pyovn.diagnostics.network.words import atom, called, nbctl
 from pyovn.diagnostics.outside.routers import external_gateways
@@ -111,7 +113,7 @@ def _corrected(session: nb.BFD, column: str, value: str, fact: str) -> Evidence:
 def _without_session(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
     sessions = question.northbound.where(nb.BFD, "_uuid", route.bfd, columns=_SESSION) if route.bfd else []
     session = next(iter(sessions), None)
-    if session is None or session.status == "up" or session.dst_ip != route.nexthop:
+    if session is None or session.dst_ip != route.nexthop:
         return None
     decided, remedy = route_row(router, route, "bfd"), nbctl("clear", ROUTE, route.uuid, "bfd")
     ports = _ports(question, router)
@@ -120,11 +122,18 @@ def _without_session(question: Question, router: Datapath, route: nb.LogicalRout
     )
     if port and port.name != session.logical_port:
         return _corrected(session, "logical_port", port.name, f"its BFD session is on {session.logical_port}, and not on {port.name}")
+    if session.status == "up":
+        return None
     if port and not has_gateway(port):
-        return Evidence(bfd_without_host(port.name, session.dst_ip).sentence, decided, (remedy,))
+        return _without_host(question, port, session.dst_ip)
     fact = f"BFD says that the next hop is {session.status or 'unknown'}"
     cause = next(_silent_peer(question, port, session.dst_ip), None) if port else None
     return replace(cause, sentence=f"{fact}, and {cause.sentence}") if cause else Evidence(fact, decided, (remedy,))
+
+
+def _without_host(question: Question, port: LogicalPort, address: str) -> Evidence:
+    side = question.network.peer(port)
+    return bfd_without_host(port.name, address, gateway_host(question, side.datapath) if side else "HOST")
 
 
 def _silent_peer(question: Question, port: LogicalPort, address: str) -> Iterator[Evidence]:
@@ -148,7 +157,7 @@ def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> I
     northbound, own = question.northbound, ips_of(port)
     router = question.network.datapath(peer.datapath)
     if not has_gateway(peer) and own:
-        yield bfd_without_host(peer.name, own[0])
+        yield _without_host(question, peer, own[0])
     for route in static_routes(question, router):
         for session in northbound.where(nb.BFD, "_uuid", route.bfd, columns=_SESSION) if route.bfd else ():
             if session.dst_ip in own and session.logical_port != peer.name:
@@ -164,7 +173,8 @@ def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> I
         fact = f"no route of {called(router)} uses a BFD session with {own[0]}, so {peer.name} does not answer"
         routes = [route for route in static_routes(question, router) if route.nexthop in own]
         words = "--may-exist", "--bfd", "lr-route-add", question.record(router)
-        remedy = nbctl(*words, routes[0].ip_prefix if routes else "SUBNET", own[0], peer.name)
+        subnet = network_of(question, question.there.source, question.network.datapath(port.datapath)) if question.there else ""
+        remedy = nbctl(*words, routes[0].ip_prefix if routes else subnet or "SUBNET", own[0], peer.name)
         yield Evidence(fact, Row("Logical_Router", called(router), "static_routes", router.northbound), (remedy,))
 
 
@@ -186,7 +196,7 @@ def disabled_owner(question: Question) -> Iterator[Evidence]:
 def cut_off_router(question: Question) -> Iterator[Evidence]:
     """The causes if a request for a router's address, NAT address or VIP does not get to that router, which has lost its port."""
     network, there, goal = question.network, question.there, question.goal
-    if not is_inside_address(network, goal) or (there and (there.arrived or (there.resolved and there.tables[-1].stage in REFUSING))):
+    if not is_inside_address(network, goal) or (there and (there.arrived or there.is_refused)):
         return
     address, northbound = goal.addresses[0], question.northbound
     free = [row for row in router_ports.free_ports(question) if router_ports.covers(row, address)]
@@ -198,9 +208,27 @@ def cut_off_router(question: Question) -> Iterator[Evidence]:
         row = router_ports.router_of(question, port)
         if row and row.uuid not in visited and (row.uuid in owners or router_ports.has_address(port, address)):
             yield router_ports.unlinked(question, port)
+    yield from _without_uplink(question, address, owners, visited)
     for router in map(datapath_of, network.southbound.where(sb.DatapathBinding)):
         if router.is_router and router.northbound in owners - visited:
             routes = [route for route in static_routes(question, router) if is_within(route.nexthop, str(subnet_of(address)))]
             causes = (_without_port(question, router, route) for route in routes)
             for cause in (each for each in causes if each and each.row and each.row.table != ROUTE):
                 yield replace(cause, sentence=f"{address} belongs to router {called(router)}, but {cause.sentence}")
+
+
+def _without_uplink(question: Question, address: str, owners: set[str], visited: set[str]) -> Iterator[Evidence]:
+    """The causes if the switch on which a router has the subnet of its external address has lost its physical network. `owners` are the
+    routers that translate the address, and `visited` those that the request has got to.
+    """
+    network = question.network
+    for name, own in router_addresses(network):
+        port = network.port(name) if is_within(address, own.with_length) else None
+        side = network.peer(port) if port else None
+        if port is None or side is None:
+            continue
+        router, switch = network.datapath(port.datapath), network.datapath(side.datapath)
+        is_owner = router.northbound in owners or str(own) == address
+        if is_owner and router.northbound not in visited and lacks_localnet(question, switch):
+            cause = without_localnet(question, switch)
+            yield replace(cause, sentence=f"{address} belongs to router {called(router)}, but {cause.sentence}")
