@@ -125,6 +125,11 @@ def external_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
     return [route.source for router in routers_on(network, switch) for route in routes_onto(network, router, switch) if not route.via]
 
 
+def stated_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
+    """`external_gateways`, if the user has stated these routers."""
+    return external_gateways(network, switch) if network.outside.router and stated_routers(network, switch) else []
+
+
 @remembered
 def connected_routers(network: ReadNetwork, switch: str) -> list[Router]:
     """The user's routers on a logical switch's segments, and those that are connected to them."""

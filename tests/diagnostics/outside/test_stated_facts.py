@@ -63,6 +63,22 @@ def test_routes_of_the_physical_router_connect_networks_without_nat(lab):
 
 
 @pytest.mark.long
+def test_vms_without_dhcp_use_the_stated_router_of_their_subnet(lab):
+    interfaces = []
+    for name, vlan in (("x", 7), ("y", 8)):
+        change(
+            lab,
+            f"ls-add {name} -- lsp-add-localnet-port {name} {name}-wire outside -- set Logical_Switch_Port {name}-wire tag_request={vlan}",
+        )
+        change(lab, f"lsp-add {name} {name}1 -- lsp-set-addresses {name}1 '02:00:00:00:0{vlan}:02 10.0.{vlan}.2'")
+        interfaces.append(f'{{ address = "10.0.{vlan}.1/24", network = "outside", vlan = {vlan} }}')
+    for stated, status in ((interfaces, 0), (interfaces[:1], 1)):
+        facts = UPLINK.replace("}]", f"}}, {', '.join(stated)}]")
+        questions = "pyovn why FACTS --no-hosts x1 y1", "echo must x1 y1 | pyovn check FACTS --no-hosts -"
+        assert [run(lab, facts, question).status for question in questions] == [status, status]
+
+
+@pytest.mark.long
 def test_never_line_names_the_routes_that_it_assumes_absent_and_fails_with_them(lab):
     line = "echo never a b | pyovn check FACTS -"
     guessed, complete, routed = (run(lab, facts, line) for facts in ("", UPLINK, UPLINK + ROUTES))

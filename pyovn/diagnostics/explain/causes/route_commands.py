@@ -15,7 +15,7 @@ from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import PortAddress, addresses_in, is_within, text_of
 from pyovn.diagnostics.network.links import distances
 from pyovn.diagnostics.network.words import nbctl, nbctl_rule
-from pyovn.diagnostics.outside.routers import external_gateways, stated_routers
+from pyovn.diagnostics.outside.routers import stated_gateways
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 from pyovn.logical.lexer import quote
 from pyovn.packet import slot
@@ -148,10 +148,9 @@ def _gateway_router(question: Question, leg: Leg, beside: list[tuple[str, str]])
 def _stated_gateways(question: Question, port: LogicalPort) -> Iterator[str]:
     """The addresses that the user's physical routers have in the subnets of a router port."""
     network, side = question.network, question.network.peer(port)
-    if side and stated_routers(network, side.datapath):
-        for gateway in external_gateways(network, side.datapath):
-            if gateway.ipv6 == question.ipv6 and any(own.covers(gateway) for own in addresses_in(port.addresses)):
-                yield str(gateway)
+    for gateway in stated_gateways(network, side.datapath) if side else ():
+        if gateway.ipv6 == question.ipv6 and any(own.covers(gateway) for own in addresses_in(port.addresses)):
+            yield str(gateway)
 
 
 def _neighbors(question: Question, router: Datapath) -> Iterator[tuple[str, str]]:
