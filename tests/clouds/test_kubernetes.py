@@ -93,6 +93,7 @@ def test_local_traffic_policy_keeps_the_client_address_and_the_node(site, cloud,
     service = cloud.service(f"shop/local-{near.node}", near.server.name, externalTrafficPolicy="Local")
     for world, here, there in zip(WORLDS, near.node.addresses, near.far.addresses):
         site.reaches(site.outside, here, service.tcp_node_port, near.server, source=world, seen_as=world)
+        site.reaches(near.far_client, here, service.tcp_node_port, near.server)
         site.blocks(site.outside, there, service.tcp_node_port, source=world)
 
 

@@ -22,7 +22,7 @@ from pyovn.diagnostics.network.ranges import exactly
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import called, place
 from pyovn.diagnostics.outside.facts import missing_place, missing_routes, replies_symmetrically
-from pyovn.diagnostics.outside.gateway_bridge import node_of
+from pyovn.diagnostics.outside.gateway_bridge import addresses_of_other_nodes, local_services, node_of
 from pyovn.diagnostics.outside.guests import doubtful_routers, further_addresses
 from pyovn.diagnostics.outside.places import behind_vms, inner_exits, may_be_behind
 from pyovn.diagnostics.outside.routers import external_gateways, stated_machines, stated_routers, tenant_subnets
@@ -30,13 +30,14 @@ from pyovn.diagnostics.outside.segments import l2_segment, physical_ports, ports
 from pyovn.diagnostics.outside.zones import all_remote_ports, ports_on_route
 from pyovn.diagnostics.reach.exchange import Journey
 from pyovn.diagnostics.reach.routing import in_networks
-from pyovn.diagnostics.reach.space import Box, intersect, subtract
+from pyovn.diagnostics.reach.space import PORT, Box, divide, intersect, subtract
 from pyovn.diagnostics.reach.steps import router_ports
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases, cut, equal, within
 from pyovn.diagnostics.reach.walk import Step
 from pyovn.packet import slot
 
 _INTERNET = {ipv6: subnets(map(parse_address, INTERNET.addresses), ipv6=ipv6).ranges() for ipv6 in (False, True)}
+_ASK_FROM_OUTSIDE = "for the rest of the path, ask with an unused address of that network as the source"
 _LINK_LOCAL = [address_of("fe80::/10")]
 
 
@@ -178,6 +179,20 @@ def bypassing_ovn(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
     elif journey.is_request and (node := node_of(network, entry.name)):
         own = in_networks(sent.source, addresses_in(entry.addresses), sent.boxes)[0]
         near = in_networks(sent.destination, addresses_in(node.router_port.addresses), own)[0]
-        yield doubt(
-            "the node sends it straight to its physical network; ask in the receiver's zone, with the node's address as the source", near
-        )
+        yield doubt(f"the node sends it straight to its physical network; {_ASK_FROM_OUTSIDE}", near)
+    elif journey.is_request:
+        yield from _forwarded_by_nodes(network, journey)
+
+
+def _forwarded_by_nodes(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
+    """The requests between nodes that a node in the mode `local` forwards itself: those of its pods, and those for local services."""
+    for step, gateway in router_ports(network, journey, INPORT):
+        if (node := node_of(network, gateway.name)) and gateway.name == node.router_port.name:
+            received = divide(step.boxes, PORT, local_services(network, node))[0]
+            yield doubt(f"the node of {node.management.name} takes it from its physical network; {_ASK_FROM_OUTSIDE}", received)
+    for step in switch_outputs(journey):
+        for number, boxes in cases(step.fields[OUTPORT], step.boxes):
+            port = network.port_at(number)
+            if port and (node := node_of(network, port.name)):
+                passed = in_networks(journey.sent.destination, addresses_of_other_nodes(network, node), boxes)[0]
+                yield doubt(f"the node of {port.name} forwards it to another node by its physical network; {_ASK_FROM_OUTSIDE}", passed)

@@ -161,7 +161,7 @@ class ReadNetwork:
         return sum(self.share_zone(row.uuid, uuid) for row in rows) == 1
 
     def share_zone(self, one: str, other: str) -> bool:
-        """Whether two northbound rows are in the same availability zone."""
+        """Whether two northbound rows, or rows with template variables, are in the same availability zone."""
         return True
 
     def not_understood(self, row: Table) -> list[str]:

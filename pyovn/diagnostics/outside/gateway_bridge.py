@@ -13,7 +13,7 @@ from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import End, gateways_of_one_host, ips_of
 from pyovn.diagnostics.endpoints.translations import balanced, translating
-from pyovn.diagnostics.network.addresses import address_of, parse_address, text_of
+from pyovn.diagnostics.network.addresses import PortAddress, address_of, parse_address, text_of
 from pyovn.diagnostics.network.balancers import balancers_of, vips_of, without_port
 from pyovn.diagnostics.network.outside_model import GatewayBridge
 from pyovn.diagnostics.network.view import ReadNetwork
@@ -73,6 +73,14 @@ def masquerade_addresses(network: ReadNetwork, switch: str) -> set[str]:
     """The addresses from which nodes send to the gateway routers on a logical switch."""
     nodes = filter(None, (node_of(network, port.name) for port, _ in network.routers(switch)))
     return {address for node in nodes for address in node.masquerade()}
+
+
+@remembered
+def addresses_of_other_nodes(network: ReadNetwork, node: BridgedNode) -> list[PortAddress]:
+    """The addresses on which the other nodes have NodePorts. A node forwards the packets for them outside OVN."""
+    gateways = (port for vip in balanced(network) for port in gateways_of_one_host(network, vip)[:1])
+    others = {port.name: port for port in gateways if port.name != node.router_port.name and node_of(network, port.name)}
+    return [address_of(address) for port in others.values() for address in ips_of(port)]
 
 
 def bridged_sender(network: ReadNetwork, sender: End, goal: End) -> End | None:

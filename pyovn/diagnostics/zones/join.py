@@ -50,7 +50,7 @@ class Joined:
         self.southbound = insertions(row for zone in zones for row in self._rows(zone, is_northbound=False))
 
     def zone_of(self, uuid: str) -> ZoneRows | None:
-        """The zone of a northbound row."""
+        """The zone of a northbound row, or of a host's template variables."""
         return self._owners.get(uuid)
 
     def in_zone(self, zone: ZoneRows, command: str) -> str:
@@ -132,7 +132,7 @@ class Joined:
             if change.new is None or (zone, change.uuid) in self._dropped:
                 continue
             row = change.new if change.table is Origin else renaming.row(self._adapted(zone, change.new, compiled))
-            if is_northbound:
+            if is_northbound or change.table is sb.ChassisTemplateVar:
                 self._owners[row.uuid] = zone
             yield row
 

@@ -196,6 +196,24 @@ def test_network_policy_selects_a_pod_of_another_node_by_a_label(capsys):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize(
+    ("question", "status", "said"),
+    [
+        ("shop/client-n1 172.24.4.12 tcp/32347", 0, "zone n2"),
+        ("shop/client-n1 172.24.4.12 tcp/31994", 2, "the node of k8s-n2 takes it from its physical network"),
+        ("172.24.4.99 172.24.4.12 tcp/31994", 0, "shop/web-n2"),
+        ("shop/client-n2 172.24.4.11 tcp/32347", 2, "the node of k8s-n2 forwards it to another node"),
+        ("k8s-n1 172.24.4.12 tcp/32347", 2, "the node sends it straight to its physical network"),
+        ("k8s-n2 172.24.4.11 tcp/32347", 2, "the node sends it straight to its physical network"),
+    ],
+)
+def test_node_port_of_another_node_is_unknown_where_a_node_forwards_the_packet(question, status, said, capsys):
+    """n1 is in shared gateway mode, and n2 in local mode. The service on port 31994 has the traffic policy Local."""
+    found, text = run(capsys, f"why --nb={RECORDED} --no-preview {question}")
+    assert (found, said in text) == (status, True), text
+
+
+@pytest.mark.long
 def test_pipeline_runs_within_a_zone_but_not_across_zones(capsys):
     assert "the connection works" in run(capsys, f"why --nb={RECORDED} --pipeline shop/client-n2 shop/web-n2 tcp/80")[1]
     assert "passes another availability zone" in run(capsys, f"why --nb={RECORDED} --pipeline shop/client-n1 shop/web-n2 tcp/80")[1]
